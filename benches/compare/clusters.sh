@@ -3,7 +3,7 @@
 # functions that benches/compare/peers.sh describes.
 #
 # bench.sh reads PIDS and VERSIONS. Their keys are names of systems, not variables.
-# shellcheck disable=SC2034,SC2154
+# shellcheck disable=SC2034,SC2153,SC2154
 
 # --- Quorate.
 
@@ -15,32 +15,52 @@ SHORT_JOURNAL=48MiB
 # serves_grpc PROGRAM: whether this version has a port for clients of etcd.
 serves_grpc() { [[ $("$1" serve --help) == *--etcd-listen* ]]; }
 
+# start_cluster NAME PROGRAM [FLAG...]
 start_cluster() {
-  local etcd_port=''
-  if serves_grpc "$(binary)"; then etcd_port=$((PORTS[$1] + GRPC_OFFSET)); fi
-  QUORATE_DIR=$DIR/$1 QUORATE_PORT=${PORTS[$1]} QUORATE_ETCD_PORT=$etcd_port "$ROOT/scripts/cluster.sh" up >&2
+  local etcd_port='' program=$2 flags="${QUORATE_FLAGS:-} ${*:3}"
+  if serves_grpc "$2"; then etcd_port=$((PORTS[$1] + GRPC_OFFSET)); fi
+  if [[ $MODE == counts ]]; then
+    program=$ROOT/benches/compare/callgrind.sh flags+=" $(flags_for_counts "$2")"
+  fi
+  COUNTED_PROGRAM=$2 QUORATE_BIN=$program QUORATE_FLAGS=$flags QUORATE_DIR=$DIR/$1 QUORATE_PORT=${PORTS[$1]} QUORATE_ETCD_PORT=$etcd_port \
+    "$ROOT/scripts/cluster.sh" up >&2
   PIDS[$1]=$(cat "$DIR/$1"/node[123].pid | paste --serial --delimiters ' ')
 }
 
 start_quorate() {
-  local flags="${QUORATE_FLAGS:-} ${WINDOW:+--cut-every $WINDOW}"
-  [[ $MODE != @(holds|full-filter) ]] || flags+=" --seal-journal-bytes $SHORT_JOURNAL"
-  QUORATE_BIN=${NODES:-$(binary)} QUORATE_FLAGS=$flags start_cluster quorate
+  local flags=()
+  [[ -z $WINDOW ]] || flags+=(--cut-every "$WINDOW")
+  [[ $MODE != @(holds|full-filter) ]] || flags+=(--seal-journal-bytes "$SHORT_JOURNAL")
+  start_cluster quorate "${NODES:-$(binary)}" "${flags[@]}"
   [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
 }
 
-# leader_quorate: whether there is a leader with a majority. The read succeeds only with both. It prints the endpoints of gRPC,
-# because `quorate bench` finds the leader by itself.
-leader_quorate() {
-  local status leader
-  status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' \
-    "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/kv/none")
+# leader_of_cluster NAME: prints the addresses for HTTP if there is a leader with a majority. The read succeeds only with both.
+leader_of_cluster() {
+  local first=http://127.0.0.1:$((PORTS[$1] + 1)) status leader
+  status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' "$first/v1/kv/none")
   [[ $status == 404 ]] || return 1
-  leader=$(curl --silent --max-time 2 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
-    leader_first "$(grpc_endpoint "$leader")" "$(grpc_endpoint 1)" "$(grpc_endpoint 2)" "$(grpc_endpoint 3)"
+  leader=$(curl --silent --max-time 2 "$first/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
+    leader_first 127.0.0.1:{$((PORTS[$1] + leader)),$((PORTS[$1] + 1)),$((PORTS[$1] + 2)),$((PORTS[$1] + 3))}
 }
+leader_quorate() { leader_of_cluster quorate; }
 term_of_quorate() { curl --silent --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .term; }
-grpc_endpoint() { printf '127.0.0.1:%d' "$((QUORATE_PORT + GRPC_OFFSET + $1))"; }
+
+# grpc_endpoints ENDPOINTS: prints the addresses for gRPC of the same nodes.
+grpc_endpoints() {
+  local endpoint
+  for endpoint in ${1//,/ }; do say "127.0.0.1:$((${endpoint#*:} + GRPC_OFFSET))"; done | paste --serial --delimiters ,
+}
+
+# bench_command CLUSTER TO ARGUMENT...: sets BENCH to a call of `quorate bench` for the leader or all nodes, which prints JSON.
+bench_command() {
+  BENCH=(env "QUORATE_ENDPOINTS=$(endpoints_of "$1")" "$(binary)" bench "${@:3}" --accounts "$ACCOUNTS" --timeout "${PEER_SECONDS}s" --json)
+  [[ $2 == all ]] || BENCH+=(--leader-only)
+  [[ $IDS == ascending ]] || BENCH+=(--random-ids)
+}
+
+# quorate_bench CLUSTER ARGUMENT...: runs `quorate bench`, which first creates the ledger and the accounts.
+quorate_bench() { bench_command "$1" leader "${@:2}" && "${BENCH[@]}"; }
 
 # metric_of CLUSTER NAME: prints the value of a metric, with a line for each node.
 metric_of() {
@@ -50,26 +70,22 @@ metric_of() {
   done
 }
 
-# fill_grpc ENDPOINTS WORKLOAD...: creates the keys if a workload uses gRPC.
-fill_grpc() { [[ ${*:2} != *grpc-* ]] || fill_etcd "$1"; }
-
-# fill_quorate ENDPOINTS WORKLOAD...: has little work, because `quorate bench` creates its own data before it measures.
-fill_quorate() {
-  fill_grpc "$@"
-  case $MODE in
-    # The same keys as in etcd.
-    idle) quorate_load quorate leader kv-get --keys "$KEYS" --value-bytes "$VALUE_BYTES" --ops 1 >/dev/null ;;
-    # These runs count all CPU time, which would include that for creating the accounts.
-    holds) quorate_load quorate leader transfer --ops 1 >/dev/null ;;
-    full-filter) fill_ids quorate ;;
-  esac
+# fill_cluster NAME ENDPOINTS WORKLOAD...: creates the keys and accounts that these workloads need.
+fill_cluster() {
+  local workloads=${*:3} leader=${2%%,*}
+  [[ $workloads != *@(kv-|idle)* ]] || fill_peer quorate "$leader"
+  [[ $workloads != *grpc-* ]] || fill_peer etcd "$(grpc_endpoints "$leader")"
+  [[ $workloads != *transfer* ]] || quorate_bench "$1" transfer --ops 1 >/dev/null
+  [[ $workloads != *payment* ]] || quorate_bench "$1" payment --ops 1 >/dev/null
+  [[ $MODE != full-filter ]] || fill_ids "$1"
 }
+fill_quorate() { fill_cluster quorate "$@"; }
 
-# --- Another version of Quorate. It gets its load from this version, as the other one does.
+# --- Another version of Quorate. It gets the same requests as this one.
 
 install_earlier() { VERSIONS[earlier]="earlier $("$EARLIER" --version)"; }
-start_earlier() { QUORATE_BIN=$EARLIER start_cluster earlier; }
-leader_earlier() { QUORATE_PORT=${PORTS[earlier]} leader_quorate; }
+start_earlier() { start_cluster earlier "$EARLIER"; }
+leader_earlier() { leader_of_cluster earlier; }
 
 # For each workload that the earlier version lacks, the message that says so.
 declare -A REFUSED=()
@@ -83,7 +99,7 @@ leave_out() {
 # try_payment WORKLOAD: leaves the workload out if the earlier version refuses one such payment.
 try_payment() {
   local report refusal
-  report=$(quorate_load earlier leader "$1" --ops 1 --batch 1) && return
+  report=$(quorate_bench earlier "$1" --ops 1 --batch 1) && return
   refusal=$(jq --raw-output '.errors | keys[] | select(test("^(400|404|405|422) "))' <<<"$report")
   [[ -n $refusal ]] || die "$1 fails with the earlier version, but is not refused"
   leave_out "$1" "answers $refusal"
@@ -91,14 +107,15 @@ try_payment() {
 
 # fill_earlier ENDPOINTS WORKLOAD...: old versions have no holds, no fees or no gRPC. They have all other workloads.
 fill_earlier() {
-  local workload
+  local workload own=()
   for workload in "${@:2}"; do
     case $workload in
       payment*) try_payment "$workload" ;;
       grpc-*) serves_grpc "$EARLIER" || leave_out "$workload" "has no port for clients of etcd" ;;
     esac
+    if applies "$workload" earlier; then own+=("$workload"); fi
   done
-  if serves_grpc "$EARLIER"; then fill_grpc "$@"; fi
+  fill_cluster earlier "$1" "${own[@]}"
 }
 
 # --- Continuous backups to the same disk.
@@ -107,25 +124,22 @@ install_backups() { VERSIONS[backups]="the same with backups"; }
 start_backups() {
   mkdir "$DIR/target"
   "$(binary)" backup new-key "$DIR/backup.key" >/dev/null 2>&1
-  QUORATE_BACKUP_TARGET=$DIR/target QUORATE_BACKUP_KEY_FILE=$DIR/backup.key start_cluster backups
+  QUORATE_BACKUP_TARGET=$DIR/target QUORATE_BACKUP_KEY_FILE=$DIR/backup.key start_cluster backups "${NODES:-$(binary)}"
 }
-leader_backups() { QUORATE_PORT=${PORTS[backups]} leader_quorate; }
-fill_backups() { :; }
+leader_backups() { leader_of_cluster backups; }
+fill_backups() { fill_cluster backups "$@"; }
 
 # --- A cluster that has given up its filter of ids.
 
 # fill_ids CLUSTER: posts more transfers than the smallest filter takes, and than two index flushes can leave in memory.
-fill_ids() { quorate_load "$1" leader transfer-batch --clients "$(clients_of transfer-batch)" --ops 620 >/dev/null; }
+fill_ids() { quorate_bench "$1" transfer-batch --clients "$(clients_of transfer-batch)" --ops 620 >/dev/null; }
 
 install_unfiltered() { VERSIONS[unfiltered]="the same with a full filter of ids"; }
-start_unfiltered() {
-  local flags="${QUORATE_FLAGS:-} --seal-journal-bytes $SHORT_JOURNAL --id-filter-bytes 8MiB"
-  QUORATE_BIN=${NODES:-$(binary)} QUORATE_FLAGS=$flags start_cluster unfiltered
-}
-leader_unfiltered() { QUORATE_PORT=${PORTS[unfiltered]} leader_quorate; }
+start_unfiltered() { start_cluster unfiltered "${NODES:-$(binary)}" --seal-journal-bytes "$SHORT_JOURNAL" --id-filter-bytes 8MiB; }
+leader_unfiltered() { leader_of_cluster unfiltered; }
 are_filters_full() { [[ $(metric_of unfiltered quorate_id_filter_full | paste --serial --delimiters ' ') == '1 1 1' ]]; }
 fill_unfiltered() {
-  fill_ids unfiltered
+  fill_cluster unfiltered "$@"
   wait_until "$PEER_SECONDS" are_filters_full || die "a node still has its filter of ids"
 }
 

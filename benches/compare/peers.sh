@@ -13,8 +13,8 @@ PEER_PORT=${QUORATE_BENCH_PORT:-17500}
 # shellcheck disable=SC2034  # read by bench.sh
 PEER_SECONDS=60
 
-# fill_peer NAME ENDPOINT: creates every key with the load generator.
-fill_peer() { "$PEERS" fill "$1" --endpoints "$2" --keys "$KEYS" --value-bytes "$VALUE_BYTES" --clients 64 >/dev/null; }
+# fill_peer PROTOCOL ENDPOINT: creates every key with the load generator.
+fill_peer() { "$PEERS" send fill --side "$1;$1;;0;$2" --requests "$KEYS" --value-bytes "$VALUE_BYTES"; }
 
 # leader_first LEADER ITEM...: prints the leader and then the other items, separated by commas.
 leader_first() {
@@ -83,9 +83,6 @@ has_member() { [[ $(curl --silent --max-time 2 --data '{}' "$1/v3/cluster/member
 stop_single_etcd() { [[ -z ${PIDS[etcd]:-} ]] || { kill "${PIDS[etcd]}" && wait "${PIDS[etcd]}"; } 2>/dev/null || true; }
 
 # --- ZooKeeper: forceSync is the default, and is also set explicitly.
-#
-# With the usual syncLimit of 10 s, nodes that were frozen for longer give up on each other and drop their clients. The old leader still
-# calls itself the leader for a moment, so a load could begin just before the election. The limit is therefore a day.
 
 ZK_CLIENTS=("127.0.0.1:$((PEER_PORT + 31))" "127.0.0.1:$((PEER_PORT + 32))" "127.0.0.1:$((PEER_PORT + 33))")
 
@@ -104,7 +101,7 @@ start_zookeeper() {
     mkdir --parents "$dir/data" "$dir/conf"
     printf '%s\n' "$node" >"$dir/data/myid"
     {
-      printf 'tickTime=2000\ninitLimit=10\nsyncLimit=43200\nmaxClientCnxns=0\nadmin.enableServer=false\n'
+      printf 'tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\nadmin.enableServer=false\n'
       printf 'dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\n' "$dir/data" "$((PEER_PORT + 30 + node))"
       printf '4lw.commands.whitelist=srvr\n'
       for other in 1 2 3; do
@@ -178,9 +175,6 @@ checkpoint_timeout = 15min
 wal_level = replica
 fsync = on
 synchronous_commit = on
-# The benchmark freezes the servers for minutes. They would then drop their connections, and commits would wait for new ones.
-wal_sender_timeout = 0
-wal_receiver_timeout = 0
 C
   pg_start 1
   for node in 2 3; do

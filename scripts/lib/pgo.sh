@@ -48,19 +48,19 @@ ask() {
     QUORATE_ENDPOINTS="http://127.0.0.1:$((PORT + 1)),http://127.0.0.1:$((PORT + 2)),http://127.0.0.1:$((PORT + 3))" "$BUILT" "$@"
 }
 load() { ask bench "$@" >/dev/null; }
+load_grpc() { "$PEERS" send --side "quorate;etcd;;0;127.0.0.1:$((PORT + 11)),127.0.0.1:$((PORT + 12))" "$@"; }
 has_period() { compgen -G "$WORK/cluster/node1/periods/*/*" >/dev/null; }
 
 # train: the compiler favours the code with the highest counts, so the batches must not outnumber the single requests.
 train() {
-  local level workload
+  local level
   cluster up
   load kv-put --leader-only --ops 80000
   load kv-put --leader-only --ops 10000 --clients 1
   load kv-put --ops 10000
   for level in leader lease follower; do load kv-get --leader-only --ops 40000 --consistency "$level"; done
-  for workload in kv-put kv-get-leader; do
-    "$PEERS" load etcd "$workload" --endpoints "127.0.0.1:$((PORT + 11)),127.0.0.1:$((PORT + 12))" --seconds 2 >/dev/null
-  done
+  load_grpc put --requests 20000
+  load_grpc get-leader --requests 40000
   load transfer --leader-only --ops 60000
   load transfer-batch --leader-only --clients 2 --ops 10
   load transfer-batch --leader-only --clients 2 --ops 2 --metadata

@@ -6,8 +6,7 @@ use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::drive::{Event, Protocol, broken};
-use crate::options::Options;
+use crate::protocol::{Event, Protocol, broken};
 
 const REQUEST: &[u8] = b"GET /v1/kv/key HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n";
 /// End of the head of a request or an answer.
@@ -46,13 +45,6 @@ async fn answer_all(mut stream: TcpStream, answer: Vec<u8>) -> io::Result<()> {
 #[derive(Debug, Default)]
 pub(crate) struct Bare {
     is_open: bool,
-}
-
-impl Bare {
-    /// A connection, whatever its number is.
-    pub(crate) fn new(_: &Options, _: &str, _: usize) -> Bare {
-        Bare::default()
-    }
 }
 
 impl Protocol for Bare {

@@ -1,88 +1,139 @@
-//! The processor time that servers use for the requests of a measurement.
-//!
-//! A load program first creates its data and warms up, and measures at the end of its run. The time of the servers is therefore
-//! recorded during the whole run, and only the last seconds count.
+//! CPU time, from the clocks of the processes.
 
-use std::collections::VecDeque;
-use std::io::{self, Read};
-use std::sync::mpsc;
+use std::fs;
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
+use anyhow::{Context, Result};
+use nix::time::clock_getcpuclockid;
+use nix::unistd::{Pid, getpid};
 
-use crate::drive::broken;
-
-/// Interval between two readings of the processor time.
-const INTERVAL: Duration = Duration::from_millis(50);
 /// Clock ticks a second in `/proc`, on every Linux system.
 const TICKS: f64 = 100.0;
+/// Time for which servers must be quiet to count as idle.
+const QUIET: Duration = Duration::from_millis(300);
+/// Longest wait for idle servers.
+const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Reads the report of a load program from standard input and adds `cpu_us`, the processor time of the servers for each item. `args` are
-/// the number of measured seconds and the process ids of the servers. Their child processes count, too.
-///
-/// # Errors
-/// If the input is no report.
-pub(crate) fn add(args: &[String]) -> io::Result<String> {
-    let numbers: Vec<u32> = args
-        .iter()
-        .map(|arg| arg.parse().map_err(io::Error::other))
-        .collect::<io::Result<_>>()?;
-    let (&seconds, servers) = numbers
-        .split_first()
-        .ok_or_else(|| broken("the number of seconds is missing"))?;
-    let (done, report) = mpsc::channel();
-    std::thread::spawn(move || {
-        let mut text = String::new();
-        let read = io::stdin().read_to_string(&mut text);
-        done.send(read.map(|_| text))
-    });
-    let window = Duration::from_secs(seconds.into());
-    let mut readings = VecDeque::new();
-    let text = loop {
-        let now = Instant::now();
-        let used = servers.iter().map(|&server| ticks(server)).sum::<u64>();
-        // A child that ends during a reading is missing in it, until its parent has its time.
-        if readings.back().is_none_or(|&(_, before)| used >= before) {
-            readings.push_back((now, used));
-        }
-        // One reading before the window remains.
-        while readings.get(1).is_some_and(|(at, _)| now - *at >= window) {
-            readings.pop_front();
-        }
-        match report.recv_timeout(INTERVAL) {
-            Err(mpsc::RecvTimeoutError::Timeout) => {}
-            ended => break ended.map_err(io::Error::other)??,
-        }
-    };
-    let mut report: Value = serde_json::from_str(&text)?;
-    let items = report["items_per_s"]
-        .as_f64()
-        .filter(|items| *items > 0.0)
-        .ok_or_else(|| broken("no request succeeded"))?;
-    // A measurement of a number of requests can be shorter than the window.
-    let measured = report["seconds"].as_f64().unwrap_or(f64::INFINITY);
-    let is_earlier = |(at, _): &(Instant, u64)| at.elapsed().as_secs_f64() >= measured;
-    while readings.len() > 2 && is_earlier(&readings[1]) {
-        readings.pop_front();
-    }
-    if let (Some((from, before)), Some((to, after))) = (readings.front(), readings.back()) {
-        let used = (after - before) as f64 / TICKS / (*to - *from).as_secs_f64();
-        report["cpu_us"] = (used / items * 1e6).into();
-    }
-    Ok(format!("{report}\n"))
+/// The processes of a system. Their children count too.
+#[derive(Clone, Debug)]
+pub(crate) struct Servers {
+    pub(crate) pids: Vec<i32>,
+    /// The cores that they use without clients. This differs too much between systems and machines
+    /// for a fixed limit.
+    pub(crate) idle_cores: f64,
 }
 
-/// Returns the processor time of a process and its children in clock ticks, or 0 if it has ended.
-fn ticks(process: u32) -> u64 {
-    let read = |file: &str| std::fs::read_to_string(format!("/proc/{process}/{file}"));
-    let stat = read("stat").unwrap_or_default();
+/// Returns the CPU time of a process and its children, in seconds.
+fn seconds_of(pid: i32) -> Result<f64> {
+    let own = Duration::from(clock_getcpuclockid(Pid::from_raw(pid))?.now()?);
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     // The name of the program is in brackets and may contain spaces.
-    let fields = stat.rsplit_once(") ").map_or("", |(_, fields)| fields);
-    let own = fields.split(' ').skip(11).take(4);
-    let own = own
-        .filter_map(|field| field.parse::<u64>().ok())
-        .sum::<u64>();
-    let children = read(&format!("task/{process}/children")).unwrap_or_default();
-    let children = children.split_whitespace().filter_map(|id| id.parse().ok());
-    own + children.map(ticks).sum::<u64>()
+    let (_, fields) = stat.rsplit_once(") ").context("no name in /proc")?;
+    let ended_children = fields.split(' ').skip(13).take(2).map(str::parse::<f64>);
+    let ended_children = ended_children.sum::<Result<f64, _>>()? / TICKS;
+    let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))?;
+    // A child can end meanwhile.
+    let children = children
+        .split_whitespace()
+        .filter_map(|id| seconds_of(id.parse().ok()?).ok());
+    Ok(own.as_secs_f64() + ended_children + children.sum::<f64>())
+}
+
+fn seconds_of_all(pids: &[i32]) -> Result<f64> {
+    let of =
+        |&pid: &i32| seconds_of(pid).with_context(|| format!("reading the clock of process {pid}"));
+    pids.iter().map(of).sum()
+}
+
+/// Returns the cores that these processes use in the next moment.
+fn cores_of(pids: &[i32], length: Duration) -> Result<f64> {
+    let (before, begun) = (seconds_of_all(pids)?, Instant::now());
+    sleep(length);
+    Ok((seconds_of_all(pids)? - before) / begun.elapsed().as_secs_f64())
+}
+
+/// Returns the cores that processes without clients use. It takes the quietest of three seconds,
+/// because their start may have left work.
+pub(crate) fn idle_cores(pids: &[i32]) -> Result<f64> {
+    let second = || cores_of(pids, Duration::from_secs(1));
+    Ok(second()?.min(second()?).min(second()?))
+}
+
+/// Waits until the work that a load has left is done, such as compactions.
+pub(crate) fn wait_until_idle(systems: &[&Servers]) -> Result<()> {
+    let pids: Vec<i32> = systems.iter().flat_map(|each| each.pids.clone()).collect();
+    let base: f64 = systems.iter().map(|each| each.idle_cores).sum();
+    let begun = Instant::now();
+    // The margin covers periodic work, which falls unevenly into such short times.
+    while cores_of(&pids, QUIET)? > base * 1.5 + 0.05 {
+        if begun.elapsed() > PATIENCE {
+            eprintln!("peers: the servers are still busy, so some of their CPU time is missing");
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the CPU time of the whole machine in seconds, with the time that a hypervisor took.
+fn machine_seconds() -> Result<f64> {
+    const BUSY_COLUMNS: [usize; 6] = [1, 2, 3, 6, 7, 8];
+    let stat = fs::read_to_string("/proc/stat")?;
+    let columns = stat.split_whitespace().enumerate().take(9);
+    let busy = columns.filter(|(column, _)| BUSY_COLUMNS.contains(column));
+    let ticks = busy.map(|(_, ticks)| ticks.parse::<f64>());
+    Ok(ticks.sum::<Result<f64, _>>()? / TICKS)
+}
+
+/// All clocks at one moment, in seconds.
+#[derive(Debug)]
+pub(crate) struct Clocks {
+    at: Instant,
+    systems: Vec<f64>,
+    generator: f64,
+    machine: f64,
+}
+
+/// The CPU time between two readings of the clocks.
+#[derive(Debug)]
+pub(crate) struct Usage {
+    pub(crate) elapsed: Duration,
+    /// Seconds for each system.
+    pub(crate) systems: Vec<f64>,
+    /// The cores that other programs used.
+    pub(crate) other_cores: f64,
+}
+
+impl Clocks {
+    pub(crate) fn read(systems: &[&Servers]) -> Result<Clocks> {
+        let each = systems.iter().map(|each| seconds_of_all(&each.pids));
+        Ok(Clocks {
+            at: Instant::now(),
+            systems: each.collect::<Result<_>>()?,
+            generator: seconds_of(getpid().as_raw())?,
+            machine: machine_seconds()?,
+        })
+    }
+
+    pub(crate) fn since(&self, before: &Clocks) -> Usage {
+        let elapsed = self.at - before.at;
+        let pairs = self.systems.iter().zip(&before.systems);
+        let systems: Vec<f64> = pairs.map(|(now, before)| now - before).collect();
+        let ours = systems.iter().sum::<f64>() + self.generator - before.generator;
+        let other = (self.machine - before.machine - ours).max(0.0);
+        Usage {
+            elapsed,
+            systems,
+            other_cores: other / elapsed.as_secs_f64(),
+        }
+    }
+}
+
+impl Usage {
+    /// Returns the CPU time of the system at `place`, without its base load while it had no clients.
+    /// Otherwise its cost would grow with the number of systems that take turns.
+    pub(crate) fn for_load(&self, place: usize, servers: &Servers, loaded: Duration) -> f64 {
+        let unloaded = self.elapsed.saturating_sub(loaded);
+        self.systems[place] - servers.idle_cores * unloaded.as_secs_f64()
+    }
 }

@@ -1,223 +1,265 @@
 //! The closed loop: every client sends a request, waits for its answer and sends the next.
-//!
-//! A [`Protocol`] knows bytes only; what is read and written when, and what is counted, is decided here, alike for all.
 
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
+use anyhow::{Context, Result};
+use futures_util::future::try_join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
 
-use crate::options::{Options, Workload};
+use crate::bare::Bare;
+use crate::disk::Disk;
+use crate::etcd::Etcd;
+use crate::options::Options;
+use crate::postgres::Postgres;
+use crate::protocol::{Event, Protocol};
+use crate::quorate::Quorate;
+use crate::side::{Side, System};
+use crate::zookeeper::Zookeeper;
 
-/// One connection's side of a protocol. Several clients may share it: each has a slot, with one request under way.
-pub(crate) trait Protocol {
-    /// Appends what opens the connection.
-    fn open(&mut self, out: &mut Vec<u8>);
+/// Pause of a connection after a failed request, so that refusals do not become the load.
+const PAUSE: Duration = Duration::from_millis(20);
+/// Time after which a turn counts as stuck, beyond its planned length.
+const PATIENCE: Duration = Duration::from_secs(300);
 
-    /// Appends the next request of `slot`; `number` is the key to make, for [`Workload::Fill`].
-    ///
-    /// # Errors
-    /// If the connection cannot take it.
-    fn request(&mut self, slot: usize, number: u64, out: &mut Vec<u8>) -> io::Result<()>;
-
-    /// Takes whole messages off the front of `input` and says how many bytes that were. Appends what must be said in
-    /// return to `out`, and what was found to `events`.
-    ///
-    /// # Errors
-    /// If the other side does not speak the protocol.
-    fn take(
-        &mut self,
-        input: &[u8],
-        out: &mut Vec<u8>,
-        events: &mut Vec<Event>,
-    ) -> io::Result<usize>;
+/// When the clients stop sending. A turn ends with the last answer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Limit {
+    Requests(u64),
+    Time(Duration),
 }
 
-/// What came from the server.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Event {
-    /// Requests may be sent.
-    Ready,
-    /// The request of a slot has its answer: nothing, or why it failed.
-    Answer(usize, Option<String>),
-}
-
-/// A message that is not as the protocol wants it.
-pub(crate) fn broken(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what)
-}
-
-#[derive(Debug)]
-struct Plan {
-    options: Options,
-    from: Instant,
-    until: Instant,
-    /// The next key to make.
-    next: AtomicU64,
-}
-
-impl Plan {
-    fn new(options: &Options) -> Plan {
-        let from = Instant::now() + Duration::from_secs(options.warmup_seconds);
-        Plan {
-            options: options.clone(),
-            from,
-            until: from + Duration::from_secs(options.seconds),
-            next: AtomicU64::new(0),
-        }
-    }
-
-    /// The number of the next request, if there is to be one.
-    fn next(&self) -> Option<u64> {
-        let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let goes_on = match self.options.workload {
-            Workload::Fill => number < self.options.keys,
-            _ => Instant::now() < self.until,
-        };
-        goes_on.then_some(number)
-    }
-}
-
+/// The outcome of one or more turns.
 #[derive(Debug, Default)]
-struct Tally {
-    micros: Vec<u32>,
-    errors: BTreeMap<String, u64>,
-}
-
-/// Runs the load and reports it.
-///
-/// # Errors
-/// If a connection fails or the other side breaks the protocol.
-pub(crate) async fn run<P, F>(options: &Options, protocol: F) -> io::Result<Value>
-where
-    P: Protocol + 'static,
-    F: Fn(&Options, &str, usize) -> P,
-{
-    let plan = Arc::new(Plan::new(options));
-    let local = tokio::task::LocalSet::new();
-    let connections: Vec<_> = (0..options.connections)
-        .map(|number| {
-            let endpoint = options.endpoints[number % options.endpoints.len()].clone();
-            let spare = usize::from(number < options.clients % options.connections);
-            let slots = options.clients / options.connections + spare;
-            let protocol = protocol(options, &endpoint, number);
-            local.spawn_local(connection(plan.clone(), endpoint, protocol, slots))
-        })
-        .collect();
-    let mut all = Tally::default();
-    local
-        .run_until(async {
-            for connection in connections {
-                let tally = connection.await.map_err(io::Error::other)??;
-                all.micros.extend(tally.micros);
-                for (kind, count) in tally.errors {
-                    *all.errors.entry(kind).or_default() += count;
-                }
-            }
-            Ok::<_, io::Error>(())
-        })
-        .await?;
-    let expected = options.workload == Workload::Fill && !all.errors.is_empty();
-    if expected {
-        return Err(io::Error::other(format!("filling: {:?}", all.errors)));
-    }
-    Ok(report(options, all))
-}
-
-/// Runs the load of one client that calls `request` with the number of each request.
-///
-/// # Errors
-/// If a request fails.
-pub(crate) fn run_blocking(
-    options: &Options,
-    request: impl Fn(u64) -> io::Result<()>,
-) -> io::Result<Value> {
-    let (plan, mut tally) = (Plan::new(options), Tally::default());
-    while let Some(number) = plan.next() {
-        let begun = Instant::now();
-        request(number)?;
-        tally.count(&plan, begun, Instant::now(), None);
-    }
-    Ok(report(options, tally))
-}
-
-async fn connection<P: Protocol>(
-    plan: Arc<Plan>,
-    endpoint: String,
-    mut protocol: P,
-    slots: usize,
-) -> io::Result<Tally> {
-    let mut stream = TcpStream::connect(&endpoint).await?;
-    stream.set_nodelay(true)?;
-    let (mut input, mut out, mut events) = (Vec::with_capacity(64 << 10), Vec::new(), Vec::new());
-    let mut begun = vec![Instant::now(); slots];
-    let mut busy = slots;
-    let mut tally = Tally::default();
-    protocol.open(&mut out);
-    while busy > 0 {
-        if !out.is_empty() {
-            stream.write_all(&out).await?;
-            out.clear();
-        }
-        if stream.read_buf(&mut input).await? == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        let taken = protocol.take(&input, &mut out, &mut events)?;
-        input.drain(..taken);
-        let now = Instant::now();
-        for event in events.drain(..) {
-            let freed = match event {
-                Event::Ready => 0..slots,
-                Event::Answer(slot, why) => {
-                    tally.count(&plan, begun[slot], now, why);
-                    slot..slot + 1
-                }
-            };
-            for slot in freed {
-                match plan.next() {
-                    Some(number) => protocol.request(slot, number, &mut out)?,
-                    None => busy -= 1,
-                }
-                begun[slot] = now;
-            }
-        }
-    }
-    Ok(tally)
+pub(crate) struct Tally {
+    pub(crate) elapsed: Duration,
+    /// The latency of each request that succeeded.
+    pub(crate) latencies: Vec<Duration>,
+    /// The number of failed requests for each reason.
+    pub(crate) errors: BTreeMap<String, u64>,
 }
 
 impl Tally {
-    fn count(&mut self, plan: &Plan, begun: Instant, ended: Instant, why: Option<String>) {
-        if let Some(why) = why {
-            *self.errors.entry(why).or_default() += 1;
-        } else if (plan.from..=plan.until).contains(&ended) {
-            // A request that is under way at the start makes up for one at the end.
-            let micros = (ended - begun).as_micros();
-            self.micros.push(u32::try_from(micros).unwrap_or(u32::MAX));
+    /// Returns the successful requests per second.
+    pub(crate) fn rate(&self) -> f64 {
+        self.latencies.len() as f64 / self.elapsed.as_secs_f64()
+    }
+}
+
+/// What the clients share during a turn.
+struct Turn<'a> {
+    limit: Limit,
+    begun: Instant,
+    first: u64,
+    sent: Cell<u64>,
+    tally: RefCell<&'a mut Tally>,
+}
+
+impl Turn<'_> {
+    /// Returns the number of the next request, if there is to be one.
+    fn next(&self) -> Option<u64> {
+        let goes_on = match self.limit {
+            Limit::Requests(count) => self.sent.get() < count,
+            Limit::Time(length) => self.begun.elapsed() < length,
+        };
+        goes_on.then(|| self.first + self.sent.replace(self.sent.get() + 1))
+    }
+
+    fn count(&self, latency: Duration, error: Option<String>) {
+        let mut tally = self.tally.borrow_mut();
+        match error {
+            Some(error) => *tally.errors.entry(error).or_default() += 1,
+            None => tally.latencies.push(latency),
         }
     }
 }
 
-fn report(options: &Options, mut tally: Tally) -> Value {
-    let all = &mut tally.micros;
-    all.sort_unstable();
-    let at = |quantile: f64| match all.len() {
-        0 => 0,
-        n => all[((n - 1) as f64 * quantile) as usize],
+enum Target {
+    Servers(Vec<Connection>),
+    Disk(Disk),
+}
+
+/// The clients of one side. Their connections stay open between turns.
+pub(crate) struct Clients<'a> {
+    pub(crate) side: &'a Side,
+    options: &'a Options,
+    target: Target,
+    sent: u64,
+}
+
+impl<'a> Clients<'a> {
+    pub(crate) async fn connect(side: &'a Side, options: &'a Options) -> Result<Clients<'a>> {
+        Ok(Clients {
+            side,
+            options,
+            target: open(side, options).await?,
+            sent: 0,
+        })
+    }
+
+    /// Replaces all connections, because servers drop those that were silent for long.
+    pub(crate) async fn reconnect(&mut self) -> Result<()> {
+        self.target = open(self.side, self.options).await?;
+        Ok(())
+    }
+
+    /// Runs a turn, and adds its outcome to `tally`.
+    pub(crate) async fn turn(&mut self, limit: Limit, tally: &mut Tally) -> Result<()> {
+        let turn = Turn {
+            limit,
+            begun: Instant::now(),
+            first: self.sent,
+            sent: Cell::new(0),
+            tally: RefCell::new(tally),
+        };
+        let patience = match limit {
+            Limit::Requests(_) => PATIENCE,
+            Limit::Time(length) => PATIENCE + length,
+        };
+        let name = &self.side.name;
+        timeout(patience, self.target.run(&turn))
+            .await
+            .with_context(|| format!("{name} does not answer"))?
+            .with_context(|| format!("asking {name}"))?;
+        self.sent += turn.sent.get();
+        turn.tally.into_inner().elapsed += turn.begun.elapsed();
+        Ok(())
+    }
+}
+
+async fn open(side: &Side, options: &Options) -> Result<Target> {
+    let count = match side.system {
+        System::Etcd => options.connections.min(options.clients),
+        _ => options.clients,
     };
-    let per_second = all.len() as f64 / options.seconds as f64;
-    json!({
-        "workload": options.name,
-        "clients": options.clients,
-        "seconds": options.seconds,
-        "ops": all.len(),
-        "ops_per_s": per_second,
-        "items_per_s": per_second * options.items() as f64,
-        "latency_us": { "p50": at(0.5), "p90": at(0.9), "p99": at(0.99), "p99.9": at(0.999), "max": at(1.0) },
-        "errors": tally.errors,
-    })
+    let mut connections = Vec::new();
+    for (number, endpoint) in (0..count).zip(side.endpoints.iter().cycle()) {
+        let context = || format!("opening {endpoint} of {}", side.name);
+        let protocol: Box<dyn Protocol> = match side.system {
+            System::Disk => {
+                let disk = Disk::create(endpoint, options.value_bytes);
+                return disk.map(Target::Disk).with_context(context);
+            }
+            System::Quorate => Box::new(Quorate::new(options, endpoint, number)),
+            System::Bare => Box::new(Bare::default()),
+            System::Etcd => Box::new(Etcd::new(options, endpoint, number)),
+            System::Zookeeper => Box::new(Zookeeper::new(options, number)),
+            System::Postgres => Box::new(Postgres::new(options, number)),
+        };
+        let slots = options.clients / count + usize::from(number < options.clients % count);
+        let opened = timeout(PATIENCE, Connection::open(endpoint, protocol, slots)).await;
+        connections.push(opened.with_context(context)?.with_context(context)?);
+    }
+    Ok(Target::Servers(connections))
+}
+
+impl Target {
+    async fn run(&mut self, turn: &Turn<'_>) -> io::Result<()> {
+        match self {
+            Target::Servers(connections) => {
+                try_join_all(connections.iter_mut().map(|each| each.run(turn))).await?;
+            }
+            Target::Disk(disk) => {
+                while let Some(number) = turn.next() {
+                    let begun = Instant::now();
+                    disk.write(number)?;
+                    turn.count(begun.elapsed(), None);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+struct Connection {
+    stream: TcpStream,
+    endpoint: String,
+    protocol: Box<dyn Protocol>,
+    /// For each slot, when its request was made.
+    begun: Vec<Instant>,
+    input: Vec<u8>,
+    out: Vec<u8>,
+    events: Vec<Event>,
+}
+
+async fn connect(endpoint: &str) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(endpoint).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+impl Connection {
+    async fn open(
+        endpoint: &str,
+        protocol: Box<dyn Protocol>,
+        slots: usize,
+    ) -> io::Result<Connection> {
+        let mut connection = Connection {
+            stream: connect(endpoint).await?,
+            endpoint: endpoint.to_owned(),
+            protocol,
+            begun: vec![Instant::now(); slots],
+            input: Vec::with_capacity(64 << 10),
+            out: Vec::new(),
+            events: Vec::new(),
+        };
+        connection.protocol.open(&mut connection.out);
+        // A protocol without a greeting is ready at once.
+        if !connection.out.is_empty() {
+            while !connection.events.contains(&Event::Ready) {
+                connection.exchange().await?;
+            }
+            connection.events.clear();
+        }
+        Ok(connection)
+    }
+
+    /// Sends what is waiting, and reads once.
+    async fn exchange(&mut self) -> io::Result<()> {
+        self.stream.write_all(&self.out).await?;
+        self.out.clear();
+        if self.stream.read_buf(&mut self.input).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        let taken = self
+            .protocol
+            .take(&self.input, &mut self.out, &mut self.events)?;
+        self.input.drain(..taken);
+        Ok(())
+    }
+
+    async fn run(&mut self, turn: &Turn<'_>) -> io::Result<()> {
+        let mut free: Vec<usize> = (0..self.begun.len()).collect();
+        loop {
+            while let Some(&slot) = free.last()
+                && let Some(number) = turn.next()
+            {
+                free.pop();
+                self.begun[slot] = Instant::now();
+                self.protocol.request(slot, number, &mut self.out)?;
+            }
+            if free.len() == self.begun.len() {
+                return Ok(());
+            }
+            self.exchange().await?;
+            let now = Instant::now();
+            for event in self.events.drain(..) {
+                match event {
+                    Event::Answer(slot, error) => {
+                        if error.is_some() {
+                            sleep(PAUSE).await;
+                        }
+                        turn.count(now - self.begun[slot], error);
+                        free.push(slot);
+                    }
+                    Event::Closed => self.stream = connect(&self.endpoint).await?,
+                    Event::Ready => {}
+                }
+            }
+        }
+    }
 }

@@ -6,8 +6,8 @@
 
 use std::io;
 
-use crate::drive::{Event, Protocol, broken};
 use crate::options::{Options, Random, Workload};
+use crate::protocol::{Event, Protocol, broken};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const DATA: u8 = 0;

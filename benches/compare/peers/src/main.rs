@@ -1,10 +1,12 @@
-//! `peers load`: closed-loop load for systems to compare Quorate with. `peers cpu`: the processor time
-//! of the servers. `peers table`: what the runs of both amount to. `peers check`: whether a request costs more than before.
+//! The load generator of `scripts/bench.sh`, and its statistics. `benches/README.md` has the method.
 //!
-//! The generator shares its machine with the servers, so it is as lean as `quorate bench`: one thread, requests written
-//! straight into bytes in each system's native protocol, connections kept. Output has the shape of `quorate bench --json`.
+//! The generator shares its machine with the servers, so it is lean: one thread, requests written
+//! straight into bytes in each system's native protocol, connections kept.
 
 mod bare;
+mod callgrind;
+mod check;
+mod counted;
 mod cpu;
 mod disk;
 mod drive;
@@ -12,68 +14,121 @@ mod etcd;
 mod options;
 mod payments;
 mod postgres;
+mod protocol;
+mod quorate;
+mod runs;
+mod side;
+mod stats;
 mod table;
+mod timed;
 mod zookeeper;
 
-use std::io;
 use std::process::ExitCode;
 
-use options::{Options, System};
+use anyhow::{Result, ensure};
+use clap::Parser;
 
-const USAGE: &str = "usage:
-  peers serve PORT
-  peers load bare|etcd|zookeeper|postgres WORKLOAD --endpoints HOST:PORT,... [--clients N] [--connections N] [--seconds N]
-    [--warmup-seconds N] [--keys N] [--accounts N] [--value-bytes N] [--batch N] [--ids ascending|random]
-  peers load disk kv-put --endpoints NEW-FILE --clients 1 [--seconds N] [--warmup-seconds N] [--value-bytes N]
-  peers fill etcd|zookeeper|postgres --endpoints HOST:PORT,... [--keys N] [--value-bytes N]
-  peers cpu SECONDS PID... <REPORT
-  peers table FILE [--json [CONDITIONS]]
-  peers check FILE COST_MAX
-workloads: kv-put, kv-get-leader, kv-get-follower, transfer, transfer-batch, payment, payment-batch";
+use drive::{Clients, Limit, Tally};
+use options::Options;
+use side::{FORM, Side};
 
-fn main() -> ExitCode {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    match run(&args) {
-        Ok(text) => {
-            print!("{text}");
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("peers: {error}");
-            ExitCode::FAILURE
-        }
-    }
+/// The load generator of scripts/bench.sh.
+#[derive(Debug, Parser)]
+enum Command {
+    /// Answer every request over HTTP with the same bytes.
+    Serve {
+        port: u16,
+    },
+    /// Send requests without measuring them. Fails if one of them does.
+    Send {
+        /// The system to ask.
+        #[arg(long, value_name = FORM)]
+        side: Side,
+        /// Number of requests.
+        #[arg(long)]
+        requests: u64,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Print the cores that processes use while they have no clients.
+    IdleCores {
+        pids: Vec<i32>,
+    },
+    /// Measure systems in short turns.
+    Turns {
+        #[command(flatten)]
+        plan: timed::Plan,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Measure one system under load without a pause.
+    Sustain {
+        #[command(flatten)]
+        plan: timed::Plan,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Measure the CPU time of systems without clients.
+    Idle(timed::Plan),
+    /// Count instructions, system calls and written bytes of clusters under callgrind.
+    Count {
+        #[command(flatten)]
+        count: counted::Count,
+        #[command(flatten)]
+        options: Options,
+    },
+    Record(timed::Record),
+    Table(table::Table),
+    Check(check::Check),
 }
 
-fn run(args: &[String]) -> io::Result<String> {
-    match args.first().map(String::as_str) {
-        Some("load" | "fill") => {
-            let options = Options::parse(args)?;
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()?;
-            let report = runtime.block_on(async {
-                match options.system {
-                    System::Bare => drive::run(&options, bare::Bare::new).await,
-                    System::Disk => disk::run(&options),
-                    System::Etcd => drive::run(&options, etcd::Etcd::new).await,
-                    System::Zookeeper => drive::run(&options, zookeeper::Zookeeper::new).await,
-                    System::Postgres => drive::run(&options, postgres::Postgres::new).await,
-                }
-            })?;
-            Ok(format!("{report}\n"))
+fn main() -> ExitCode {
+    let command = Command::parse();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    let outcome = runtime
+        .map_err(Into::into)
+        .and_then(|runtime| runtime.block_on(run(command)));
+    outcome.unwrap_or_else(|error| {
+        eprintln!("peers: {error:#}");
+        ExitCode::FAILURE
+    })
+}
+
+async fn run(command: Command) -> Result<ExitCode> {
+    match command {
+        Command::Serve { port } => bare::serve(port).await?,
+        Command::Send {
+            side,
+            requests,
+            options,
+        } => send(&side, requests, &options).await?,
+        Command::IdleCores { pids } => println!("{}", cpu::idle_cores(&pids)?),
+        Command::Turns { plan, options } => plan.turns(&options).await?,
+        Command::Sustain { plan, options } => plan.sustain(&options).await?,
+        Command::Idle(plan) => plan.idle()?,
+        Command::Count { count, options } => count.run(&options).await?,
+        Command::Record(record) => record.run()?,
+        Command::Table(table) => table.run()?,
+        Command::Check(check) => {
+            if !check.run()? {
+                return Ok(ExitCode::FAILURE);
+            }
         }
-        Some("serve") => {
-            let port = args.get(1).and_then(|port| port.parse().ok());
-            let port = port.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, USAGE))?;
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()?;
-            runtime.block_on(bare::serve(port)).map(|()| String::new())
-        }
-        Some("cpu") => cpu::add(&args[1..]),
-        Some("table") => table::print(&args[1..]),
-        Some("check") => table::check(&args[1..]),
-        _ => Err(io::Error::new(io::ErrorKind::InvalidInput, USAGE)),
     }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn send(side: &Side, requests: u64, options: &Options) -> Result<()> {
+    let mut tally = Tally::default();
+    let mut clients = Clients::connect(side, options).await?;
+    clients.turn(Limit::Requests(requests), &mut tally).await?;
+    ensure!(
+        tally.errors.is_empty(),
+        "requests to {} failed: {:?}",
+        side.name,
+        tally.errors
+    );
+    Ok(())
 }

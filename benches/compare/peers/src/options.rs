@@ -1,24 +1,10 @@
-//! The command line, and what it asks for.
+//! The requests of a measurement, which are the same for all its sides.
 
-use std::io;
-
-/// Whom to load.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum System {
-    /// A server that only answers, over HTTP.
-    Bare,
-    /// A file that is written and synced.
-    Disk,
-    /// Over gRPC.
-    Etcd,
-    /// Over its own protocol.
-    Zookeeper,
-    /// Over its own protocol, with prepared statements.
-    Postgres,
-}
+use clap::builder::RangedU64ValueParser;
+use clap::{Args, ValueEnum};
 
 /// One request's work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Workload {
     /// Make key number N; the setup of the others.
     Fill,
@@ -26,6 +12,8 @@ pub(crate) enum Workload {
     Put,
     /// Read a random key, seeing every write acknowledged before.
     GetLeader,
+    /// The same under the lease of the leader. Only Quorate has it.
+    GetLease,
     /// Read a random key as the asked node has it.
     GetFollower,
     /// One transfer between random accounts.
@@ -38,138 +26,66 @@ pub(crate) enum Workload {
     PaymentBatch,
 }
 
-/// What was asked for on the command line.
-#[derive(Clone, Debug)]
-pub(crate) struct Options {
-    pub(crate) system: System,
-    pub(crate) workload: Workload,
-    /// Name of the workload, as given.
-    pub(crate) name: String,
-    pub(crate) endpoints: Vec<String>,
-    /// Requests under way at once.
-    pub(crate) clients: usize,
-    /// Connections that the clients share, where the protocol has a way to.
-    pub(crate) connections: usize,
-    pub(crate) seconds: u64,
-    pub(crate) warmup_seconds: u64,
-    pub(crate) keys: u64,
-    pub(crate) accounts: u64,
-    pub(crate) value_bytes: usize,
-    /// Transfers or payments in a batch.
-    pub(crate) batch: usize,
-    /// Whether the ids of payments have no order.
-    pub(crate) random_ids: bool,
+impl Workload {
+    pub(crate) fn is_read(self) -> bool {
+        matches!(self, Self::GetLeader | Self::GetLease | Self::GetFollower)
+    }
 }
 
-fn bad(what: String) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, what)
+/// The order of the ids of transfers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum IdOrder {
+    /// The ids of each client ascend.
+    Ascending,
+    /// The ids have no order, like UUIDs.
+    Random,
+}
+
+/// See the module.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Options {
+    pub(crate) workload: Workload,
+    /// Requests under way at once.
+    #[arg(long, default_value_t = 64, value_parser = at_least::<usize>(1))]
+    pub(crate) clients: usize,
+    /// Connections that the clients share over gRPC.
+    #[arg(long, default_value_t = 64, value_parser = at_least::<usize>(1))]
+    pub(crate) connections: usize,
+    /// Number of keys.
+    #[arg(long, default_value_t = 10_000, value_parser = at_least::<u64>(1))]
+    pub(crate) keys: u64,
+    /// Number of accounts.
+    #[arg(long, default_value_t = 10_000, value_parser = at_least::<u64>(2))]
+    pub(crate) accounts: u64,
+    /// Size of a value.
+    #[arg(long, default_value_t = 256, value_parser = at_least::<usize>(1))]
+    pub(crate) value_bytes: usize,
+    /// Transfers or payments in a batch.
+    #[arg(long, default_value_t = 8190, value_parser = at_least::<usize>(1))]
+    pub(crate) batch: usize,
+    /// Order of the ids of transfers.
+    #[arg(long, default_value = "ascending")]
+    pub(crate) ids: IdOrder,
+    /// Keeps the ids apart from those of earlier measurements.
+    #[arg(skip = fastrand::u32(..))]
+    pub(crate) run: u32,
+}
+
+/// Returns a parser for whole numbers from `least` up.
+pub(crate) fn at_least<T>(least: u64) -> RangedU64ValueParser<T>
+where
+    T: TryFrom<u64> + Clone + Send + Sync,
+{
+    RangedU64ValueParser::new().range(least..=u32::MAX.into())
 }
 
 impl Options {
-    /// From the arguments after the program's name.
-    ///
-    /// # Errors
-    /// Names the argument that is wrong.
-    pub(crate) fn parse(args: &[String]) -> io::Result<Options> {
-        let mut args = args.iter().map(String::as_str);
-        let verb = args.next().unwrap_or_default();
-        let system = match args.next().unwrap_or_default() {
-            "bare" => System::Bare,
-            "disk" => System::Disk,
-            "etcd" => System::Etcd,
-            "zookeeper" => System::Zookeeper,
-            "postgres" => System::Postgres,
-            other => {
-                return Err(bad(format!(
-                    "{other:?} is none of bare, disk, etcd, zookeeper, postgres"
-                )));
-            }
-        };
-        let name = match verb {
-            "fill" => "fill",
-            _ => args.next().unwrap_or_default(),
-        };
-        let workload = match name {
-            "fill" => Workload::Fill,
-            "kv-put" => Workload::Put,
-            "kv-get-leader" => Workload::GetLeader,
-            "kv-get-follower" => Workload::GetFollower,
-            "transfer" => Workload::Transfer,
-            "transfer-batch" => Workload::TransferBatch,
-            "payment" => Workload::Payment,
-            "payment-batch" => Workload::PaymentBatch,
-            other => return Err(bad(format!("no workload is called {other:?}"))),
-        };
-        let mut options = Options {
-            system,
-            workload,
-            name: name.to_owned(),
-            endpoints: Vec::new(),
-            clients: 64,
-            connections: 64,
-            seconds: 5,
-            warmup_seconds: 1,
-            keys: 10_000,
-            accounts: 10_000,
-            value_bytes: 256,
-            batch: 8190,
-            random_ids: false,
-        };
-        while let Some(flag) = args.next() {
-            let value = args
-                .next()
-                .ok_or_else(|| bad(format!("{flag} wants a value")))?;
-            options.set(flag, value)?;
-        }
-        if options.endpoints.is_empty() {
-            return Err(bad("--endpoints is missing".to_owned()));
-        }
-        options.connections = match system {
-            System::Etcd => options.connections.clamp(1, options.clients),
-            System::Bare | System::Disk | System::Zookeeper | System::Postgres => options.clients,
-        };
-        Ok(options)
-    }
-
     /// Returns the number of transfers or payments in a batch, or 1 for all other requests.
     pub(crate) fn items(&self) -> usize {
         match self.workload {
             Workload::TransferBatch | Workload::PaymentBatch => self.batch,
             _ => 1,
         }
-    }
-
-    fn set(&mut self, flag: &str, value: &str) -> io::Result<()> {
-        if flag == "--endpoints" {
-            self.endpoints = value.split(',').map(str::to_owned).collect();
-            return Ok(());
-        }
-        if flag == "--ids" {
-            self.random_ids = match value {
-                "ascending" => false,
-                "random" => true,
-                _ => return Err(bad(format!("--ids {value}: ascending or random"))),
-            };
-            return Ok(());
-        }
-        let number: u32 = value
-            .parse()
-            .ok()
-            .filter(|number| *number > 0 || flag == "--warmup-seconds")
-            .ok_or_else(|| bad(format!("{flag} {value}: not a number that makes sense")))?;
-        let size = number as usize;
-        match flag {
-            "--clients" => self.clients = size,
-            "--connections" => self.connections = size,
-            "--seconds" => self.seconds = number.into(),
-            "--warmup-seconds" => self.warmup_seconds = number.into(),
-            "--keys" => self.keys = number.into(),
-            "--accounts" => self.accounts = u64::from(number).max(2),
-            "--value-bytes" => self.value_bytes = size,
-            "--batch" => self.batch = size,
-            _ => return Err(bad(format!("{flag} is unknown"))),
-        }
-        Ok(())
     }
 }
 

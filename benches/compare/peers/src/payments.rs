@@ -3,7 +3,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use crate::options::{Options, Random, Workload};
+use crate::options::{IdOrder, Options, Random, Workload};
 
 /// The parameters of a statement, as text.
 pub(crate) type Params = Vec<Vec<u8>>;
@@ -59,7 +59,7 @@ impl Payments {
     }
 
     fn id(&self, suffix: &str) -> String {
-        if self.options.random_ids {
+        if self.options.ids == IdOrder::Random {
             let [first, second] =
                 [0, 1].map(|half| self.hasher.hash_one((self.made, suffix, half)));
             format!("{first:016x}{second:016x}")

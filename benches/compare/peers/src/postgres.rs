@@ -2,9 +2,9 @@
 
 use std::io;
 
-use crate::drive::{Event, Protocol, broken};
 use crate::options::{Options, Random, Workload};
 use crate::payments::{Params, Payments};
+use crate::protocol::{Event, Protocol, broken};
 
 /// See the module.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ enum Ready {
 
 impl Postgres {
     /// Connection number `number`.
-    pub(crate) fn new(options: &Options, _endpoint: &str, number: usize) -> Postgres {
+    pub(crate) fn new(options: &Options, number: usize) -> Postgres {
         Postgres {
             options: options.clone(),
             random: Random::new(number),
@@ -50,7 +50,9 @@ impl Postgres {
             Workload::Fill | Workload::Put => &[
                 "insert into kv values ($1, $2) on conflict (key) do update set value = excluded.value",
             ],
-            Workload::GetLeader | Workload::GetFollower => &["select value from kv where key = $1"],
+            Workload::GetLeader | Workload::GetLease | Workload::GetFollower => {
+                &["select value from kv where key = $1"]
+            }
             Workload::Transfer => &["select transfer($1, $2, $3)"],
             Workload::TransferBatch => &["select transfer_batch($1, $2, $3)"],
             Workload::Payment => &["select hold($1, $2, $3, $4)", "select capture($1, $2)"],

@@ -4,8 +4,8 @@
 
 use std::io;
 
-use crate::drive::{Event, Protocol, broken};
 use crate::options::{Options, Random, Workload};
+use crate::protocol::{Event, Protocol, broken};
 
 const CREATE: i32 = 1;
 const GET_DATA: i32 = 4;
@@ -30,7 +30,7 @@ pub(crate) struct Zookeeper {
 
 impl Zookeeper {
     /// Connection number `number`.
-    pub(crate) fn new(options: &Options, _endpoint: &str, number: usize) -> Zookeeper {
+    pub(crate) fn new(options: &Options, number: usize) -> Zookeeper {
         Zookeeper {
             workload: options.workload,
             keys: options.keys,
@@ -98,7 +98,7 @@ impl Protocol for Zookeeper {
                 self.value.fill(b'a' + (self.random.below(26) as u8));
                 self.call(SET_DATA, &path, out);
             }
-            Workload::GetLeader => {
+            Workload::GetLeader | Workload::GetLease => {
                 self.call(SYNC, &path, out);
                 self.call(GET_DATA, &path, out);
             }

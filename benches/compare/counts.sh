@@ -1,0 +1,26 @@
+# shellcheck shell=bash
+# The sizes and settings of `scripts/bench.sh --cost-max`. Under callgrind, a node is about fifty times slower.
+#
+# bench.sh reads these variables.
+# shellcheck disable=SC2034
+
+# The requests of each client in a round. Each workload then takes about the same time.
+declare -A WAVES=(
+  [kv-put]=8 [kv-put-one]=64 [kv-get-leader]=12 [kv-get-lease]=12 [kv-get-follower]=12 [transfer]=8 [transfer-batch]=1 [payment]=2
+  [payment-batch]=1 [grpc-put]=6 [grpc-get]=8 [grpc-put-large]=1 [grpc-get-large]=4
+)
+
+prepare_counts() {
+  has valgrind || install_packages valgrind >&2 || die "valgrind is not here and could not be installed (Debian: valgrind)"
+  ACCOUNTS=500 SMALL_KEYS=500 LARGE_KEYS=100 TRANSFER_BATCH=1000 PAYMENT_BATCH=100 PEER_SECONDS=300
+  export QUORATE_PATIENCE=$PEER_SECONDS
+}
+
+# flags_for_counts PROGRAM: prints the flags with which slow nodes neither elect nor refuse, as far as this version has them.
+flags_for_counts() {
+  local help flag
+  help=$("$1" serve --help)
+  for flag in 'heartbeat 2s' 'election-min 10s' 'election-max 14s' 'timeout-default 60s' 'queue-wait-max 60s' 'lag-max 60s' 'workers 1'; do
+    [[ $help != *"--${flag% *} "* ]] || printf -- '--%s ' "$flag"
+  done
+}
