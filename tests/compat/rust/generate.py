@@ -1,16 +1,25 @@
-"""Writes Rust code that uses every public item of a release, with its signature, fields and traits.
+"""Writes Rust code that uses every promised item of a release, with its signature, fields and traits.
 
 Run this in a checkout of the release, and then `generate.py target/doc FOLDER`:
 
-    RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS='-Z unstable-options --output-format json' cargo doc --lib --no-deps
+    RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS='-Z unstable-options --output-format json --document-hidden-items' \\
+        cargo doc --lib --no-deps
 
 FOLDER is a new folder beside this file. It gets only the statements that no earlier release has.
+
+An item with `#[doc(hidden)]`, or below a hidden module, is promised only if `src/released` or an
+earlier folder has it. So it gets no statement, except that each path in `src/released` is imported.
 """
 
 import json
 import sys
 from collections import defaultdict
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any, NamedTuple
+
+# An item in rustdoc's JSON.
+Item = dict[str, Any]
 
 # The fields of rustdoc's JSON whose numbers are ids of items.
 ID_FIELDS = {"id", "items", "fields", "variants", "impls", "tuple"}
@@ -83,25 +92,56 @@ def tagged(value):
     return (value, None) if isinstance(value, str) else next(iter(value.items()))
 
 
-def members(module):
-    """Yields the name and the item of all that a module exports. A foreign item is None."""
+def is_hidden(found: Item) -> bool:
+    return {"other": "#[doc(hidden)]"} in found["attrs"]
+
+
+def shown(numbers: list[str]) -> list[Item]:
+    """Returns the items with these ids, except for hidden ones."""
+    return [found for found in map(item, numbers) if not is_hidden(found)]
+
+
+class Export(NamedTuple):
+    """A name that a module exports."""
+
+    name: str
+    # None for an item of a foreign crate.
+    found: Item | None
+    # Whether the item or its re-export is hidden.
+    is_hidden: bool
+
+
+class Module(NamedTuple):
+    """A module under one of its paths."""
+
+    path: str
+    exports: list[Export]
+    # Whether any part of the path is hidden.
+    is_hidden: bool
+    # Whether `src/released` defines it.
+    is_listed: bool
+
+
+def exports(module: Item) -> Iterator[Export]:
     for member in map(item, module["inner"]["module"]["items"]):
         kind, inner = tagged(member["inner"])
         if kind != "use":
-            yield member["name"], member
+            yield Export(member["name"], member, is_hidden(member))
         elif inner["is_glob"]:
-            yield from members(item(inner["id"]))
+            yield from (one._replace(is_hidden=one.is_hidden or is_hidden(member)) for one in exports(item(inner["id"])))
         else:
-            yield inner["name"], item(inner["id"])
+            found = item(inner["id"])
+            yield Export(inner["name"], found, is_hidden(member) or bool(found and is_hidden(found)))
 
 
-def walk(module, path):
-    """Yields the path and the members of a module and of all below it."""
-    found = list(members(module))
-    yield path, found
-    for name, member in found:
-        if member and "module" in member["inner"]:
-            yield from walk(member, f"{path}::{name}")
+def walk(parent: Module) -> Iterator[Module]:
+    """Yields all modules below a module."""
+    for name, found, is_hidden_here in parent.exports:
+        if found and "module" in found["inner"]:
+            is_listed = found["span"]["filename"].startswith("src/released/")
+            module = Module(f"{parent.path}::{name}", list(exports(found)), parent.is_hidden or is_hidden_here, is_listed)
+            yield module
+            yield from walk(module)
 
 
 def foreign_path(number):
@@ -236,9 +276,9 @@ def fields(owner, path, shape):
     declared, names, clause = generics(tagged(owner["inner"])[1]["generics"])
     kind, inner = tagged(shape)
     listed = inner if kind == "tuple" else inner["fields"] if inner else []
-    is_open = None in listed or (isinstance(inner, dict) and inner["has_stripped_fields"])
-    is_open = is_open or "non_exhaustive" in owner["attrs"]
-    public = [item(number) for number in listed if number is not None]
+    is_open = isinstance(inner, dict) and inner["has_stripped_fields"]
+    public = shown([number for number in listed if number is not None])
+    is_open = is_open or len(public) < len(listed) or "non_exhaustive" in owner["attrs"]
     pattern = [f"{field['name']}: f{i}" for i, field in enumerate(public)] + [".."] * is_open
     types = [f"let _: &{rust_type(field['inner']['struct_field'])} = f{i};" for i, field in enumerate(public)]
     head = f"fn fields{declared}(value: &{PATHS[owner['id']]}{names}){clause}"
@@ -268,17 +308,17 @@ def uses(found):
     elif kind == "struct":
         yield fields, found, path, inner["kind"]
     elif kind == "enum":
-        for variant in map(item, inner["variants"]):
+        for variant in shown(inner["variants"]):
             yield fields, found, f"{path}::{variant['name']}", variant["inner"]["variant"]["kind"]
     elif kind == "trait":
-        methods = [one for one in map(item, inner["items"]) if "function" in one["inner"]]
+        methods = [one for one in shown(inner["items"]) if "function" in one["inner"]]
         yield from ((trait_method, path, one) for one in methods)
         if len(methods) == len(inner["items"]):
             yield implementation, path, methods
     plain_traits = []
-    for block in (item(number)["inner"]["impl"] for number in inner.get("impls", [])):
+    for block in (one["inner"]["impl"] for one in shown(inner.get("impls", []))):
         if block["trait"] is None:
-            yield from ((method, block, item(number)) for number in block["items"])
+            yield from ((method, block, one) for one in shown(block["items"]))
         elif block["blanket_impl"] or block["is_negative"] or block["trait"]["path"] in IGNORED_TRAITS:
             continue
         elif block["is_synthetic"] and any(one["kind"].get("type", {}).get("bounds") for one in inner["generics"]["params"]):
@@ -307,12 +347,17 @@ def write_modules(folder, lines):
 
 def main():
     lines = defaultdict(list)
-    for path, found in list(walk(item(CRATE["root"]), "quorate"))[1:]:
-        names = sorted({name for name, _ in found})
-        lines[path.split("::")[1]].append(f"{{ use {path}::{{{', '.join(names)}}}; }}")
-        for name, member in found:
-            if member and "module" not in member["inner"]:
-                PATHS.setdefault(member["id"], f"{path}::{name}".removeprefix("quorate::"))
+    root = Module("quorate", list(exports(item(CRATE["root"]))), is_hidden=False, is_listed=False)
+    if not any(one.is_hidden for one in root.exports):
+        sys.exit("the documentation lacks the paths of src/released: it needs --document-hidden-items")
+    for module in walk(root):
+        visible = [one for one in module.exports if not (module.is_hidden or one.is_hidden)]
+        names = sorted({one.name for one in (module.exports if module.is_listed else visible)})
+        if names:
+            lines[module.path.split("::")[1]].append(f"{{ use {module.path}::{{{', '.join(names)}}}; }}")
+        for name, found, _ in visible:
+            if found and "module" not in found["inner"]:
+                PATHS.setdefault(found["id"], f"{module.path}::{name}".removeprefix("quorate::"))
     for number, path in PATHS.items():
         for write, *arguments in uses(item(number)):
             try:

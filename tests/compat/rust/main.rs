@@ -4,6 +4,8 @@
 //! `generate.py` wrote the files of this folder from release 0.1.3, and each folder below from what
 //! a later release added. They never change with the source: if one does not compile, a program
 //! that was written against the release does not either.
+//!
+//! An item with `#[doc(hidden)]` is promised only if these files or `src/released` have it.
 
 #![allow(
     warnings,
@@ -36,5 +38,6 @@ mod mutants;
 mod node;
 mod raft;
 mod release_0_1_4;
+mod release_0_1_5;
 mod storage;
 mod tls;
