@@ -7,6 +7,7 @@ mod source;
 
 mod commit;
 mod imports;
+mod limits;
 mod manual;
 mod mutants;
 mod names;
