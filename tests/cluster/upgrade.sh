@@ -5,9 +5,10 @@
 # to period files. The old version must then refuse the data if the cluster version has risen, and serve it otherwise.
 # tests/cluster/upgrade-holds.sh follows, if the old version has holds.
 #
-#   tests/cluster/upgrade.sh         from every release, side by side
-#   tests/cluster/upgrade.sh FROM    from one commit, or from the binary at that path
-#   tests/cluster/upgrade.sh build   only builds the releases
+#   tests/cluster/upgrade.sh                 from every release, side by side
+#   tests/cluster/upgrade.sh latest          from the newest release
+#   tests/cluster/upgrade.sh FROM            from one commit, or from the binary at that path
+#   tests/cluster/upgrade.sh build [latest]  only builds every release, or the newest one
 #
 # The binary of a commit is built once per machine, and kept in the user's cache directory.
 set -euo pipefail
@@ -18,8 +19,20 @@ source "$ROOT/tests/cluster/posting.sh"
 [[ ${1:-} != @(help|--help|-h) ]] || help_if_asked "$@"
 watch_itself 400 "$@"
 
-RELEASES=(6e6f76c 70e2d65 2746b46 503b143)
+# The oldest comes first.
+RELEASES=(6e6f76c 70e2d65 2746b46 503b143 e77d8a3)
+ACTION=upgrade
+if [[ ${1:-} == build ]]; then
+  ACTION=build
+  shift
+  [[ ${1:-latest} == latest ]] || die "build takes only the argument latest, but was given $1"
+fi
+(($# <= 1)) || die "there are too many arguments; see --help"
 FROM=${1:-}
+if [[ $FROM == latest ]]; then
+  RELEASES=("${RELEASES[-1]}")
+  FROM=
+fi
 CLIENTS=2
 BATCH=50
 # Only a hang reaches this limit: each wait ends with its condition.
@@ -29,7 +42,7 @@ commit_of() { git -C "$ROOT" rev-parse --verify --quiet "$1^{commit}" 2>/dev/nul
 old_binary() { printf '%s' "$CACHE/releases/$(commit_of "$1")/quorate"; }
 
 # compile COMMIT FOLDER: builds that version in FOLDER/target. The check needs no fast binary, so
-# nothing is optimized. The library of RocksDB is shared if both versions need the same one.
+# it gets the profile `dev` of this checkout. The library of RocksDB is shared if both versions need the same one.
 compile() (
   mkdir "$2/source"
   # With the times of the commit, cargo would take the build of the previous commit as up to date.
@@ -39,10 +52,19 @@ compile() (
   for library in "$ROOT/.cargo/rocksdb/$version"-*; do
     [[ ! -d $library ]] || export ROCKSDB_LIB_DIR=$library
   done
-  # 2746b46 fails debug assertions. The other crates keep theirs, so that their builds can be shared.
-  CARGO_INCREMENTAL=0 cargo build --locked --package quorate --bin quorate --target-dir "$2/target" \
-    --config profile.dev.debug=false --config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0' \
-    --config profile.dev.package.quorate.debug-assertions=false --config profile.dev.package.clap_builder.debug-assertions=false
+  # Cargo reuses a dependency of this checkout only if it has the same profile and the same features.
+  sed --quiet '/^\[profile\.dev[].]/,/^$/p' "$ROOT/Cargo.toml" >profile.toml
+  flags=(--config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0' --config profile.toml)
+  if [[ -f src/net/Cargo.toml ]]; then
+    # With any example, cargo unites the features of the workspace as it does for `cargo test`. This one costs nothing.
+    mkdir --parents src/net/examples
+    printf '%s\n' '//! Empty.' 'fn main() {}' >src/net/examples/empty.rs
+    flags+=(--workspace --example empty)
+  else
+    # The releases of one package share their dependencies with each other, and 2746b46 fails debug assertions.
+    flags+=(--config profile.dev.package.quorate.debug-assertions=false --config profile.dev.package.clap_builder.debug-assertions=false)
+  fi
+  CARGO_INCREMENTAL=0 cargo build --locked --bin quorate --target-dir "$2/target" "${flags[@]}"
   rm --recursive --force "$2/source"
 )
 
@@ -89,7 +111,7 @@ upgrade_releases() (
   ((${#failed[@]} == 0)) || die "FAILED: the upgrade from ${failed[*]}"
 )
 
-if [[ -z $FROM || $FROM == build ]]; then
+if [[ -z $FROM ]]; then
   for release in "${RELEASES[@]}"; do
     if ! commit_of "$release" >/dev/null; then
       say "skipped: this clone lacks the commit of the release $release"
@@ -97,7 +119,7 @@ if [[ -z $FROM || $FROM == build ]]; then
     fi
   done
   build_old "${RELEASES[@]}"
-  [[ $FROM == build ]] || upgrade_releases
+  [[ $ACTION == build ]] || upgrade_releases
   exit
 fi
 
