@@ -4,6 +4,7 @@
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -375,6 +376,11 @@ fn read(mut file: &File) -> io::Result<Option<Session>> {
 
 /// Runs `work` to completion on this thread.
 pub fn asking<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
+    block_on(Box::pin(work))
+}
+
+/// The future is boxed, so that the compiler generates the runtime once and not for each command.
+fn block_on<T>(work: Pin<Box<dyn Future<Output = Result<T>> + '_>>) -> Result<T> {
     Builder::new_current_thread()
         .enable_all()
         .build()

@@ -293,6 +293,13 @@ impl Turn {
 }
 
 fn block<T>(work: impl FnOnce() -> T) -> T {
+    let (mut work, mut result) = (Some(work), None);
+    block_dyn(&mut || result = work.take().map(|work| work()));
+    result.expect("the work has run once")
+}
+
+/// The closure has no type of its own, so that the compiler generates tokio's part once and not for each handler.
+fn block_dyn(work: &mut dyn FnMut()) {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
         _ => work(),

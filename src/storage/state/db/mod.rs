@@ -497,6 +497,13 @@ fn lacks_space(fault: &Fault) -> bool {
 /// Runs `read`, which may wait for the disk. The thread can be one on which a runtime runs its tasks. The runtime then continues its
 /// other tasks on another thread.
 pub fn wait_for_disk<T>(read: impl FnOnce() -> T) -> T {
+    let (mut read, mut result) = (Some(read), None);
+    leave_runtime(&mut || result = read.take().map(|read| read()));
+    result.expect("the read has run once")
+}
+
+/// The closure has no type of its own, so that the compiler generates tokio's part once and not for each read.
+fn leave_runtime(read: &mut dyn FnMut()) {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(read),
         _ => read(),
