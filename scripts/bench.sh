@@ -8,7 +8,7 @@
 #                     server that answers every read with the same 256 bytes over HTTP; or `disk`, a write and an fdatasync for kv-put-one
 #   --earlier BINARY  also measure another version or build of Quorate. A message names the workloads that it lacks
 #   --cost-max RATIO  with --earlier: count instead of timing, with both versions under callgrind. Fails if a request needs more
-#                     instructions than before by more than this ratio, such as 1.03. System calls and written bytes may grow by
+#                     instructions than before by more than this ratio, such as 1.03. System calls may grow by
 #                     a tenth in any case. Takes no --seconds and no --clients
 #   --grpc            measure the workloads grpc-* against etcd
 #   --payments        measure the workload payment against PostgreSQL
@@ -187,7 +187,7 @@ family() {
 }
 
 clean_up() {
-  local name pid pids
+  local name pid pids signal
   trap - EXIT
   # A cluster whose start has failed has no process ids here.
   for name in "${!PORTS[@]}"; do
@@ -195,9 +195,14 @@ clean_up() {
   done
   for name in "${!PIDS[@]}"; do
     read -r -a pids < <(family "$name" | paste --serial --delimiters ' ') || true
-    # PostgreSQL waits for its clients on SIGTERM; on SIGINT it ends.
+    # PostgreSQL waits for its clients on SIGTERM; on SIGINT it ends. Under callgrind, a clean stop is slow.
+    case $MODE:$name in
+      *:postgres) signal=INT ;;
+      counts:*) signal=KILL ;;
+      *) signal=TERM ;;
+    esac
     for pid in ${PIDS[$name]}; do
-      if [[ $name == postgres ]]; then kill -INT "$pid"; else kill -TERM "$pid"; fi 2>/dev/null || true
+      kill "-$signal" "$pid" 2>/dev/null || true
     done
     for pid in ${PIDS[$name]} ${pids[@]+"${pids[@]}"}; do
       wait_until 15 not_running "$pid" || kill -KILL "$pid" 2>/dev/null || true
@@ -268,6 +273,7 @@ has jq || install_packages jq
 VERSIONS[quorate]=$("${NODES:-$(binary)}" --version)
 systems=(quorate "${peers[@]}")
 for peer in "${peers[@]}"; do "install_$peer"; done
+[[ $MODE != counts ]] || start_side_by_side
 for system in "${systems[@]}"; do
   "start_$system"
   leader_of "$system" >/dev/null

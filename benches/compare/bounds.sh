@@ -21,13 +21,10 @@ check_flushes() {
 
 check_counts() {
   local coarse
-  # These counts depend on how the threads meet, so they scatter like times.
+  # System calls depend on how the threads meet, so they scatter like times.
   coarse=$(jq --null-input "[$COST_MAX, 1.1] | max")
   check_ratio instructions quorate earlier --at-most "$COST_MAX"
   check_ratio system-calls quorate earlier --at-most "$coarse"
-  if jq --slurp --exit-status 'any(.figures.bytes_written and .system == "earlier")' "$RUNS" >/dev/null; then
-    check_ratio bytes-written quorate earlier --at-most "$coarse"
-  fi
 }
 
 check_grpc() {

@@ -73,7 +73,7 @@ metric_of() {
 # fill_cluster NAME ENDPOINTS WORKLOAD...: creates the keys and accounts that these workloads need.
 fill_cluster() {
   local workloads=${*:3} leader=${2%%,*}
-  [[ $workloads != *@(kv-|idle)* ]] || fill_peer quorate "$leader"
+  [[ $workloads != *@(kv-|idle)* ]] || quorate_bench "$1" kv-get --keys "$KEYS" --value-bytes "$VALUE_BYTES" --ops 1 >/dev/null
   [[ $workloads != *grpc-* ]] || fill_peer etcd "$(grpc_endpoints "$leader")"
   [[ $workloads != *transfer* ]] || quorate_bench "$1" transfer --ops 1 >/dev/null
   [[ $workloads != *payment* ]] || quorate_bench "$1" payment --ops 1 >/dev/null

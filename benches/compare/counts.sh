@@ -13,14 +13,25 @@ declare -A WAVES=(
 prepare_counts() {
   has valgrind || install_packages valgrind >&2 || die "valgrind is not here and could not be installed (Debian: valgrind)"
   ACCOUNTS=500 SMALL_KEYS=500 LARGE_KEYS=100 TRANSFER_BATCH=1000 PAYMENT_BATCH=100 PEER_SECONDS=300
-  export QUORATE_PATIENCE=$PEER_SECONDS
+  # Valgrind leaves its pipes in TMPDIR when it is killed.
+  export QUORATE_PATIENCE=$PEER_SECONDS TMPDIR=$DIR
 }
 
 # flags_for_counts PROGRAM: prints the flags with which slow nodes neither elect nor refuse, as far as this version has them.
 flags_for_counts() {
   local help flag
   help=$("$1" serve --help)
-  for flag in 'heartbeat 2s' 'election-min 10s' 'election-max 14s' 'timeout-default 60s' 'queue-wait-max 60s' 'lag-max 60s' 'workers 1'; do
+  for flag in 'heartbeat 10s' 'election-min 30s' 'election-max 45s' 'timeout-default 60s' 'queue-wait-max 60s' 'lag-max 60s' 'workers 1'; do
     [[ $help != *"--${flag% *} "* ]] || printf -- '--%s ' "$flag"
   done
+}
+
+# start_side_by_side: saves time, because a start under callgrind is slow. The usual start then finds the nodes running.
+start_side_by_side() {
+  local first status=0
+  start_quorate &
+  first=$!
+  start_earlier &
+  wait "$!" || status=$?
+  wait "$first" && return "$status"
 }

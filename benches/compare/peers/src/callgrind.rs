@@ -1,7 +1,6 @@
 //! Reads the counters of running processes under callgrind. It takes the totals of each process, so
 //! it needs no names of functions, which differ between versions.
 
-use std::fs;
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
@@ -11,7 +10,6 @@ use anyhow::{Context, Result, ensure};
 pub(crate) struct Counters {
     pub(crate) instructions: u64,
     pub(crate) system_calls: u64,
-    pub(crate) bytes_written: u64,
 }
 
 /// Sends a command to all these processes at once, and returns their answers.
@@ -54,7 +52,6 @@ pub(crate) fn read(groups: &[&[i32]]) -> Result<Vec<Counters>> {
             let context = || format!("asking callgrind in process {pid}");
             sum.instructions += total(&status, "Ir").with_context(context)?;
             sum.system_calls += total(&status, "sysCount").with_context(context)?;
-            sum.bytes_written += bytes_written(pid)?;
         }
     }
     Ok(sums)
@@ -82,18 +79,6 @@ fn total(status: &str, event: &str) -> Result<u64> {
     }
     ensure!(sum > 0, "no thread has counted {event}");
     Ok(sum)
-}
-
-/// Returns the bytes for a disk, in whole pages. A file system in memory has none.
-fn bytes_written(pid: i32) -> Result<u64> {
-    let path = format!("/proc/{pid}/io");
-    let text = fs::read_to_string(&path).with_context(|| format!("reading {path}"))?;
-    let count = text
-        .lines()
-        .find_map(|line| line.strip_prefix("write_bytes: "));
-    Ok(count
-        .with_context(|| format!("{path} has no write_bytes"))?
-        .parse()?)
 }
 
 #[cfg(test)]

@@ -1,10 +1,8 @@
 //! Compares versions by what their nodes do for a fixed number of requests under callgrind.
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Result, ensure};
 use clap::Args;
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 
 use crate::callgrind::{self, Counters};
 use crate::drive::{Clients, Limit, Tally};
@@ -12,12 +10,9 @@ use crate::options::{Options, at_least};
 use crate::runs::{Measure, Run};
 use crate::side::{FORM, Side};
 
-/// Time for which the work of timers is counted.
-const IDLE: Duration = Duration::from_secs(2);
-
 /// Whom to count, and for how many requests.
 #[derive(Args, Debug)]
-pub(crate) struct Count {
+pub(crate) struct Waves {
     /// The name of the workload in the table.
     #[arg(long)]
     label: String,
@@ -32,38 +27,7 @@ pub(crate) struct Count {
     waves: u32,
 }
 
-/// The counters of all sides at one moment.
-struct Reading {
-    at: Instant,
-    sides: Vec<Counters>,
-}
-
-/// The counters of one side over some time.
-struct Span {
-    seconds: f64,
-    before: Counters,
-    after: Counters,
-}
-
-impl Reading {
-    fn since(&self, before: &Reading, place: usize) -> Span {
-        Span {
-            seconds: (self.at - before.at).as_secs_f64(),
-            before: before.sides[place],
-            after: self.sides[place],
-        }
-    }
-}
-
-impl Span {
-    /// Returns the growth of a counter, without what the timers add in the same time.
-    fn without(&self, idle: &Span, counter: fn(&Counters) -> u64) -> f64 {
-        let growth = |span: &Span| counter(&span.after) as f64 - counter(&span.before) as f64;
-        growth(self) - growth(idle) * self.seconds / idle.seconds
-    }
-}
-
-impl Count {
+impl Waves {
     pub(crate) async fn run(&self, options: &Options) -> Result<()> {
         for side in &self.sides {
             callgrind::start(&side.servers.pids)?;
@@ -73,46 +37,45 @@ impl Count {
             .iter()
             .map(|side| Clients::connect(side, options));
         let mut all = try_join_all(connected).await?;
-        self.round(&mut all, options).await?;
-        let mut readings = vec![self.read()?];
-        for _ in 0..self.rounds {
+        // Valgrind translates each piece of code when it first runs. Nodes can miss deadlines meanwhile.
+        if let Err(error) = self.round(&mut all, options).await {
+            eprintln!("peers: warming up again: {error:#}");
             self.round(&mut all, options).await?;
-            readings.push(self.read()?);
         }
-        let quiet = self.read()?;
-        tokio::time::sleep(IDLE).await;
-        let end = self.read()?;
-
         let items = f64::from(self.waves) * (options.clients * options.items()) as f64;
-        for (round, pair) in (1..).zip(readings.windows(2)) {
+        let mut before = self.read()?;
+        for round in 1..=self.rounds {
+            self.round(&mut all, options).await?;
+            let after = self.read()?;
             for (place, side) in self.sides.iter().enumerate() {
-                let (span, idle) = (pair[1].since(&pair[0], place), end.since(&quiet, place));
-                let each = |counter| span.without(&idle, counter) / items;
-                let mut run = Run {
+                let each = |counter: fn(&Counters) -> u64| {
+                    (counter(&after[place]) as f64 - counter(&before[place]) as f64) / items
+                };
+                let run = Run {
                     workload: self.label.clone(),
                     system: side.name.clone(),
                     round,
                     clients: options.clients,
+                    figures: [
+                        (Measure::Instructions, each(|all| all.instructions)),
+                        (Measure::SystemCalls, each(|all| all.system_calls)),
+                    ]
+                    .into(),
                     ..Run::default()
                 };
-                run.figures
-                    .insert(Measure::Instructions, each(|all| all.instructions));
-                run.figures
-                    .insert(Measure::SystemCalls, each(|all| all.system_calls));
-                let bytes = each(|all| all.bytes_written);
-                if !options.workload.is_read() && bytes > 0.0 {
-                    run.figures.insert(Measure::BytesWritten, bytes);
-                }
                 run.print()?;
             }
+            before = after;
         }
         Ok(())
     }
 
-    /// Loads all sides at the same time, so that they meet the same machine and as many timers.
+    /// Loads all sides at the same time, so that they meet the same machine and as many timers. The
+    /// work of timers is not subtracted: they fire less often under load than in an idle node.
     async fn round(&self, all: &mut [Clients<'_>], options: &Options) -> Result<()> {
-        try_join_all(all.iter_mut().map(|clients| self.waves(clients, options))).await?;
-        Ok(())
+        // A side that fails must not leave the requests of another without their answers.
+        let outcomes = join_all(all.iter_mut().map(|clients| self.waves(clients, options))).await;
+        outcomes.into_iter().collect()
     }
 
     /// In a wave, all clients send at once, and then wait for each other. In a free loop, the speed
@@ -133,12 +96,8 @@ impl Count {
         Ok(())
     }
 
-    fn read(&self) -> Result<Reading> {
+    fn read(&self) -> Result<Vec<Counters>> {
         let groups: Vec<&[i32]> = self.sides.iter().map(|side| &*side.servers.pids).collect();
-        let sides = callgrind::read(&groups)?;
-        Ok(Reading {
-            at: Instant::now(),
-            sides,
-        })
+        callgrind::read(&groups)
     }
 }

@@ -70,10 +70,10 @@ enum Command {
     },
     /// Measure the CPU time of systems without clients.
     Idle(timed::Plan),
-    /// Count instructions, system calls and written bytes of clusters under callgrind.
+    /// Count instructions and system calls of clusters under callgrind.
     Count {
         #[command(flatten)]
-        count: counted::Count,
+        count: counted::Waves,
         #[command(flatten)]
         options: Options,
     },
@@ -131,4 +131,14 @@ async fn send(side: &Side, requests: u64, options: &Options) -> Result<()> {
         tally.errors
     );
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    #[test]
+    fn the_command_line_is_consistent() {
+        super::Command::command().debug_assert();
+    }
 }

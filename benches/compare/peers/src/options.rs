@@ -26,12 +26,6 @@ pub(crate) enum Workload {
     PaymentBatch,
 }
 
-impl Workload {
-    pub(crate) fn is_read(self) -> bool {
-        matches!(self, Self::GetLeader | Self::GetLease | Self::GetFollower)
-    }
-}
-
 /// The order of the ids of transfers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum IdOrder {

@@ -25,8 +25,6 @@ pub(crate) enum Measure {
     Instructions,
     /// System calls of all nodes for an item.
     SystemCalls,
-    /// Bytes that all nodes write to the disk for an item.
-    BytesWritten,
     /// Cores that other programs used.
     OtherLoad,
 }
@@ -40,7 +38,6 @@ impl Measure {
             Measure::Cpu => "CPU",
             Measure::Instructions => "instructions",
             Measure::SystemCalls => "system calls",
-            Measure::BytesWritten => "bytes written",
             Measure::OtherLoad => "other load",
         }
     }

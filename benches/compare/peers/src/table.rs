@@ -114,7 +114,7 @@ fn cell(measure: Measure, &Spread { median, min, max }: &Spread) -> String {
         Measure::Rate => format!("{median:.0}/s ({min:.0}-{max:.0})"),
         Measure::P50 | Measure::P99 => format!("{median:.2} ms"),
         Measure::Cpu => format!("{median:.1} us"),
-        Measure::Instructions | Measure::BytesWritten => format!("{median:.0}"),
+        Measure::Instructions => format!("{median:.0}"),
         Measure::SystemCalls => format!("{median:.3}"),
         Measure::OtherLoad => format!("{median:.2} cores"),
     }
