@@ -331,6 +331,10 @@ mod tests {
                 let decoded = SnapshotManifest::decode(&manifest).unwrap();
                 assert_eq!(decoded.encode().as_bytes(), manifest);
             }
+            // This crate cannot decrypt a backup. `tests/cluster/formats.rs` restores those with a key.
+            if version.join("backup.key").exists() {
+                continue;
+            }
             let archive = fs::read(version.join("backup.tar")).unwrap();
             let (manifest, _) = backup::head(&archive[..]).unwrap();
             let encoded = manifest.encode();
