@@ -91,10 +91,13 @@ impl Nemesis {
         while !self.world.is_stopped() && start.elapsed() < length + overtime {
             let only_missing = start.elapsed() >= length && self.turns.is_short();
             if !only_missing && Instant::now() >= next_look {
+                let looking = Instant::now();
                 if !needs_more_time() {
                     break;
                 }
-                next_look = Instant::now() + LOOK_AT_HISTORY;
+                // No fault is healed during a look. On a slow machine, frequent looks would keep
+                // the cluster from giving the responses that they miss.
+                next_look = Instant::now() + LOOK_AT_HISTORY.max(looking.elapsed() * 10);
             }
             self.heal_due(nodes, Instant::now());
             self.look_for_dead(nodes);
