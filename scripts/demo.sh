@@ -2,7 +2,7 @@
 # Shows Quorate in two minutes. Three nodes on this machine keep a ledger while several clients transfer money and a customer pays an
 # order. The script kills the leader between the hold and the capture of the payment. Then it compares the ledger of each node with the
 # answers that the clients received, and reads an account at the three consistency levels. Ends with 0 only if every statement that it
-# prints was checked and is true.
+# prints was checked and is true. It leaves a link to its program in target/bin.
 #
 #   scripts/demo.sh
 #
@@ -279,7 +279,9 @@ levels() {
 build_first_binary
 # The build installs it. A binary from elsewhere does not.
 has curl || die "curl is missing: the clients of this demo are made of it"
-tick "$(binary)"
+mkdir --parents "$BUILD_DIR/bin"
+[[ $(binary) -ef $BUILD_DIR/bin/quorate ]] || ln --symbolic --force "$(realpath "$(binary)")" "$BUILD_DIR/bin/quorate"
+tick "$(binary), with a link in $BUILD_DIR/bin"
 
 heading "Three nodes"
 cluster up 3 >/dev/null

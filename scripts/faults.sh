@@ -4,7 +4,7 @@
 # reports.
 #
 #   scripts/faults.sh run [OPTION...]      one run; `run --help` lists the options, workloads and faults
-#   scripts/faults.sh short [SEED]         three runs side by side from fixed seeds, or from SEED on: half a minute
+#   scripts/faults.sh short                the tests of tests/faults/short.txt, which belong to the core: two minutes
 #   scripts/faults.sh ci [SEED]            `runs`, `scenarios` and `simulations`, one after the other
 #   scripts/faults.sh runs [SEED [SECONDS]]
 #                                          every workload under faults of processes, network, clients and members, for SECONDS each
@@ -39,6 +39,7 @@
 #   scripts/faults.sh lint                 lints the code that only the simulation, the injected bugs and the fuzzer build
 #   scripts/faults.sh mutants [NAME...]    builds the program with one injected bug at a time; each must be found: an hour for all. Some
 #                                          bugs need up to three runs. With --side-by-side 3, three runs take place at once
+#   scripts/faults.sh core-mutants         the same with only one try of the tests that the core has; at least 40 bugs must be found
 #   scripts/faults.sh list                 lists workloads, faults, scenarios, promises, and the test that finds each injected bug. A bug
 #                                          that breaks the promise `crash` is often found by a check inside the node, which then ends
 #   scripts/faults.sh clean                ends nodes that a harness left behind, and removes the data of finished runs
@@ -53,7 +54,8 @@
 #
 #   QUORATE_FAULTS_DIR       where run directories are created (default target/faults)
 #   QUORATE_FAULTS_SEED      the first seed of a soak (default: random)
-#   QUORATE_FAULTS_TOGETHER  number of concurrent runs in `soak`, `runs` and `half` (default 3)
+#   QUORATE_FAULTS_TOGETHER  number of concurrent runs in `soak`, `runs` and `half` (default 3), and in `short` (default 2)
+#   QUORATE_FAULTS_PROFILE   `dev` shares the unoptimized build of `cargo test` (default: the optimized profile `tested`)
 #   QUORATE_MUTANT           an injected bug (src/machine/mutants.rs) for `sim`, `points` and `flips`
 #   QUORATE_SIM_TRACE        a file for all events of a simulation, if only one seed is run
 #   QUORATE_BIN              an existing binary to use instead of building one
@@ -69,8 +71,14 @@ HARNESS=
 # Drops the two lines that cargo prints after every build, even if there was nothing to do.
 without_verdict() { sed '/^ *\(Finished\|Executable\) /d'; }
 
-# Without --package, cargo would build all members. The features that their unit tests need would then reach the program.
-BUILD=(--profile tested --locked --package quorate)
+SHORT=$ROOT/tests/faults/short.txt
+
+case ${QUORATE_FAULTS_PROFILE:-tested} in
+  # Without --package, cargo builds with the features that the unit tests of all members need, as `cargo test` does.
+  dev) BUILD=(--locked) FOLDER=debug ;;
+  tested) BUILD=(--profile tested --locked --package quorate) FOLDER=tested ;;
+  *) die "QUORATE_FAULTS_PROFILE must be dev or tested" ;;
+esac
 
 # build_tests NAME SECONDS OPTION...: builds test programs, and prints their paths.
 build_tests() {
@@ -83,16 +91,16 @@ build_tests() {
 # build_harness: builds the harness and the binary, and stores the harness's path in HARNESS.
 build_harness() {
   "$ROOT/scripts/setup.sh"
-  PROFILE=tested "$ROOT/scripts/lib/cache.sh" crates
+  PROFILE=$FOLDER "$ROOT/scripts/lib/cache.sh" crates
   HARNESS=$(build_tests "building the fault tests" 300 --test faults) || die "the harness does not build"
 }
 
 # with_mutants COMMAND...: runs a build that contains the injected bugs, none of which is active unless QUORATE_MUTANT names one. Such builds
 # have a folder of their own, so that they never replace the program that other tests use.
 with_mutants() {
-  PROFILE=mutants/tested "$ROOT/scripts/lib/cache.sh" crates tested
+  PROFILE=mutants/$FOLDER "$ROOT/scripts/lib/cache.sh" crates "$FOLDER"
   CARGO_TARGET_DIR=$BUILD_DIR/mutants "$@" || return
-  PROFILE=mutants/tested "$ROOT/scripts/lib/cache.sh" keep-crates
+  PROFILE=mutants/$FOLDER "$ROOT/scripts/lib/cache.sh" keep-crates
 }
 
 # build_mutant_harness FEATURES: builds a harness that contains the product. The simulation spends its time in quorate-raft. For the other
@@ -144,12 +152,12 @@ RUNNING=0 MADE=0 RED=0
 # skips TEXT: prints the lines of a green test that say what it had to leave out.
 skips() { sed --quiet '/^skipped: /p' <<<"$1"; }
 
-# one OPTION...: runs one fault test. Prints one line if it is green, otherwise its complete output.
+# one COMMAND OPTION...: runs one fault test. Prints one line if it is green, otherwise its complete output.
 one() {
   local told began=$SECONDS
-  if told=$(run "$@" 2>&1); then
+  if told=$("$HARNESS" "$1" --root "$RUNS" "${@:2}" 2>&1); then
     skips "$told"
-    say "green: $* ($((SECONDS - began)) s, $(sed --quiet 's/^- \([0-9]* operations\) in.*/\1/p' <<<"$told"))$(
+    say "green: $* ($((SECONDS - began)) s$(sed --quiet 's/^- \([0-9]* operations\) in.*/, \1/p' <<<"$told"))$(
       sed --quiet 's/^AVAILABILITY/:/p' <<<"$told")"
   else
     say "RED: $*"
@@ -158,7 +166,7 @@ one() {
   fi
 }
 
-# beside OPTION...: starts a run in the background as soon as fewer than TOGETHER are running.
+# beside COMMAND OPTION...: starts a test in the background as soon as fewer than TOGETHER are running.
 beside() {
   while ((RUNNING >= TOGETHER)); do reap; done
   # Job control gives the run its own process group, so that one signal ends all of it.
@@ -198,22 +206,34 @@ build_mutants() {
   build_harness
   with_mutants cargo_step "building with injected bugs" 200 build "${BUILD[@]}" --bin quorate --features mutants | without_verdict >&2
   mkdir --parents "$RUNS" "$(dirname "$MUTANTS")"
-  cp --force "$BUILD_DIR/mutants/tested/quorate" "$MUTANTS"
+  cp --force "$BUILD_DIR/mutants/$FOLDER/quorate" "$MUTANTS"
+}
+
+# build_mutant_units: builds the unit tests with the injected bugs, and stores the options that name them in UNITS.
+build_mutant_units() {
+  local built
+  # With the package quorate among them, the dependencies keep their features and are not compiled again.
+  built=$(with_mutants build_tests "building the unit tests with injected bugs" 200 --lib --package=quorate{,-machine,-storage,-raft} \
+    --test machine --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
+  mapfile -t UNITS <<<"$built"
+  UNITS=("${UNITS[@]/#/--units=}")
 }
 
 # mutants: checks that the fault tests find each injected bug. Some bugs are found by unit tests, and some by `flips` and `sim`, which
 # run inside a harness. For the latter, the function uses the build of `sim`.
 mutants() {
-  local built units
   build_mutant_harness simulation,mutants
   mkdir --parents "$(dirname "$MUTANTS")"
   cp --force "$HARNESS" "$MUTANTS-harness"
-  # With the package quorate among them, the dependencies keep their features and are not compiled again.
-  built=$(with_mutants build_tests "building the unit tests with injected bugs" 200 --lib --package=quorate-{machine,storage,raft} \
-    --test machine --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
-  mapfile -t units <<<"$built"
+  build_mutant_units
   build_mutants
-  "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" "${units[@]/#/--units=}" "$@"
+  "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" "${UNITS[@]}" "$@"
+}
+
+core-mutants() {
+  build_mutant_units
+  build_mutants
+  "$HARNESS" core-mutants --root "$RUNS" --binary "$MUTANTS" --tests "$SHORT" --slow "$ROOT/tests/units/slow.txt" "${UNITS[@]}" "$@"
 }
 
 # points: tests the crash points, with the injected bug that QUORATE_MUTANT names, if any.
@@ -222,13 +242,11 @@ points() {
   QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$HARNESS" points --root "$RUNS" --binary "$MUTANTS" "$@"
 }
 
-# short: runs the faults that find the most bugs, and every checker.
+# short: two unoptimized clusters under load keep two cores busy.
 short() {
-  local seed=${1:-11} faults=kill,pause,partition
-  TOGETHER=3
-  beside --seed "$seed" --seconds 16 --workload register --faults "$faults"
-  beside --seed "$((seed + 1))" --seconds 16 --workload ledger,set --faults "$faults,away" --snapshots
-  beside --seed "$((seed + 2))" --seconds 16 --workload bank,session --faults "$faults,line" --snapshots
+  local words
+  TOGETHER=${QUORATE_FAULTS_TOGETHER:-2}
+  while read -r -a words; do beside "${words[@]}"; done < <(grep --invert-match '^#' "$SHORT")
   all_green
 }
 
@@ -263,13 +281,13 @@ runs() {
       case $workload-$nodes in ledger,session-3) options+=(--secure) ;; esac
       # Two of these runs also change the members, one on 3 nodes and one on 5.
       case $workload-$nodes in register,set-3 | ledger,session-5) faults=$all,members ;; esac
-      beside --seed "$seed" --seconds "$((seconds * 2))" --nodes "$nodes" --workload "$workload" --faults "$faults" "${options[@]}"
+      beside run --seed "$seed" --seconds "$((seconds * 2))" --nodes "$nodes" --workload "$workload" --faults "$faults" "${options[@]}"
       seed=$((seed + 1))
     done
   done
   seed=$first
   for workload in register bank ledger set shop session idle,register; do
-    beside --seed "$seed" --seconds "$seconds" --workload "$workload" --faults kill,pause,moves,away --snapshots --cuts
+    beside run --seed "$seed" --seconds "$seconds" --workload "$workload" --faults kill,pause,moves,away --snapshots --cuts
     faults=partition,slow,bridge,line,odd
     case $workload in
       # Holds end by log time, so the clocks must be wrong.
@@ -277,10 +295,10 @@ runs() {
       register | bank | session) options=(--faults "$faults") ;;
       *) options=(--faults "$faults,away" --snapshots) ;;
     esac
-    beside --seed "$((seed + 1))" --seconds "$seconds" --workload "$workload" "${options[@]}"
+    beside run --seed "$((seed + 1))" --seconds "$seconds" --workload "$workload" "${options[@]}"
     seed=$((seed + 2))
   done
-  beside --seed "$((first + 20))" --seconds "$seconds" --workload market --faults kill,partition,away,line --snapshots --cuts
+  beside run --seed "$((first + 20))" --seconds "$seconds" --workload market --faults kill,partition,away,line --snapshots --cuts
   all_green
 }
 
@@ -291,8 +309,8 @@ HALF=(--seed 7 --clients 3)
 
 half() {
   local failure
-  for failure in $(half_failures); do beside "${HALF[@]}" --seconds 4 --half "$failure"; done
-  for failure in hung-disk large-packets; do beside "${HALF[@]}" --seconds 4 --half "$failure" --follower; done
+  for failure in $(half_failures); do beside run "${HALF[@]}" --seconds 4 --half "$failure"; done
+  for failure in hung-disk large-packets; do beside run "${HALF[@]}" --seconds 4 --half "$failure" --follower; done
   all_green
 }
 
@@ -300,8 +318,8 @@ half-timed() {
   local failure nodes timed=("${HALF[@]}" --timed --seconds "${1:-60}")
   for nodes in 3 5; do
     for failure in $(half_failures); do
-      beside "${timed[@]}" --nodes "$nodes" --half "$failure"
-      beside "${timed[@]}" --nodes "$nodes" --half "$failure" --follower
+      beside run "${timed[@]}" --nodes "$nodes" --half "$failure"
+      beside run "${timed[@]}" --nodes "$nodes" --half "$failure" --follower
     done
   done
   all_green
@@ -334,7 +352,7 @@ soak() {
     snapshots=(--snapshots)
     if ((seed % 5 == 0)); then snapshots=(); else faults=$faults,away; fi
     ((seed % 2 == 0)) || snapshots+=(--cuts)
-    beside --seed "$seed" --seconds 60 --clients 30 --nodes "$nodes" --workload "${mixes[seed % ${#mixes[@]}]}" --faults "$faults" \
+    beside run --seed "$seed" --seconds 60 --clients 30 --nodes "$nodes" --workload "${mixes[seed % ${#mixes[@]}]}" --faults "$faults" \
       "${snapshots[@]}"
   done
   local verdict=0
@@ -459,7 +477,7 @@ case $COMMAND in
     build_harness
     "$HARNESS" "$COMMAND" "$@"
     ;;
-  mutants | points | sim | simulations | flips | lint) "$COMMAND" "$@" ;;
+  mutants | core-mutants | points | sim | simulations | flips | lint) "$COMMAND" "$@" ;;
   clean | totals) "$COMMAND" ;;
   help | --help | -h) usage ;;
   *) die "no command $COMMAND; see scripts/faults.sh --help" ;;

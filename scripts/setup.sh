@@ -5,26 +5,24 @@
 #
 #   scripts/setup.sh          what `cargo build` needs
 #   scripts/setup.sh first    the same. While it compiles RocksDB, it also starts the unoptimized build of Quorate
-#   scripts/setup.sh checks   also what `scripts/test.sh check` and `scripts/test.sh quick` need
-#   scripts/setup.sh tests    also what `scripts/test.sh` needs, such as a browser, PostgreSQL, etcd, an S3 server and Prometheus
-#   scripts/setup.sh release  also what `scripts/test.sh release` needs, such as nginx, sshd and Kubernetes
+#   scripts/setup.sh core     also what `scripts/test.sh` needs. While it compiles RocksDB, it also starts the build of the tests
+#   scripts/setup.sh release  also the tools of all other tests, such as a browser, PostgreSQL, etcd, an S3 server and Kubernetes
 #
-# A tool of the tests that cannot be installed is named, and its tests are skipped. The S3 server and Kubernetes need micromamba.
-# Rust itself is only checked, not installed: see https://rustup.rs.
+# Each test outside the core also installs its own tools. A tool that cannot be installed is named, and its tests are skipped. The S3 server
+# and Kubernetes need micromamba. Rust itself is only checked, not installed: see https://rustup.rs.
 set -euo pipefail
 # shellcheck source=scripts/lib/tools.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/tools.sh"
 
-CHECKS=
-TESTS=
+CORE=
 RELEASE=
 BESIDE=()
 case ${1:-} in
   '') ;;
-  checks) CHECKS=yes ;;
   first) BESIDE=(env CARGO_INCREMENTAL=0 cargo build --locked --package quorate --lib) ;;
-  tests) CHECKS=yes TESTS=yes ;;
-  release) CHECKS=yes TESTS=yes RELEASE=yes ;;
+  # With a test among the targets, the crates get the features that all tests need. This one links no RocksDB.
+  core) CORE=yes BESIDE=(env CARGO_INCREMENTAL=0 cargo build --locked --lib --test machine) ;;
+  release) CORE=yes RELEASE=yes ;;
   help | --help | -h) usage && exit ;;
   *) die "$1 is not an option; see --help" ;;
 esac
@@ -44,13 +42,11 @@ missing_packages() {
   has clang++ || say clang
   has_libclang || say libclang-dev
   has curl || say curl
-  [[ -n $CHECKS ]] || return 0
-  has shellcheck || say shellcheck
-  [[ -n $TESTS ]] || return 0
-  absent procps python3-venv python3-pip npm jq openssl
-  [[ ${1:-} != required ]] || return 0
-  absent chromium faketime iproute2 hledger ledger beancount postgresql etcd-server etcd-client prometheus protobuf-compiler libprotobuf-dev
-  [[ -z $RELEASE ]] || absent nginx-light openssh-server libfaketime
+  [[ -n $CORE ]] || return 0
+  absent shellcheck git procps python3-venv jq openssl
+  [[ -n $RELEASE && ${1:-} != required ]] || return 0
+  absent python3-pip npm chromium faketime libfaketime iproute2 hledger ledger beancount postgresql etcd-server etcd-client prometheus \
+    protobuf-compiler libprotobuf-dev nginx-light openssh-server
 }
 
 mapfile -t packages < <(missing_packages)
@@ -69,18 +65,16 @@ if [[ $(printf '%s\n%s\n' "$needed" "$version" | sort --version-sort | head -1) 
   die "Rust $version is too old: $needed or newer is needed (rustup update)"
 fi
 
-if [[ -n $CHECKS ]]; then
+if [[ -n $CORE ]]; then
   for component in fmt clippy; do
     cargo "$component" --version >/dev/null 2>&1 ||
       die "cargo $component is missing: rustup component add rustfmt clippy"
   done
 fi
-if [[ -n $TESTS ]]; then
+if [[ -n $RELEASE ]]; then
   python_tools >/dev/null || say "the tools for Python cannot be installed from PyPI"
   node_tools >/dev/null || say "the tools for TypeScript cannot be installed from npm"
   reason=$(s3_server) || say "there is no S3 server: $reason"
-fi
-if [[ -n $RELEASE ]]; then
   [[ -n ${KUBE_BIN:-} ]] || kubernetes_folder >/dev/null || say "Kubernetes cannot be installed from conda-forge"
 fi
 

@@ -51,15 +51,28 @@ duration() {
   if (($1 < 60)); then printf '%d s' "$1"; else printf '%d min %d s' "$(($1 / 60))" "$(($1 % 60))"; fi
 }
 
+# seconds DURATION: converts a duration such as 90s, 5m or 2h to seconds.
+seconds() {
+  [[ $1 =~ ^([1-9][0-9]{0,5})([smh])$ ]] || die "'$1' is not a duration, such as 90s, 5m or 2h"
+  case ${BASH_REMATCH[2]} in
+    s) say "${BASH_REMATCH[1]}" ;;
+    m) say "$((BASH_REMATCH[1] * 60))" ;;
+    h) say "$((BASH_REMATCH[1] * 3600))" ;;
+  esac
+}
+
 # expected NAME SECONDS: prints the duration of the last successful run of a step on this machine, or SECONDS before the first one.
 expected() { cat "$CACHE/durations/${1//[^A-Za-z0-9]/-}" 2>/dev/null || say "$2"; }
+
+# keep_duration NAME SECONDS: stores the duration that `expected` prints. A cache that cannot be written is no error.
+keep_duration() { { mkdir --parents "$CACHE/durations" && say "$2" >"$CACHE/durations/${1//[^A-Za-z0-9]/-}"; } 2>/dev/null || true; }
 
 # progress NAME SECONDS COMMAND...: runs a command, and reports its progress at least every ten seconds, with an estimate of the
 # remaining time. A command that prints lines such as "part 2 of 8" corrects the estimate. Cargo's lines for each crate become part of
 # the report; other lines pass through.
 progress() {
   # The command can be a function, which sees these variables instead of the ones that it means. Hence the prefix.
-  local step_name=$1 step_expected step_key=${1//[^A-Za-z0-9]/-} step_began=$SECONDS
+  local step_name=$1 step_expected step_began=$SECONDS
   local step_crates=0 step_crate='' step_parts='' step_line='' step_piece
   local step_status step_output step_pid step_ended='' step_shown='' step_interval=8 step_reported
   step_expected=$(expected "$1" "$2")
@@ -109,9 +122,7 @@ progress() {
   ((step_status == 0)) || return "$step_status"
   ((SECONDS - step_began < 3)) || printf '%s: done in %s\n' "$step_name" "$(duration "$((SECONDS - step_began))")" >&2
   # A step that found its work already done would spoil the estimate for the next full run.
-  if ((SECONDS - step_began >= 10)) && mkdir --parents "$CACHE/durations" 2>/dev/null; then
-    printf '%d\n' "$((SECONDS - step_began))" >"$CACHE/durations/$step_key" || true
-  fi
+  ((SECONDS - step_began < 10)) || keep_duration "$step_name" "$((SECONDS - step_began))"
 }
 
 # watch_itself SECONDS "$@": reports the progress of the calling script, for scripts with long silent phases. To do so, it runs

@@ -1,13 +1,13 @@
 # shellcheck shell=bash
 # Runs named steps side by side. A failed step does not end the run: steps that do not need it go on. A table at the end shows the result
-# and the times of each step. A script that sources this file describes its steps with `step` and `computing_step`, and then calls
-# `run_steps`.
+# and the times of each step. A script that sources this file describes its steps with `step` and `computing_step`, adds some of them to
+# CHOSEN, and then calls `run_steps`.
 #
 #   QUORATE_TEST_LANES  how many clusters may run at once (default: two for each core)
 #   CI                  if it is set, a skipped step makes the run fail
 
-# shellcheck source=scripts/lib/lib.sh
-source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/lib/records.sh
+source "$(dirname "${BASH_SOURCE[0]}")/records.sh"
 
 # The output of each step, one file per step.
 LOGS=$BUILD_DIR/test
@@ -25,7 +25,11 @@ STEPS=()
 declare -A ABOUT=() QUEUE=() WIDTH=() NEEDS=() COMMAND=()
 # A chosen step is pending, then has a job, and then a result. It has succeeded if its command has, although it may have skipped a part.
 declare -A CHOSEN=() PENDING=() JOB=() BEGAN=() RESULT=() SUCCEEDED=() WALL=() CPU=() NOTE=()
-INTERRUPTED=
+# The seconds that the run may take, if there is a limit, and those that a step is expected to take.
+LIMIT=
+declare -A EXPECTED=()
+# Why the run ends early: `interrupted` or `out of time`. The steps without a result then stay due.
+STOPPED=
 
 # step NAME LANES 'NEEDS' ABOUT COMMAND: adds a step that keeps about as many clusters busy as LANES says; `all` for one that shares
 # something with other steps. NEEDS are the names of earlier steps that must succeed first. A shell of its own runs COMMAND, which ends at
@@ -42,41 +46,11 @@ computing_step() {
   QUEUE[$1]=computing
 }
 
-check_name() { [[ " ${STEPS[*]} " == *" $1 "* && -n $1 ]] || die "no step is called '$1'. The steps are: ${STEPS[*]}"; }
-
-list_steps() {
-  local name
-  for name in "${STEPS[@]}"; do printf '%-18s %s\n' "$name" "${ABOUT[$name]}"; done
-}
-
-# choose_range FIRST LAST
-choose_range() {
-  local name is_reached=
-  check_name "$1"
-  check_name "$2"
-  for name in "${STEPS[@]}"; do
-    [[ $name != "$1" ]] || is_reached=yes
-    [[ -z $is_reached ]] || CHOSEN[$name]=yes
-    [[ $name != "$2" ]] || break
-  done
-  [[ -n $is_reached ]] || die "$1 comes after $2. The steps are: ${STEPS[*]}"
-}
-
-# choose_named NAME,...
-choose_named() {
-  local name names
-  IFS=, read -r -a names <<<"$1"
-  for name in "${names[@]:-}"; do
-    check_name "$name"
-    CHOSEN[$name]=yes
-  done
-}
-
 # choose_needed: a step needs only earlier steps, so one pass from the last to the first finds all.
 choose_needed() {
   local place name
   for ((place = ${#STEPS[@]} - 1; place >= 0; place--)); do
-    [[ -n ${CHOSEN[${STEPS[place]}]:-} ]] || continue
+    [[ -n ${CHOSEN[${STEPS[place]}]:-} && -z ${RESULT[${STEPS[place]}]:-} ]] || continue
     for name in ${NEEDS[${STEPS[place]}]}; do
       [[ " ${STEPS[*]:0:place} " == *" $name "* ]] || die "${STEPS[place]} needs $name, which is no earlier step"
       CHOSEN[$name]=yes
@@ -90,6 +64,8 @@ begin() {
   local name=$1 niceness=0
   [[ ${QUEUE[$name]} == waiting ]] || niceness=$COMPUTING_NICENESS
   rm --force "$LOGS/$name.cpu"
+  # However the step ends, only a pass makes it green again.
+  forget_step "$name"
   # shellcheck disable=SC2016
   PROGRESS=yes setsid nice -n "$niceness" bash -c '
     trap : TERM
@@ -108,18 +84,33 @@ skip_step() {
   unset "PENDING[$1]"
 }
 
+# put_off NAME REASON: leaves a step to a later run.
+put_off() {
+  RESULT[$1]=due NOTE[$1]=$2
+  unset "PENDING[$1]"
+}
+
+# fits NAME: whether the step is expected to end within the limit, if it begins now.
+fits() { [[ -z $LIMIT ]] || ((SECONDS + ${EXPECTED[$1]:-0} <= LIMIT)); }
+
 # begin_ready: begins the steps whose needs have succeeded, and skips those that can no longer run.
 begin_ready() {
   local name need is_ready
   local -A is_blocked=()
   for name in "${STEPS[@]}"; do
-    [[ -z $INTERRUPTED || -z ${PENDING[$name]:-} ]] || skip_step "$name" interrupted
     [[ -n ${PENDING[$name]:-} ]] || continue
+    if [[ -n $STOPPED ]] || ! fits "$name"; then
+      put_off "$name" "${STOPPED:-takes $(duration "${EXPECTED[$name]:-0}")}"
+      continue
+    fi
     is_ready=yes
     for need in ${NEEDS[$name]}; do
       [[ -z ${SUCCEEDED[$need]:-} ]] || continue
       is_ready=
-      [[ -z ${RESULT[$need]:-} ]] || skip_step "$name" "needs $need"
+      case ${RESULT[$need]:-} in
+        due) put_off "$name" "needs $need" ;;
+        ?*) skip_step "$name" "needs $need" ;;
+      esac
     done
     [[ -n $is_ready && -z ${is_blocked[${QUEUE[$name]}]:-} ]] || continue
     # Later steps wait too, or a wide step would never find room.
@@ -129,19 +120,30 @@ begin_ready() {
 
 # finish NAME: records the result of a step whose command has ended.
 finish() {
-  local name=$1 log=$LOGS/$1.log status=0 cpu
+  local name=$1 log=$LOGS/$1.log status=0 cpu seconds=$((SECONDS - BEGAN[$1]))
   wait "${JOB[$name]}" || status=$?
   unset "JOB[$name]"
   ROOM[${QUEUE[$name]}]=$((ROOM[${QUEUE[$name]}] + WIDTH[$name]))
   cpu=$(grep --no-messages --line-regexp '[0-9]* + [0-9]*' "$LOGS/$name.cpu" || say 0)
-  WALL[$name]=$(duration "$((SECONDS - BEGAN[$name]))") CPU[$name]=$(duration "$((cpu))")
-  if ((status != 0)); then
-    RESULT[$name]=failed NOTE[$name]=${INTERRUPTED:+interrupted, }$log
+  WALL[$name]=$(duration "$seconds") CPU[$name]=$(duration "$((cpu))")
+  if [[ -n $STOPPED ]]; then
+    # A script that is ended can still exit with 0.
+    put_off "$name" "$STOPPED"
+    # The next run must not expect it to fit into the same time.
+    ((seconds <= ${EXPECTED[$name]:-0})) || keep_duration "step $name" "$seconds"
+  elif ((status != 0)); then
+    RESULT[$name]=failed NOTE[$name]=$log
   else
     SUCCEEDED[$name]=yes
     # Test programs print a dot for each test without ending the line.
     NOTE[$name]=$(sed --quiet 's/^\.*skipped: //p' "$log" | awk '!seen[$0]++ { printf "%s%s", count++ ? "; " : "", $0 }')
-    if [[ -n ${NOTE[$name]} ]]; then RESULT[$name]=skipped; else RESULT[$name]=passed; fi
+    if [[ -n ${NOTE[$name]} ]]; then
+      RESULT[$name]=skipped
+    else
+      RESULT[$name]=passed
+      record_step "$name"
+      keep_duration "step $name" "$seconds"
+    fi
   fi
   say "== $name: ${RESULT[$name]} after ${WALL[$name]}${NOTE[$name]:+: ${NOTE[$name]}}"
 }
@@ -152,10 +154,16 @@ end_jobs() {
   for job in "${JOB[@]}"; do kill -- "-$job" 2>/dev/null || true; done
 }
 
+# stop REASON: ends the run early.
+stop() {
+  STOPPED=$1
+  end_jobs
+}
+
 # run_chosen: returns when every chosen step has a result.
 run_chosen() {
   local name reported=$SECONDS
-  for name in "${!CHOSEN[@]}"; do PENDING[$name]=yes; done
+  for name in "${!CHOSEN[@]}"; do [[ -n ${RESULT[$name]:-} ]] || PENDING[$name]=yes; done
   begin_ready
   while ((${#JOB[@]} > 0)); do
     # Ctrl-C also ends the pause.
@@ -165,6 +173,7 @@ run_chosen() {
       finish "$name"
       begin_ready
     done
+    [[ -z $LIMIT || -n $STOPPED ]] || ((SECONDS <= LIMIT)) || stop 'out of time'
     if ((SECONDS - reported >= 30)); then
       reported=$SECONDS
       say "   $(duration "$SECONDS"): ${#RESULT[@]} of ${#CHOSEN[@]} steps have ended; running: ${!JOB[*]}"
@@ -186,9 +195,9 @@ excerpt() {
 # report: prints the failures and the table. Fails if a step has failed.
 report() {
   local name row='%-18s %-8s %12s %12s   %s\n'
-  local -A count=([passed]=0 [failed]=0 [skipped]=0)
+  local -A count=([passed]=0 [failed]=0 [skipped]=0 [due]=0)
   for name in "${STEPS[@]}"; do
-    [[ ${RESULT[$name]:-} != failed || -n $INTERRUPTED ]] || excerpt "$name"
+    [[ ${RESULT[$name]:-} != failed ]] || excerpt "$name"
   done
   # shellcheck disable=SC2059
   {
@@ -199,42 +208,27 @@ report() {
     printf "$row" total '' "$(duration "$SECONDS")" '' ''
   } | sed 's/ *$//'
   for name in "${!RESULT[@]}"; do count[${RESULT[$name]}]=$((count[${RESULT[$name]}] + 1)); done
+  ((count[due] == 0)) || say "The run is not complete. Steps that are still due: ${count[due]}."
   [[ -z ${CI:-} ]] || ((count[skipped] == 0)) || say "CI is set, so a skipped step makes the run fail."
   printf '%d passed, %d failed, %d skipped\n' "${count[passed]}" "${count[failed]}" "${count[skipped]}"
   ((count[failed] == 0)) && [[ -z ${CI:-} || ${count[skipped]} == 0 ]]
 }
 
-# run_steps [--list | --only NAME,... | [--from NAME] [--to NAME]]: runs the chosen steps, and those that they need. The exit code is 1 if
-# one has failed, and 130 after Ctrl-C.
+# run_steps: runs the chosen steps and those that they need, and ends the script. The exit code is 1 if a step has failed, 130 after
+# Ctrl-C, and else 2 if the time has not sufficed for all steps.
 run_steps() {
-  local status=0 first=${STEPS[0]} last=${STEPS[-1]}
-  case ${1:-} in
-    --list) list_steps && return ;;
-    help | --help | -h) usage && return ;;
-    --only)
-      (($# <= 2)) || die "$3 is one argument too many; see --help"
-      choose_named "${2:-}"
-      ;;
-    *)
-      while (($# > 0)); do
-        case $1 in
-          --from) first=${2:-} ;;
-          --to) last=${2:-} ;;
-          *) die "$1 is not an option; see --help" ;;
-        esac
-        shift 2 || break
-      done
-      choose_range "$first" "$last"
-      ;;
-  esac
+  local name status=0
+  # A step that cannot fit must not cause a build.
+  for name in "${!CHOSEN[@]}"; do fits "$name" || put_off "$name" "takes $(duration "${EXPECTED[$name]}")"; done
   choose_needed
   mkdir --parents "$LOGS"
   cd "$ROOT" || exit
   say "The output of each step is in $LOGS."
-  trap 'INTERRUPTED=yes; end_jobs' INT
+  trap 'stop interrupted' INT
   trap end_jobs EXIT
   run_chosen
+  [[ " ${RESULT[*]} " != *' due '* ]] || status=2
   report || status=1
-  [[ -z $INTERRUPTED ]] || status=130
+  [[ $STOPPED != interrupted ]] || status=130
   exit "$status"
 }

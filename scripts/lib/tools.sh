@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The tools of tests, lints and benchmarks. They come from Debian's packages, or lie in the user's cache, which all checkouts share. Each
-# function installs what is missing, and fails if it cannot. `scripts/setup.sh tests` calls them in advance.
+# function installs what is missing, and fails if it cannot. `scripts/setup.sh release` calls them in advance.
 #
 #   QUORATE_CHROMIUM  a browser to use instead of the one on the PATH
 #   QUORATE_WEED      the program of SeaweedFS, an S3 server, to use instead of the one on the PATH or from conda-forge

@@ -40,6 +40,8 @@ enum Command {
     Flips(Box<corruption::Options>),
     /// Run builds that are broken on purpose until each is found out.
     Mutants(Box<mutants::Options>),
+    /// Count the injected bugs that the core of the tests finds.
+    CoreMutants(Box<mutants::core::Options>),
     /// Kill nodes by the hundreds under a load of transfers by the million, and hold the books against what was acknowledged.
     Kills(Box<outages::Options>),
     /// The same with power cuts, which take root and loop devices.
@@ -82,6 +84,7 @@ fn run_command(command: Command) -> anyhow::Result<bool> {
         Command::Sim(options) => sim::play(&options, say),
         Command::Flips(options) => corruption::play(&options, say),
         Command::Mutants(options) => mutants::hunt(&options, say),
+        Command::CoreMutants(options) => mutants::core::count(&options, say),
         Command::Kills(options) => outages::play(Outage::Kill, &options, say),
         Command::Cuts(options) => outages::play(Outage::PowerCut, &options, say),
         Command::Full(options) => outages::play(Outage::Fill, &options, say),

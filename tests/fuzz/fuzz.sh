@@ -7,7 +7,7 @@
 # - A decoded value is encoded again, and the result is another value.
 # - The next layer cannot process an accepted input. For example, an accepted transfer must fit into a log entry.
 #
-#   tests/fuzz/fuzz.sh examples                             each reader with its example inputs, in the build of `cargo test`
+#   tests/fuzz/fuzz.sh examples                             each reader with its example inputs, in an unoptimized build
 #   tests/fuzz/fuzz.sh ci                                   each reader with 5,000 inputs from a fixed seed. QUORATE_SEED selects another
 #                                                           seed (default: 1)
 #   tests/fuzz/fuzz.sh [READER...] [--quiet-for DURATION]   the given readers, or all of them. Each reader runs until it has found no new
@@ -123,11 +123,11 @@ require_examples() {
   done < <(readers)
 }
 
-# examples: reading given inputs needs no observed code, so the build of the other tests serves.
+# examples: reading given inputs needs no observed code, so the dependencies of the other tests serve.
 examples() {
   local reader inputs=0
   "$ROOT/scripts/setup.sh"
-  cargo_step "building the tests" 300 test --locked --quiet --features fuzzing --no-run
+  cargo_step "building the readers" 200 build --locked --quiet --features fuzzing --example fuzzer
   FUZZER=$BUILD_DIR/debug/examples/fuzzer
   require_examples
   rm --recursive --force "$WORK/examples"
@@ -161,16 +161,6 @@ ci() {
     features=$((features + $(last_number ft: "$reader")))
   done < <(readers)
   say "fuzz: $(readers | wc --lines) readers accepted all inputs of seed $SEED, which reached $features coverage features"
-}
-
-# seconds DURATION: converts a duration such as 90s, 5m or 2h to seconds.
-seconds() {
-  [[ $1 =~ ^([1-9][0-9]*)([smh])$ ]] || die "$1 is not a duration, such as 90s, 5m or 2h"
-  case ${BASH_REMATCH[2]} in
-    s) say "${BASH_REMATCH[1]}" ;;
-    m) say "$((BASH_REMATCH[1] * 60))" ;;
-    h) say "$((BASH_REMATCH[1] * 3600))" ;;
-  esac
 }
 
 declare -A EXECUTIONS=() COVERAGE=() TIME=() QUIET=()

@@ -3,9 +3,9 @@
 # one does not do what the text says. A line that ends with "# refused: ..." must fail; every other
 # command must succeed. Tables in the text must have the columns that the commands print.
 #
-#   tests/install/manual.sh [FILE...]          a link to the binary stands for `cargo install`. scripts/demo.sh is left out, because
-#                                              tests/install/demo-check.sh runs it
-#   tests/install/manual.sh release [FILE...]  also runs these two. `cargo install` installs into a temporary directory
+#   tests/install/manual.sh [FILE...]          a link to the binary stands for scripts/demo.sh, which tests/install/demo-check.sh runs
+#   tests/install/manual.sh release [FILE...]  also runs that script, and at the end the `cargo install` of the README, into a temporary
+#                                              directory
 #
 #   QUORATE_BIN  a built binary to run instead of building one
 #
@@ -19,24 +19,26 @@ case ${1:-} in
   help | --help | -h) usage && exit ;;
   release) IS_RELEASE=yes && shift ;;
 esac
-need_python_tools
+need python3-venv
 [[ -n $IS_RELEASE ]] || build_binary
 BIN=$(realpath --canonicalize-missing "$(binary)")
 cd "$ROOT"
-# The commands must not reach a node of the developer. The reservation also keeps two runs from sharing the folder tour-data.
+# The commands must not reach a node of the developer.
 wait_until "$PATIENCE" take_ports 7000 200 || skip "the manual needs the ports from 7000 to 7199, and one of them is in use"
 
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-manual.XXXXXX")
 export CARGO_INSTALL_ROOT=$WORK/installed WORK
-export PATH=$CARGO_INSTALL_ROOT/bin:$PATH
 for name in "${!QUORATE_@}"; do unset "$name"; done
 tolerate_load_with_elections
 if [[ -n $IS_RELEASE ]]; then
   reserve_ports 200
   export QUORATE_DEMO_PORT=$PORT
+  # The README names the folder of a plain build.
+  unset CARGO_TARGET_DIR
 else
-  mkdir --parents "$CARGO_INSTALL_ROOT/bin"
-  ln --symbolic "$BIN" "$CARGO_INSTALL_ROOT/bin/quorate"
+  mkdir --parents "$WORK/clone/target/bin"
+  ln --symbolic "$BIN" "$WORK/clone/target/bin/quorate"
+  ln --symbolic "$ROOT"/{README.md,docs} "$WORK/clone"
 fi
 
 cleanup() {
@@ -50,10 +52,10 @@ trap cleanup EXIT
 
 # A reader installs the Python client with its dependencies. The copy keeps the files of the build out of the checkout.
 cp --recursive src/client/python "$WORK/client"
-python3 -m venv --without-pip "$WORK/python"
-"$PYTHON_TOOLS/pip" --python "$WORK/python/bin/python" install --quiet --disable-pip-version-check "$WORK/client" ||
-  die "the Python client cannot be installed"
+python3 -m venv "$WORK/python"
+"$WORK/python/bin/pip" install --quiet --disable-pip-version-check "$WORK/client" || die "the Python client cannot be installed"
 PATH=$WORK/python/bin:$PATH
+[[ -n $IS_RELEASE ]] || cd "$WORK/clone"
 
 # commands FILE: prints the blocks marked `sh` or `python` as a script. All other lines are empty, so that line numbers
 # match those of the file.
@@ -65,7 +67,7 @@ commands() {
     python { print; next }
     /^```/ { inside = 0 }
     !inside || /^scripts\/test\.sh/ { print ""; next }
-    !is_release && /^(cargo install|scripts\/demo\.sh)/ { print ""; next }
+    !is_release && /^scripts\/demo\.sh/ { print ""; next }
     # The next command needs the cluster, which a reader sees become ready.
     /^quorate dev.*&$/ {
       print $0 " echo $! >>\"$WORK/started\"; timeout " patience " sh -c \"until quorate status; do sleep 0.1; done\" >/dev/null 2>&1"
@@ -102,4 +104,13 @@ $(grep '^[<>]' "$WORK/difference")"
 }
 
 (($# > 0)) || set -- README.md docs/tour.md docs/ledger.md
-for file in "$@"; do progress "running the commands of $file" 90 run "$file"; done
+for file in "$@"; do
+  # Only the README says how its reader gets the program.
+  [[ $file == README.md ]] || PATH=$PWD/target/bin:$PATH
+  progress "running the commands of $file" 90 run "$file"
+done
+if [[ -n $IS_RELEASE ]]; then
+  read -r -a installation < <(grep --only-matching --max-count=1 'cargo install [^`]*' README.md)
+  progress "${installation[*]}" 1200 "${installation[@]}"
+  "$CARGO_INSTALL_ROOT/bin/quorate" --version
+fi

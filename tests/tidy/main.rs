@@ -12,6 +12,7 @@ mod manual;
 mod mutants;
 mod names;
 mod steps;
+mod tiers;
 mod version;
 
 use std::fs;

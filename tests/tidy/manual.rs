@@ -99,7 +99,7 @@ impl Page {
     }
 }
 
-/// `README.md` and the pages in `docs/`.
+/// `README.md`, the pages in `docs/`, and that of the benchmarks.
 fn manual() -> Vec<Page> {
     let docs = fs::read_dir(root().join("docs")).expect("a folder of pages");
     let docs = docs.map(|entry| entry.expect("an entry").file_name());
@@ -107,7 +107,7 @@ fn manual() -> Vec<Page> {
         .map(|name| format!("docs/{}", name.to_string_lossy()))
         .filter(|path| path.ends_with(".md"))
         .collect();
-    pages.push("README.md".to_owned());
+    pages.extend(["README.md", "benches/README.md"].map(str::to_owned));
     pages.sort();
     pages.iter().map(|path| Page::read(path)).collect()
 }
@@ -150,12 +150,26 @@ fn paths(page: &Page) -> Vec<String> {
         let words = line.code.split_whitespace();
         let words = words.map(|word| word.trim_matches(|c| "\"'(),;:".contains(c)));
         for word in words.filter(is_ours) {
-            if !root().join(word).exists() {
+            if !exists(word) {
                 complaints.push(format!("{}:{}: no {word}", page.path, line.number));
             }
         }
     }
     complaints
+}
+
+/// Whether `path` exists. If its last part has a wildcard, a file in its folder must match.
+fn exists(path: &str) -> bool {
+    let (folder, name) = path.rsplit_once('/').expect("a path below a folder");
+    let Some((start, end)) = name.split_once('*') else {
+        return root().join(path).exists();
+    };
+    let entries = fs::read_dir(root().join(folder)).into_iter().flatten();
+    let mut names = entries.map(|entry| entry.expect("an entry").file_name());
+    names.any(|name| {
+        let name = name.to_string_lossy();
+        name.starts_with(start) && name.ends_with(end)
+    })
 }
 
 /// Items that a page names in brackets after their file, as in `` `src/main.rs` (`main`) ``, and
@@ -236,6 +250,7 @@ fn every_path_that_the_manual_names_exists() {
     assert_clean(&manual().iter().flat_map(paths).collect::<Vec<_>>());
     for broken in [
         "`src/gone.rs`",
+        "`src/gone.*`",
         "the command `scripts/gone.sh up`",
         "a span `that goes on\nin tests/gone` here",
         "```sh\nscripts/gone.sh --help   # what it does\n```",
@@ -244,7 +259,7 @@ fn every_path_that_the_manual_names_exists() {
     }
     assert_clean(&about(
         paths,
-        "`src/lib.rs`, `src/`, `scripts/cluster.sh up`, data/gone, `data/gone`, not code: src/gone",
+        "`src/lib.rs`, `src/*.rs`, `src/`, `scripts/cluster.sh up`, data/gone, `data/gone`, not code: src/gone",
     ));
 }
 

@@ -1,4 +1,4 @@
-//! Tests of `scripts/lib/steps.sh`, which runs the test steps: the selection of steps, failures, Ctrl-C, and the table at the end.
+//! Tests of `scripts/lib/steps.sh`, which runs the test steps: their order, failures, Ctrl-C, and the table at the end.
 
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -11,7 +11,8 @@ use super::source::root;
 
 /// Steps of each kind. They stand for builds and tests.
 const STEPS: &str = r#"
-source "$ROOT/scripts/lib/steps.sh"
+source "$ROOT/scripts/lib/tiers.sh"
+all() {
 step build 1 '' 'a step that others need' 'true'
 step broken 1 build 'a failure' 'echo RED: the cause; seq 100; false; echo not reached'
 step after 1 broken 'a step that needs the broken one' 'true'
@@ -19,7 +20,9 @@ step later 1 after 'a step that needs it indirectly' 'true'
 step poor 1 '' 'a step without its tools' 'printf "skipped: %s\n" "no browser" "no browser"; echo "..skipped: no S3"'
 step slow all poor 'a step that is interrupted' '[[ -z $WAIT ]] || { touch "$CARGO_TARGET_DIR/begun"; sleep 1000; }'
 step last 1 poor 'a step that needs one with a skipped part' 'true'
-run_steps "$@"
+}
+tier core all
+run_tiers "$@"
 "#;
 
 /// Each of the first three steps ends only after the others have begun. The fourth needs all lanes.
@@ -32,6 +35,7 @@ step right 1 '' 'waits for the others' "name=right; $meet"
 computing_step compile '' 'has a lower priority' "name=compile; $meet; test \$(nice) -gt $(nice) -o $(nice) = 19"
 step alone all '' 'begins after the first two' 'cd "$CARGO_TARGET_DIR"; ls left.ended right.ended; touch alone'
 step late 1 '' 'does not pass the wide step' 'ls "$CARGO_TARGET_DIR/alone"'
+for name in "${STEPS[@]}"; do CHOSEN[$name]=yes; done
 run_steps
 "#;
 
@@ -49,6 +53,7 @@ fn script(text: &str, args: &[&str], is_slow: bool, logs: &tempfile::TempDir) ->
         .env("ROOT", root())
         .env("WAIT", if is_slow { "yes" } else { "" })
         .env("CARGO_TARGET_DIR", logs.path())
+        .env("XDG_CACHE_HOME", logs.path())
         .env("QUORATE_TEST_LANES", "3")
         .env_remove("CI")
         .stdout(Stdio::piped())
@@ -57,11 +62,11 @@ fn script(text: &str, args: &[&str], is_slow: bool, logs: &tempfile::TempDir) ->
 }
 
 /// The name and the result of each row of the table.
-fn table(output: &str) -> Vec<(&str, &str)> {
+pub(super) fn table(output: &str) -> Vec<(&str, &str)> {
     let rows = output.lines().skip_while(|line| !line.starts_with("STEP"));
     let rows = rows.skip(1).map(str::split_whitespace);
     rows.filter_map(|mut row| Some((row.next()?, row.next()?)))
-        .take_while(|(_, result)| ["passed", "failed", "skipped"].contains(result))
+        .take_while(|(_, result)| ["passed", "failed", "skipped", "due"].contains(result))
         .collect()
 }
 
@@ -104,14 +109,7 @@ fn chosen_steps_run_with_the_steps_that_they_need() {
             &["build", "broken", "poor", "last"],
             1,
         ),
-        (&["--from", "slow"], &["poor", "slow", "last"], 0),
-        (&["--to", "broken"], &["build", "broken"], 1),
-        (&["--from", "poor", "--to", "slow"], &["poor", "slow"], 0),
-        (
-            &["--from", "later"],
-            &["build", "broken", "after", "later", "poor", "slow", "last"],
-            1,
-        ),
+        (&["--only", "slow"], &["poor", "slow"], 0),
     ] {
         let output = steps(args, false, &logs).output().expect("bash runs");
         let text = String::from_utf8_lossy(&output.stdout);
@@ -126,12 +124,9 @@ fn a_wrong_selection_names_the_steps_and_runs_nothing() {
     let logs = tempfile::tempdir().expect("a temporary directory");
     for args in [
         &["--only", "gone"][..],
-        &["--from", "gone"],
         &["--only", "last,gone"],
         &["--only", ""],
         &["--only"],
-        &["--to"],
-        &["--from", "last", "--to", "build"],
     ] {
         let output = steps(args, false, &logs).output().expect("bash runs");
         let text = String::from_utf8_lossy(&output.stderr);
@@ -159,7 +154,7 @@ fn a_skipped_step_makes_the_run_fail_only_in_ci() {
 #[test]
 fn ctrl_c_ends_the_running_step_and_shows_the_table() {
     let logs = tempfile::tempdir().expect("a temporary directory");
-    let mut command = steps(&["--from", "poor"], true, &logs);
+    let mut command = steps(&["--only", "slow,last"], true, &logs);
     // Ctrl-C reaches all processes of the group.
     let child = command.process_group(0).spawn().expect("bash runs");
     let begun = logs.path().join("begun");
@@ -171,7 +166,7 @@ fn ctrl_c_ends_the_running_step_and_shows_the_table() {
     let output = child.wait_with_output().expect("an end");
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(130), "{text}");
-    let expected = [("poor", "skipped"), ("slow", "failed"), ("last", "skipped")];
+    let expected = [("poor", "skipped"), ("slow", "due"), ("last", "due")];
     assert_eq!(table(&text), expected);
 }
 

@@ -5,6 +5,7 @@
 //! the table count.
 
 mod cases;
+pub mod core;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -109,7 +110,7 @@ pub fn hunt(options: &Options, say: impl Fn(&str) + Sync) -> anyhow::Result<bool
     // A wrong path must not show only after an hour.
     for case in &cases {
         if let By::Test(path) = case.by {
-            unit_test(options, path)?;
+            unit_test(&options.units, path)?;
         }
     }
     let mut table = vec![
@@ -145,18 +146,29 @@ fn find_all(
     threads: usize,
     say: &(impl Fn(&str) + Sync),
 ) -> anyhow::Result<Vec<Outcome>> {
+    side_by_side(cases, threads, |case| {
+        say(&format!("{}: {}", case.mutant.name(), case.mutant.says()));
+        let outcome = find(options, case)?;
+        say(&row(case, &outcome));
+        Ok(outcome)
+    })
+}
+
+/// Calls `test` for each item on several threads, and returns the results in the order of the items.
+fn side_by_side<I: Sync, T: Send>(
+    items: &[I],
+    threads: usize,
+    test: impl Fn(&I) -> anyhow::Result<T> + Sync,
+) -> anyhow::Result<Vec<T>> {
     let next = AtomicUsize::new(0);
-    let work = || -> anyhow::Result<Vec<(usize, Outcome)>> {
+    let work = || -> anyhow::Result<Vec<(usize, T)>> {
         let mut done = Vec::new();
         loop {
             let number = next.fetch_add(1, Ordering::Relaxed);
-            let Some(case) = cases.get(number) else {
+            let Some(item) = items.get(number) else {
                 return Ok(done);
             };
-            say(&format!("{}: {}", case.mutant.name(), case.mutant.says()));
-            let outcome = find(options, case)?;
-            say(&row(case, &outcome));
-            done.push((number, outcome));
+            done.push((number, test(item)?));
         }
     };
     thread::scope(|scope| {
@@ -171,7 +183,7 @@ fn find_all(
 
 /// Returns the command that runs the unit test at `path`. Fails if there is no such test, because
 /// the command would then succeed without testing anything.
-fn unit_test(options: &Options, path: &str) -> anyhow::Result<Command> {
+fn unit_test(units: &[PathBuf], path: &str) -> anyhow::Result<Command> {
     let (package, test) = path.split_once("::").context("a path without a crate")?;
     // Cargo names a test program after its crate, or after its folder in `tests`.
     let prefix = format!("{package}-");
@@ -179,7 +191,7 @@ fn unit_test(options: &Options, path: &str) -> anyhow::Result<Command> {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         name.trim_start_matches("quorate_").starts_with(&prefix)
     };
-    for program in options.units.iter().filter(is_of_package) {
+    for program in units.iter().filter(is_of_package) {
         let listed = Command::new(program)
             .arg("--list")
             .output()
@@ -254,24 +266,35 @@ fn run(
     let left = options.patience.saturating_sub(start.elapsed().as_secs());
     let mut command = match by {
         By::Test(test) => {
-            let mut command = unit_test(options, test)?;
-            command.env(mutants::VARIABLE, name);
-            let ended = command.output().context("a unit test")?;
-            return Ok(Vec::from_iter(
-                (!ended.status.success()).then(|| FAILED.to_owned()),
-            ));
+            let is_red = fails(&options.units, test, name)?;
+            return Ok(Vec::from_iter(is_red.then(|| FAILED.to_owned())));
         }
         By::Corruption(_) | By::Sim(..) => Command::new(&options.harness),
-        // This path stays valid if the program is rebuilt meanwhile.
-        _ => {
-            let mut command = Command::new("/proc/self/exe");
-            command.env("QUORATE_BIN", &options.binary);
-            command
-        }
+        _ => on_processes(&options.binary),
     };
+    command.args(arguments(by, seed, left));
+    findings(command, name, by, dir)
+}
+
+/// Returns whether the unit test at `path` fails with the bug `name` active.
+fn fails(units: &[PathBuf], path: &str, name: &str) -> anyhow::Result<bool> {
+    let mut command = unit_test(units, path)?;
+    command.env(mutants::VARIABLE, name);
+    Ok(!command.output().context("a unit test")?.status.success())
+}
+
+/// Returns a command of this harness whose nodes run `binary`.
+fn on_processes(binary: &Path) -> Command {
+    // This path stays valid if the program is rebuilt meanwhile.
+    let mut command = Command::new("/proc/self/exe");
+    command.env("QUORATE_BIN", binary);
+    command
+}
+
+/// Runs a command of the harness in `dir` with the bug `name` active, and returns its findings.
+fn findings(mut command: Command, name: &str, by: &By, dir: &Path) -> anyhow::Result<Vec<String>> {
     let _ = fs::remove_dir_all(dir);
     command
-        .args(arguments(by, seed, left))
         .arg("--dir")
         .arg(dir)
         .env(mutants::VARIABLE, name)
