@@ -95,7 +95,15 @@ fn a_message_names_the_problem_and_the_remedy() {
                 &["no command `quorate kv pit`", "`quorate help`"],
             ),
         ] {
-            let ran = quorate(endpoint, args).await;
+            let mut ran = quorate(endpoint, args).await;
+            // A command repeats its request until its deadline. If that ends an attempt on the peer
+            // port, the command rightly reports a timeout instead.
+            for _ in 0..10 {
+                if *endpoint != peer || !ran.err.contains("does not answer in time") {
+                    break;
+                }
+                ran = quorate(endpoint, args).await;
+            }
             assert_eq!(ran.code, code, "{args:?}: {ran:?}");
             for part in parts {
                 assert!(ran.err.contains(part), "{args:?}: {part}: {ran:?}");
