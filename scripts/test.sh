@@ -84,8 +84,6 @@ core_steps() {
     "$CARGO_TEST --test cluster formats::"
   step format 1 setup "the format of the Rust code" \
     "$(printf 'cargo fmt --all --check --manifest-path %q; ' "$ROOT"/{.,benches/compare/*}/Cargo.toml)"
-  step scripts 1 setup "mistakes in shell scripts" \
-    'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
   lint_step lints build "the lints of the compiler and of Clippy" \
     'cargo clippy --locked --all-targets -- --deny warnings; cargo clippy --locked --test cluster --test model --test faults -- --deny warnings'
 }
@@ -135,6 +133,8 @@ area_steps() {
     'tests/undo/undo.sh'
   program_step kubernetes 1 '' "the manifest for Kubernetes" \
     'tests/install/kubernetes-check.sh'
+  computing_step scripts setup "mistakes in shell scripts" \
+    'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
   step other-lints 1 setup "the lints and the types of Python, JavaScript and TypeScript" \
     'scripts/lint/lint.sh'
   takes 10 computing_step simulation build "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
@@ -234,9 +234,11 @@ area clients 'slow-units clients clusters' 'src/client tests/openapi.json'
 area 'command line' 'slow-units clusters journals postgres undo playground' 'src/cli src/interchange'
 area packages 'packages kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
 area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/lint .ruff.toml'
+area shell 'scripts' '*.sh'
 area 'code for tests' 'fault-lints' '*/fuzzing* */sim/* */mutants*'
+# A record has the command of its step, so a change of this file selects only the steps that it changes.
 area 'the core alone' '' 'README.md LICENSE docs benches/apply benches/soak benches/README.md scripts/bench.sh src/released src/fuzzing.rs
-  tests/tidy tests/formats tests/compat/rust'
+  scripts/test.sh tests/tidy tests/formats tests/compat/rust'
 
 # The files of the tests themselves.
 area 'fault tests' 'scenarios half-failures simulation damage disk-errors power-cuts full-disks fault-lints faults long-faults core-bugs crash-points injected-bugs' \

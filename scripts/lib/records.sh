@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Remembers with which files each test step was last green on this machine. A record lists the content of the files and no commit, so it
-# also holds for changes that are not committed, and in another clone.
+# Remembers with which files and which command each test step was last green on this machine. A record lists the content of the files and no
+# commit, so it also holds for changes that are not committed, and in another clone.
 
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -29,14 +29,20 @@ FILES=$(list_files)
 # has_record NAME
 has_record() { [[ -n $FILES && -f $RECORDS/$1 ]]; }
 
-# changed_paths NAME: prints the paths that differ from the record of the step.
-changed_paths() { LC_ALL=C comm -3 "$RECORDS/$1" - <<<"$FILES" | sed 's/^\t\?[^ ]*  //' | sort --unique; }
+# new_record COMMAND: prints the record of a step in this run. The place of the clone is no part of it.
+new_record() {
+  local command=${1//"$BUILD_DIR"/}
+  printf '%s\n%s  its command\n' "$FILES" "$(sha256sum <<<"${command//"$ROOT"/}" | cut --delimiter=' ' --fields=1)" | LC_ALL=C sort
+}
 
-# record_step NAME: notes that the step is green. If files have changed during the run, it is unknown which of them the step has tested.
+# changed_paths NAME COMMAND: prints the paths that differ from the record of the step.
+changed_paths() { new_record "$2" | LC_ALL=C comm -3 "$RECORDS/$1" - | sed 's/^\t\?[^ ]*  //' | sort --unique; }
+
+# record_step NAME COMMAND: notes that the step is green. If files have changed during the run, it is unknown which of them it has tested.
 record_step() {
   [[ -n $FILES && $(list_files) == "$FILES" ]] || return 0
   mkdir --parents "$RECORDS"
-  say "$FILES" >"$RECORDS/$1.$$"
+  new_record "$2" >"$RECORDS/$1.$$"
   mv "$RECORDS/$1.$$" "$RECORDS/$1"
 }
 

@@ -141,7 +141,7 @@ finish() {
       RESULT[$name]=skipped
     else
       RESULT[$name]=passed
-      record_step "$name"
+      record_step "$name" "${COMMAND[$name]}"
       keep_duration "step $name" "$seconds"
     fi
   fi

@@ -66,7 +66,7 @@ reason() {
       say "$path has changed"
       return
     fi
-  done < <(changed_paths "$name")
+  done < <(changed_paths "$name" "${COMMAND[$name]}")
   return 1
 }
 

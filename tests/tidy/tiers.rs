@@ -150,6 +150,12 @@ fn the_core_always_runs_and_an_area_only_after_a_change() {
     machine.run(&["changed"]);
     fs::remove_file(file).expect("the file");
     assert_eq!(machine.due("changed"), "left");
+
+    machine.run(&["changed"]);
+    let other = STEPS.replace("run_tiers", "COMMAND[right]=true; run_tiers");
+    let output = machine.command(&other, &["changed"]).output();
+    let ran = results(&output.expect("bash runs").stdout);
+    assert_eq!(ran, "build:passed right:passed");
 }
 
 #[test]
@@ -232,11 +238,13 @@ fn a_limit_of_time_leaves_steps_due() {
     );
     assert_eq!(machine.due("release"), "long");
 
-    // The step has been quick so far, so it begins, and the limit ends it.
+    // The step has been quick so far, so it begins, and the limit ends it. A slow machine can use
+    // up the time before that, with the same result.
+    machine.edit("src/left/file");
     machine.order("last.hang");
     let args = ["--only", "last", "--for", "3s"];
     assert_eq!(machine.run(&args), (2, "last:due".into()));
-    assert_eq!(machine.due("release"), "long last");
+    assert!(machine.due("release").ends_with("long last"));
 
     for wrong in [&["--for", "soon"][..], &["--for"], &["changed", "release"]] {
         assert_eq!(machine.run(wrong), (1, String::new()), "{wrong:?}");
@@ -245,15 +253,13 @@ fn a_limit_of_time_leaves_steps_due() {
 
 #[test]
 fn the_areas_of_the_project_select_their_steps() {
+    const ALL_GREEN: &str = r#"source scripts/test.sh --list; mkdir --parents "$RECORDS"
+        for name in "${STEPS[@]}"; do new_record "${COMMAND[$name]}" >"$RECORDS/$name"; done"#;
     let machine = Machine::new();
     let steps = machine.shell("scripts/test.sh changed --list");
     let steps = listed(&steps);
     let due_after = |path: &str| {
-        let record = "source scripts/lib/records.sh; mkdir -p $RECORDS; for name in";
-        let names = steps.join(" ");
-        machine.shell(&format!(
-            "{record} {names}; do say \"$FILES\" >$RECORDS/$name; done"
-        ));
+        machine.shell(ALL_GREEN);
         machine.edit(path);
         machine.shell("scripts/test.sh changed --list")
     };
@@ -261,10 +267,10 @@ fn the_areas_of_the_project_select_their_steps() {
         assert_eq!(due_after(page), "No step is due.\n", "{page}");
     }
     let consensus = [
-        "slow-units",
-        "clusters",
         "scenarios",
         "half-failures",
+        "slow-units",
+        "clusters",
         "zones",
         "simulation",
     ];
