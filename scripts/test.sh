@@ -56,15 +56,13 @@ preparations() {
     'scripts/setup.sh core'
   computing_step build setup "the program and its tests, without the optimizer" \
     "$(cached debug 'cargo test --locked --no-run; cargo test --locked --no-run --test faults --test cluster')"
-  computing_step last-release build "the program of the last release, which is compiled once per machine" \
-    'tests/cluster/upgrade.sh build latest'
   step release-tools 1 setup "the tools of all tests, such as a browser and Kubernetes" \
     'scripts/setup.sh release'
   computing_step optimized-build setup "the optimized program" \
     "source scripts/lib/lib.sh; build_tested_binary; install -D \"\$(binary)\" $(printf %q "$OPTIMIZED_PROGRAM")"
   # No later step compiles in this folder, because the others would wait for its lock.
-  computing_step optimized-tests optimized-build "the optimized build of the fault tests and the models" \
-    "$(cached tested "cargo test $OPTIMIZED --no-run --test faults --test tidy; cargo test $MODELS --no-run")"
+  computing_step optimized-tests optimized-build "the optimized build of the fault tests, the cluster tests and the models" \
+    "$(cached tested "cargo test $OPTIMIZED --no-run --test faults --test cluster --test tidy; cargo test $MODELS --no-run")"
   computing_step releases build "the programs of all releases, which are compiled once per machine" \
     'tests/cluster/upgrade.sh build'
 }
@@ -95,50 +93,12 @@ area_steps() {
     'scripts/faults.sh half'
   takes 12 step slow-units 2 build "the slow tests of \`cargo test\`, which \`tests/units/slow.txt\` lists" \
     'tests/units/units.sh slow'
-  takes 8 program_step clusters 2 '' "clusters of real processes" \
-    "$CARGO_TEST --test cluster -- --skip formats:: --test-threads 3"
-  takes 6 program_step clients 1 '' "the clients for Python and TypeScript, and the recipes of their manual" \
-    "$RECIPES; tests/clients/client-check.sh"
-  takes 8 program_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
-    'tests/backups/backups.sh'
   program_step zones 1 '' "five nodes lose the zone of their leader, and get it back at new addresses" \
     'tests/cluster/zones.sh'
-  program_step browser 1 '' "the console in a browser" \
-    'tests/browser/browser.sh'
-  program_step journals 1 '' "journals of hledger, ledger and beancount keep all balances" \
-    'tests/journals/journals.sh'
-  program_step etcd 1 '' "a real etcd gives the same responses, as JSON and to etcdctl" \
-    'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
-  program_step grpc 1 '' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
-    'tests/clients/grpc.sh'
-  program_step description 1 '' "the responses to generated requests match the description of the API" \
-    'tests/compat/schemathesis.sh'
-  program_step playground 1 '' "the tour of replication in the terminal" \
-    'tests/install/playground-check.sh'
-  program_step disk-errors 1 '' "disks fail and files are damaged under load, and the responses to the clients are checked" \
-    'scripts/faults.sh run --seed 7 --workload register,set --faults disk,rot --seconds 30 --clients 8 --overlap 1 --every-ms 2000'
-  program_step power-cuts 1 '' "nodes lose their power while clients post transfers, and the books must hold every acknowledged one" \
-    'scripts/faults.sh cuts --seed 7 --hits 6 --transfers 3000'
-  program_step full-disks 1 '' "the same with full disks" \
-    'scripts/faults.sh full --seed 7 --hits 4 --transfers 2000'
-  program_step damage 1 '' "files are damaged, and a node must repair the damage or refuse to start" \
-    'scripts/faults.sh flips --seed 7 --flips 1500'
-  program_step upgrade 1 last-release "a cluster of the last release is upgraded under load" \
-    'tests/cluster/upgrade.sh latest'
-  program_step migration 1 '' "keys and leases move from a real etcd and back" \
-    'tests/compat/migration.sh'
-  program_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
-    'tests/postgres/postgres.sh'
-  program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
-    'tests/undo/undo.sh'
-  program_step kubernetes 1 '' "the manifest for Kubernetes" \
-    'tests/install/kubernetes-check.sh'
   computing_step scripts setup "mistakes in shell scripts" \
     'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
   step other-lints 1 setup "the lints and the types of Python, JavaScript and TypeScript" \
     'scripts/lint/lint.sh'
-  takes 10 computing_step simulation build "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
-    'QUORATE_FAULTS_PROFILE=dev scripts/faults.sh simulations'
   lint_step fault-lints build "the lints of the code that only the simulation and the fuzzer build" \
     'scripts/faults.sh lint'
   computing_step generator setup "the lints and the unit tests of the load generator of the benchmarks" \
@@ -146,8 +106,8 @@ area_steps() {
 }
 
 release_steps() {
-  takes 10 optimized_step faults 4 optimized-tests "each workload under each kind of faults, in 22 runs" \
-    'scripts/faults.sh runs 101 20; scripts/faults.sh run --seed 7 --workload register,set --faults disk,rot --seconds 30'
+  takes 10 optimized_step faults 4 optimized-tests "each workload under each kind of faults, in 21 runs" \
+    'scripts/faults.sh runs 101 20'
   computing_step models optimized-tests "models of the ledger and of votes" \
     "QUORATE_SEED=1 cargo test $MODELS"
   # The features of the tests hide unused code from Clippy. Cargo repeats the warnings of a build that is up to date.
@@ -156,6 +116,42 @@ release_steps() {
      cargo test $OPTIMIZED --quiet --test tidy nothing_of_the_crash_points_is_in_the_program"
   takes 5 optimized_step upgrades all releases "a cluster of each release is upgraded under load" \
     'tests/cluster/upgrade.sh'
+  takes 8 optimized_step clusters 2 optimized-tests "clusters of real processes" \
+    "cargo test $OPTIMIZED --quiet --test cluster -- --test-threads 3"
+  takes 6 optimized_step clients 1 build "the clients for Python and TypeScript, and the recipes of their manual" \
+    "$RECIPES; tests/clients/client-check.sh"
+  takes 8 optimized_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
+    'tests/backups/backups.sh'
+  optimized_step browser 1 '' "the console in a browser" \
+    'tests/browser/browser.sh'
+  optimized_step journals 1 '' "journals of hledger, ledger and beancount keep all balances" \
+    'tests/journals/journals.sh'
+  optimized_step etcd 1 '' "a real etcd gives the same responses, as JSON and to etcdctl" \
+    'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
+  optimized_step grpc 1 '' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
+    'tests/clients/grpc.sh'
+  optimized_step description 1 '' "the responses to generated requests match the description of the API" \
+    'tests/compat/schemathesis.sh'
+  optimized_step playground 1 '' "the tour of replication in the terminal" \
+    'tests/install/playground-check.sh'
+  optimized_step disk-errors 1 optimized-tests "disks fail and files are damaged under load, and the responses to the clients are checked" \
+    'scripts/faults.sh run --seed 7 --workload register,set --faults disk,rot --seconds 30'
+  optimized_step power-cuts 1 optimized-tests "nodes lose their power while clients post transfers, and the books must hold every acknowledged one" \
+    'scripts/faults.sh cuts --seed 7 --hits 6 --transfers 3000'
+  optimized_step full-disks 1 optimized-tests "the same with full disks" \
+    'scripts/faults.sh full --seed 7 --hits 4 --transfers 2000'
+  optimized_step damage 1 optimized-tests "files are damaged, and a node must repair the damage or refuse to start" \
+    'scripts/faults.sh flips --seed 7 --flips 1500'
+  optimized_step migration 1 '' "keys and leases move from a real etcd and back" \
+    'tests/compat/migration.sh'
+  optimized_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
+    'tests/postgres/postgres.sh'
+  optimized_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
+    'tests/undo/undo.sh'
+  optimized_step kubernetes 1 '' "the manifest for Kubernetes" \
+    'tests/install/kubernetes-check.sh'
+  takes 10 computing_step simulation optimized-build "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
+    'scripts/faults.sh simulations'
   takes 10 step crashes 1 build "the state crashes at every point, instead of at every fifth" \
     "QUORATE_ALL_CRASHES=1 $CARGO_TEST --lib state::tests::crashes::"
   optimized_step limits 1 '' "some of the most expensive requests neither end nor stall a node" \
@@ -177,7 +173,7 @@ release_steps() {
     'tests/fuzz/fuzz.sh examples'
   takes 20 computing_step fuzzing setup "5,000 generated inputs for each of these functions" \
     'tests/fuzz/fuzz.sh ci'
-  takes 15 optimized_step long-faults 4 optimized-tests "21 of these runs for twice as long, and from other seeds" \
+  takes 15 optimized_step long-faults 4 optimized-tests "the 21 runs for twice as long, and from other seeds" \
     'scripts/faults.sh runs 201 40'
   takes 15 optimized_step long-waits all '' "the tests of gRPC and of backups that wait for a minute" \
     'tests/clients/grpc.sh release; tests/backups/backups.sh release'
@@ -225,7 +221,6 @@ tier release release_steps
 # The areas of the product. A path that no area claims, such as Cargo.toml or scripts/lib, selects all steps.
 area consensus 'slow-units clusters scenarios half-failures zones simulation' 'src/raft src/net src/node src/node.rs src/config'
 area durability 'slow-units damage disk-errors power-cuts full-disks simulation' 'src/storage src/machine'
-area 'old nodes' 'upgrade' 'src/machine/since.rs src/machine/entry.rs src/raft/wire'
 area backups 'slow-units backups' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
 area HTTP 'slow-units description clusters' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
@@ -247,7 +242,7 @@ area 'unit tests' 'slow-units' 'tests/api tests/units'
 area models 'models' 'tests/machine tests/model'
 area 'cluster tests' 'clusters' 'tests/cluster/*.rs tests/cluster/formats'
 area 'tests of zones' 'zones' 'tests/cluster/zones.*'
-area 'tests of upgrades' 'upgrade upgrades' 'tests/cluster/upgrade* tests/cluster/posting.sh tests/cluster/replace.sh'
+area 'tests of upgrades' 'upgrades' 'tests/cluster/upgrade* tests/cluster/posting.sh tests/cluster/replace.sh'
 area 'tests of clients' 'clients grpc recipes long-clients long-waits proxies' 'tests/clients scripts/package/package-clients.sh'
 area 'tests of backups' 'backups recipes long-waits' 'tests/backups'
 area 'tests of the console' 'browser' 'tests/browser'

@@ -266,14 +266,7 @@ fn the_areas_of_the_project_select_their_steps() {
     for page in ["README.md", "docs/tour.md", "docs/clients.md"] {
         assert_eq!(due_after(page), "No step is due.\n", "{page}");
     }
-    let consensus = [
-        "scenarios",
-        "half-failures",
-        "slow-units",
-        "clusters",
-        "zones",
-        "simulation",
-    ];
+    let consensus = ["scenarios", "half-failures", "slow-units", "zones"];
     assert_eq!(listed(&due_after("src/raft/handle.rs")), consensus);
     assert_eq!(listed(&due_after("Cargo.lock")), steps);
 }
