@@ -50,7 +50,7 @@ impl Tally {
     }
 }
 
-/// What the clients share during a turn.
+/// The state that the clients share during a turn.
 struct Turn<'a> {
     limit: Limit,
     begun: Instant,

@@ -27,7 +27,7 @@ pub(crate) trait Protocol {
     ) -> io::Result<usize>;
 }
 
-/// What came from the server.
+/// The input from the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
     /// Requests may be sent.

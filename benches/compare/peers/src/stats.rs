@@ -50,7 +50,7 @@ impl fmt::Display for Interval {
     }
 }
 
-/// What a ratio must hold.
+/// The bound of a ratio.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Bound {
     AtLeast(f64),
