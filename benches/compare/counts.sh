@@ -4,9 +4,10 @@
 # bench.sh reads these variables.
 # shellcheck disable=SC2034
 
-# The requests of each client in a round. Each workload then takes about the same time.
+# The requests of each client in a round. A node writes its changed keys to the tables after about 700 puts. A round of kv-put has three such
+# writes, so that one more or less changes its count little. The other workloads take about the same time each.
 declare -A WAVES=(
-  [kv-put]=8 [kv-put-one]=64 [kv-get-leader]=12 [kv-get-lease]=12 [kv-get-follower]=12 [transfer]=8 [transfer-batch]=1 [payment]=2
+  [kv-put]=32 [kv-put-one]=64 [kv-get-leader]=12 [kv-get-lease]=12 [kv-get-follower]=12 [transfer]=8 [transfer-batch]=1 [payment]=2
   [payment-batch]=1 [grpc-put]=6 [grpc-get]=8 [grpc-put-large]=1 [grpc-get-large]=4
 )
 
