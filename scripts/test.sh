@@ -95,6 +95,38 @@ area_steps() {
     'tests/units/units.sh slow'
   program_step zones 1 '' "five nodes lose the zone of their leader, and get it back at new addresses" \
     'tests/cluster/zones.sh'
+  takes 6 program_step clients 1 '' "the clients for Python and TypeScript, and the recipes of their manual" \
+    "$RECIPES; tests/clients/client-check.sh"
+  takes 8 program_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
+    'tests/backups/backups.sh'
+  program_step browser 1 '' "the console in a browser" \
+    'tests/browser/browser.sh'
+  program_step etcd 1 '' "a real etcd gives the same responses, as JSON and to etcdctl" \
+    'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
+  program_step power-cuts 1 '' "nodes lose their power while clients post transfers, and the books must hold every acknowledged one" \
+    'scripts/faults.sh cuts --seed 7 --hits 6 --transfers 3000'
+  program_step full-disks 1 '' "the same with full disks" \
+    'scripts/faults.sh full --seed 7 --hits 4 --transfers 2000'
+  program_step disk-errors 1 '' "disks fail and files are damaged under load, and the responses to the clients are checked" \
+    'scripts/faults.sh run --seed 7 --workload register,set --faults disk,rot --seconds 30 --clients 8 --overlap 1 --every-ms 2000'
+  program_step damage 1 '' "files are damaged, and a node must repair the damage or refuse to start" \
+    'scripts/faults.sh flips --seed 7 --flips 1500'
+  program_step journals 1 '' "journals of hledger, ledger and beancount keep all balances" \
+    'tests/journals/journals.sh'
+  program_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
+    'tests/postgres/postgres.sh'
+  program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
+    'tests/undo/undo.sh'
+  program_step playground 1 '' "the tour of replication in the terminal" \
+    'tests/install/playground-check.sh'
+  program_step migration 1 '' "keys and leases move from a real etcd and back" \
+    'tests/compat/migration.sh'
+  program_step kubernetes 1 '' "the manifest for Kubernetes" \
+    'tests/install/kubernetes-check.sh'
+  program_step grpc 1 '' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
+    'tests/clients/grpc.sh'
+  program_step description 1 '' "the responses to generated requests match the description of the API" \
+    'tests/compat/schemathesis.sh'
   computing_step scripts setup "mistakes in shell scripts" \
     'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
   step other-lints 1 setup "the lints and the types of Python, JavaScript and TypeScript" \
@@ -118,38 +150,6 @@ release_steps() {
     'tests/cluster/upgrade.sh'
   takes 8 optimized_step clusters 2 optimized-tests "clusters of real processes" \
     "cargo test $OPTIMIZED --quiet --test cluster -- --test-threads 3"
-  takes 6 optimized_step clients 1 build "the clients for Python and TypeScript, and the recipes of their manual" \
-    "$RECIPES; tests/clients/client-check.sh"
-  takes 8 optimized_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
-    'tests/backups/backups.sh'
-  optimized_step browser 1 '' "the console in a browser" \
-    'tests/browser/browser.sh'
-  optimized_step journals 1 '' "journals of hledger, ledger and beancount keep all balances" \
-    'tests/journals/journals.sh'
-  optimized_step etcd 1 '' "a real etcd gives the same responses, as JSON and to etcdctl" \
-    'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
-  optimized_step grpc 1 '' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
-    'tests/clients/grpc.sh'
-  optimized_step description 1 '' "the responses to generated requests match the description of the API" \
-    'tests/compat/schemathesis.sh'
-  optimized_step playground 1 '' "the tour of replication in the terminal" \
-    'tests/install/playground-check.sh'
-  optimized_step disk-errors 1 optimized-tests "disks fail and files are damaged under load, and the responses to the clients are checked" \
-    'scripts/faults.sh run --seed 7 --workload register,set --faults disk,rot --seconds 30'
-  optimized_step power-cuts 1 optimized-tests "nodes lose their power while clients post transfers, and the books must hold every acknowledged one" \
-    'scripts/faults.sh cuts --seed 7 --hits 6 --transfers 3000'
-  optimized_step full-disks 1 optimized-tests "the same with full disks" \
-    'scripts/faults.sh full --seed 7 --hits 4 --transfers 2000'
-  optimized_step damage 1 optimized-tests "files are damaged, and a node must repair the damage or refuse to start" \
-    'scripts/faults.sh flips --seed 7 --flips 1500'
-  optimized_step migration 1 '' "keys and leases move from a real etcd and back" \
-    'tests/compat/migration.sh'
-  optimized_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
-    'tests/postgres/postgres.sh'
-  optimized_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
-    'tests/undo/undo.sh'
-  optimized_step kubernetes 1 '' "the manifest for Kubernetes" \
-    'tests/install/kubernetes-check.sh'
   takes 10 computing_step simulation optimized-build "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
     'scripts/faults.sh simulations'
   takes 10 step crashes 1 build "the state crashes at every point, instead of at every fifth" \
