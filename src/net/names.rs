@@ -17,6 +17,8 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
+use crate::addresses::first_of;
+
 /// Time after the start of a look-up from which callers use the last addresses.
 const WAIT_MAX: Duration = Duration::from_millis(20);
 /// Minimum time between the starts of two look-ups of a name that has addresses.
@@ -27,14 +29,14 @@ const NAMES_MAX: usize = 1024;
 static SYSTEM: LazyLock<Resolver> =
     LazyLock::new(|| Resolver::new(Arc::new(|addr| Ok(addr.to_socket_addrs()?.collect()))));
 
-/// Connects to `addr`, which is `host:port`.
+/// Connects to `addr`, which is `host:port`. Of several addresses, the first to accept is used.
 ///
 /// # Errors
 /// If no address of the host is known or accepts the connection.
 pub async fn connect(addr: &str) -> io::Result<TcpStream> {
     match addr.parse::<SocketAddr>() {
         Ok(address) => TcpStream::connect(address).await,
-        Err(_) => TcpStream::connect(&SYSTEM.resolve(addr).await?[..]).await,
+        Err(_) => first_of(SYSTEM.resolve(addr).await?, TcpStream::connect).await,
     }
 }
 
