@@ -42,6 +42,17 @@ struct Stalls {
     replication: BTreeMap<u64, Stall<(Option<u64>, u64)>>,
 }
 
+/// How the replication to one member goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Replication {
+    /// The member has all entries, or comes closer to that.
+    Advances,
+    /// The member answers, but acknowledges no entries.
+    Stalls,
+    /// The member does not answer.
+    Silent,
+}
+
 impl ProgressWatch {
     /// Runs as long as the node. If the log has not finished a write for [`Options::flush_abort`](crate::Options::flush_abort),
     /// the node stops. Time during which the process was suspended does not count, because the work may have finished long
@@ -113,17 +124,20 @@ impl ProgressWatch {
         let uncommitted = stalls
             .commit
             .observe(committed, is_committing, options.heartbeat);
-        let lacking = self.lacking(stalls, seen);
+        let replication = self.replication(stalls, seen);
         let mut facts = health.condition.lock();
-        facts.lacking = lacking;
+        let lacking = replication
+            .iter()
+            .filter(|(_, how)| **how == Replication::Stalls);
+        facts.lacking = lacking.map(|(id, _)| *id).collect();
         if leads {
-            causes.extend(self.causes_of_leader(&facts, seen, uncommitted));
+            causes.extend(self.causes_of_leader(&facts, seen, &replication, uncommitted));
         }
         causes
     }
 
-    /// Returns the members that acknowledge no entries of this leader.
-    fn lacking(&self, stalls: &mut Stalls, seen: &RaftMetrics) -> BTreeSet<u64> {
+    /// Judges the replication to each member, if this node leads.
+    fn replication(&self, stalls: &mut Stalls, seen: &RaftMetrics) -> BTreeMap<u64, Replication> {
         let options = &self.context.options;
         let members = seen.membership_config.nodes();
         // A distant replica may be slower than any limit.
@@ -133,7 +147,7 @@ impl ProgressWatch {
         let watched: BTreeSet<u64> = watched.map(|(id, _)| *id).collect();
         stalls.replication.retain(|id, _| watched.contains(id));
         let sending = self.context.snapshots.transfers().sending();
-        let is_lacking = |id: &u64| {
+        let mut judge = |id: &u64| {
             let matched = contact::matched(seen, *id);
             let snapshot = sending.iter().find(|transfer| transfer.peer == *id);
             let installs = snapshot.is_some_and(|snapshot| snapshot.done >= snapshot.total);
@@ -143,9 +157,15 @@ impl ProgressWatch {
             let is_waiting = matched < seen.last_log_index && answers && !installs;
             let done = (matched, snapshot.map_or(0, |snapshot| snapshot.done));
             let stall = stalls.replication.entry(*id).or_default();
-            stall.observe(done, is_waiting, options.heartbeat) >= times::stall(options)
+            if stall.observe(done, is_waiting, options.heartbeat) >= times::stall(options) {
+                Replication::Stalls
+            } else if answers {
+                Replication::Advances
+            } else {
+                Replication::Silent
+            }
         };
-        watched.into_iter().filter(is_lacking).collect()
+        watched.iter().map(|id| (*id, judge(id))).collect()
     }
 
     /// Returns the problems that only a leader can have. `uncommitted` is the time without a commit.
@@ -153,6 +173,7 @@ impl ProgressWatch {
         &self,
         facts: &Facts,
         seen: &RaftMetrics,
+        replication: &BTreeMap<u64, Replication>,
         uncommitted: Duration,
     ) -> Vec<Cause> {
         let PeerContext {
@@ -166,7 +187,10 @@ impl ProgressWatch {
         };
         // Without any contact, the majority is missing, which has its own checks.
         let has_contact = is_quorum(configs, |id| id == seen.id || heard(id).is_some());
+        // A commit can wait long for a voter that receives a snapshot. Another leader would begin that snapshot again.
+        let advances = |id| id == seen.id || replication.get(&id) == Some(&Replication::Advances);
         let is_stalled = has_contact
+            && !is_quorum(configs, advances)
             && uncommitted >= times::stall(options)
             && !mutants::on(Mutant::ContactIsProgress);
         let is_majority_full = health.space.room() != DiskLevel::Full
