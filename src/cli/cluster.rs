@@ -165,12 +165,12 @@ pub enum Leader {
     /// Show the leader. During an election, wait for it.
     #[command(after_help = "Example:\n  quorate leader show")]
     Show,
-    /// Make another voter the leader, and wait until it leads.
+    /// Make another voter the leader, and wait until it leads. It stays although another has a higher priority.
     #[command(
         after_help = "Examples:\n  quorate leader transfer\n  quorate leader transfer --to 2"
     )]
     Transfer {
-        /// Id of the node [default: the voter with the most complete log].
+        /// Id of the node [default: the best voter by health, then by priority, then by its log].
         #[arg(long, value_name = "NODE")]
         to: Option<u64>,
     },

@@ -36,8 +36,8 @@ pub fn view_ask() -> Ask {
     Ask::get("/v1/cluster")
 }
 
-/// Builds the request to transfer leadership to node `to`. Without `to`, the voter with the most complete log becomes
-/// the leader. The client never repeats this request, because the leadership may have been transferred again in the
+/// Builds the request to transfer leadership to node `to`. Without `to`, the leader chooses by health, priority
+/// and log. The client never repeats this request, because the leadership may have been transferred again in the
 /// meantime.
 pub fn move_ask(to: Option<u64>) -> Ask {
     let body = to.map_or(json!({}), |to| json!({ "to": to }));

@@ -13,6 +13,7 @@ use tokio::time::timeout_at;
 
 use crate::access::AccessRules;
 use crate::core::error::no_turn;
+use crate::core::peers::{Addressee, Peers};
 use crate::core::{
     ApiError, Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
 };
@@ -64,6 +65,15 @@ impl App {
         problem.map(|problem| problem.to_string())
     }
 
+    /// Names member `id` of this cluster as the only node that may serve a request.
+    pub(crate) fn addressee(&self, id: u64, member: &quorate_raft::Member) -> Addressee {
+        Addressee {
+            lineage: self.raft.standing().history,
+            id,
+            client_url: member.client_url.clone(),
+        }
+    }
+
     /// Returns how this node forms or joins a cluster, if it is doing so.
     pub(crate) fn joining(&self) -> Option<Joining> {
         self.joining.borrow().clone()
@@ -79,7 +89,7 @@ pub struct Served {
     /// The memory and the turns that all requests share.
     pub budget: Arc<Budget>,
     /// Connections to the client listeners of other nodes, for forwarded requests, and for handlers that need data from these nodes.
-    pub peers: quorate_client::Pool,
+    pub peers: Peers,
     /// Held while this node changes the access list, so that concurrent changes do not have to be repeated.
     pub access_changes: tokio::sync::Mutex<()>,
     /// See [`Served::turn_for_large_write`].

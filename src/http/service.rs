@@ -35,6 +35,7 @@ use tokio::sync::watch;
 
 use crate::admin::pages::render;
 use crate::app::{App, Served, Shared};
+use crate::core::peers::Peers;
 use crate::core::{
     ApiError, Budget, ClientRequest, LENGTH_HEADER, Limits, Repeat, Response, Result, Share, Turn,
     values,
@@ -90,8 +91,7 @@ impl ClientService {
         let needs_encryption = app.tls.as_ref().is_some_and(|tls| !tls.accepts_plain());
         let pool =
             || Pool::between_nodes(connector.clone(), needs_encryption, app.laboratory.clone());
-        let peers = pool();
-        app.raft.set_client_probe(probe::over(pool()));
+        let (peers, probed) = (Peers::new(pool()), Peers::new(pool()));
         let app = Arc::new(Served {
             budget: Budget::new(app.limits.bodies_bytes_max),
             watches: Quota::new("watches", &app.limits),
@@ -108,6 +108,8 @@ impl ClientService {
             etcd_urls: Default::default(),
             description,
         });
+        let probe = probe::over(probed, Arc::downgrade(&app));
+        app.raft.set_client_probe(probe);
         ClientService {
             router: Arc::new(router),
             etcd_from,

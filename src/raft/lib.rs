@@ -53,7 +53,8 @@ pub use core::reads::{Permit, ReadError, ReadLevel, ReadTerms};
 pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
 pub use core::types;
 pub use core::{Cause, Health, Problem, Profile};
-pub use health::forwarding::ClientProbe;
+#[doc(hidden)]
+pub use health::forwarding::{ClientProbe, ProbeError};
 
 pub use peer::{Peer, PeerError};
 pub use store::state_store::StateStore;

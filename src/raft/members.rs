@@ -50,6 +50,7 @@ use crate::core::{
     Changed, Faults, Member, MemberChange, MemberError, RaftLogId, RaftMetrics,
     RaftStoredMembership, Types, blocking, is_removed, times,
 };
+use crate::health::forwarding::ProbeError;
 use crate::health::{LastContact, PeerContext, contact, quorum_ack_age};
 use crate::members::bootstrap::{adopt, check_free, identify};
 use crate::members::leadership_transfer::{HandOver, Reason};
@@ -120,6 +121,7 @@ impl Members {
             let member = member.clone();
             planned = self.decide(&change, deadline).await?;
             if matches!(planned, Plan::Propose(_)) {
+                self.check_client_url(id, &member).await?;
                 self.adopt(id, &addr, hello).await?;
                 self.check_formats(id, &member).await?;
             }
@@ -166,6 +168,17 @@ impl Members {
         let cluster_id = self.context.dir.identity().cluster_id;
         check_free(&hello, addr, cluster_id.as_deref())?;
         Ok(hello)
+    }
+
+    /// Fails if the client URL of `member` leads to another node than `id`. A URL without an answer is accepted, because
+    /// it may work only later, or only for the other nodes.
+    async fn check_client_url(&self, id: u64, member: &Member) -> Result<(), MemberError> {
+        let forwarding = &self.context.health.forwarding;
+        let limit = times::stall(&self.context.options) / 2;
+        match forwarding.check(id, member, limit).await {
+            Err(ProbeError::WrongNode(why)) => Err(MemberError::PeerUnreachable(why)),
+            Ok(()) | Err(ProbeError::NoMember(_)) => Ok(()),
+        }
     }
 
     /// Makes the node that sent `hello` store the id of this cluster, unless it has already done so.

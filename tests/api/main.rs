@@ -5,6 +5,7 @@
     reason = "a test that meets the unexpected is to fail"
 )]
 
+mod addressees;
 mod amounts;
 mod audit;
 mod authors;

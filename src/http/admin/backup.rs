@@ -13,15 +13,16 @@ use axum::http::{Request, header};
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http_body_util::Full;
+use quorate_client::SendError;
 use quorate_client::answer::parsed;
 use quorate_client::api::schema;
-use quorate_client::authority;
-use quorate_raft::{Backup, BackupError, Member, ReadLevel};
+use quorate_raft::{Backup, BackupError, ReadLevel};
 use quorate_storage::state::PeriodFiles;
 use tokio::sync::mpsc;
 
 use crate::access::BACKUP;
 use crate::app::{Served, Shared, blocking};
+use crate::core::peers::Addressee;
 use crate::core::{
     ApiError, BYTES, ClientRequest, Code, INDEX, Permitted, Problem, READ_PARAMS, ReadTerms,
     Response, Result, Rules,
@@ -133,7 +134,7 @@ async fn permit(app: &Served, call: &ClientRequest, terms: ReadTerms) -> Result<
             why = "this node knows no leader".to_owned();
             continue;
         };
-        let index = match latest(app, call, &member, deadline).await {
+        let index = match latest(app, call, &app.addressee(id, &member), deadline).await {
             Ok(index) => index,
             Err(error) => {
                 why =
@@ -158,15 +159,14 @@ async fn permit(app: &Served, call: &ClientRequest, terms: ReadTerms) -> Result<
 async fn latest(
     app: &Served,
     call: &ClientRequest,
-    leader: &Member,
+    leader: &Addressee,
     deadline: Instant,
 ) -> Result<u64, String> {
     let mut request = Request::new(Full::new(Bytes::new()));
     *request.uri_mut() = CHEAP.parse().expect("a path and a query");
     call.pass_on(request.headers_mut(), deadline);
-    let address = authority(&leader.client_url)?;
-    let answer = app.peers.send(&address, request, deadline).await;
-    let answer = answer.map_err(|error| error.to_string())?;
+    let answer = app.peers.send(leader, request, deadline, false).await;
+    let answer = answer.map_err(|why| SendError::from(why).to_string())?;
     match parsed(answer.headers(), INDEX) {
         Some(index) if answer.status().is_success() => Ok(index),
         _ => Err(format!("the answer was {}", answer.status())),

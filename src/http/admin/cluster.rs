@@ -76,7 +76,7 @@ pub fn routes() -> Routes {
             about(
                 "transferLeader",
                 "Transfer the leadership to another voter",
-                "The new leader is the named voter, or else the voter with the most complete log. The answer is sent when another \
+                "The new leader is the named voter, or else the best one by health, priority and log. The answer is sent when another \
                  node leads. The transfer is refused if the target lags or did not answer recently, because the cluster accepts no \
                  writes during a transfer. If the named node is already the leader, nothing changes. Any node accepts this request \
                  and forwards it to the leader.",
@@ -562,7 +562,9 @@ async fn change_members(app: &Shared, change: MemberChange, deadline: Instant) -
 
 fn heir(fields: &mut Fields<'_, '_>) -> Option<u64> {
     fields
-        .about("The id of the new leader. The default is the voter with the most complete log.")
+        .about(
+            "The id of the new leader. The default is the best voter by health, priority and log.",
+        )
         .node("to")
 }
 

@@ -24,7 +24,7 @@ pub fn placements(health: &Health) -> Vec<Placement> {
     placements.collect()
 }
 
-/// Describes the critical zones and the unequal settings.
+/// Describes the critical zones, the unequal settings, and priorities that have no effect.
 pub fn warnings(health: &Health) -> Vec<String> {
     let zones = health.critical_zones.iter();
     let zones = zones.map(|zone| format!("the loss of zone {zone} would stop writes"));
@@ -39,5 +39,9 @@ pub fn warnings(health: &Health) -> Vec<String> {
             values.join(", ")
         )
     });
-    zones.chain(settings).collect()
+    let priorities = health.are_priorities_suspended.then(|| {
+        "priorities are suspended until the leader changes, because an operator has chosen it"
+            .to_owned()
+    });
+    zones.chain(settings).chain(priorities).collect()
 }

@@ -6,6 +6,7 @@ pub mod error;
 pub mod headers;
 pub mod limits;
 pub mod page;
+pub mod peers;
 pub mod read_terms;
 pub mod request;
 pub mod response;

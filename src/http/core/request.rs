@@ -671,15 +671,13 @@ impl ClientRequest {
         }
     }
 
-    /// Adds to `headers` what the leader must know of this request, if this node sends it a request on behalf of the client. The node that
-    /// receives a forwarded request never forwards it again.
+    /// Adds to `headers` what the leader must know of this request, if this node sends it a request on behalf of the client.
     pub fn pass_on(&self, headers: &mut HeaderMap, deadline: Instant) {
         let left = deadline.saturating_duration_since(Instant::now());
         let left = left.saturating_sub(RESERVE).as_millis().max(1);
         let text =
             |text: &str| HeaderValue::from_str(text).expect("checked or made as visible ASCII");
         headers.insert(TIMEOUT_HEADER, text(&format!("{left}ms")));
-        headers.insert(FORWARDED_HEADER, HeaderValue::from_static("1"));
         headers.insert(REQUEST_ID, text(&self.request_id));
         self.pass_credential(headers);
     }

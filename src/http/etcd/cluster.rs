@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use axum::http::Request;
 use futures_util::future::join_all;
 use http_body_util::Full;
-use quorate_client::{Content, authority};
+use quorate_client::Content;
 use quorate_etcd::alarm_request::AlarmAction;
 use quorate_etcd::health_check_response::ServingStatus;
 use quorate_etcd::{
@@ -27,7 +27,6 @@ use super::method::{
 };
 use crate::access::{Access, AccessList, Scope, Tokens};
 use crate::app::{Shared, blocking};
-use crate::core::headers::FORWARDED_HEADER;
 use crate::core::{ClientRequest, Result, deadline};
 
 /// The version of etcd whose behaviour a node has. Clients choose their calls by it, and kubeadm refuses a lower one.
@@ -38,12 +37,9 @@ const ASKING: Duration = Duration::from_millis(500);
 /// Returns the URL of the gateway of a member. For a member that does not answer, this is the last known one.
 async fn url_of(app: &Shared, member: &MemberStatus) -> Option<String> {
     let ask = async {
-        let request = Request::get("/v3/url").header(FORWARDED_HEADER, "1");
-        let address = authority(&member.member.client_url).ok()?;
-        let request = request.body(Full::default()).ok()?;
-        let response = app
-            .peers
-            .begin(&address, request, Instant::now() + ASKING, false);
+        let request = Request::get("/v3/url").body(Full::default()).ok()?;
+        let to = app.addressee(member.id, &member.member);
+        let response = app.peers.send(&to, request, Instant::now() + ASKING, false);
         match response.await.ok()?.into_body() {
             Content::Whole(bytes) => serde_json::from_slice::<Option<String>>(&bytes).ok(),
             Content::Stream(_) => None,

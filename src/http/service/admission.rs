@@ -7,6 +7,7 @@ use bytes::Bytes;
 use hyper::body::Body as HttpBody;
 use tokio::sync::SemaphorePermit;
 
+use crate::core::peers::check_addressee;
 use crate::core::{ApiError, ClientRequest, Repeat, Result, Turn, session_index_of};
 use crate::input::read_body;
 use crate::service::ClientService;
@@ -54,7 +55,7 @@ impl From<NotAdmitted> for ApiError {
 }
 
 impl ClientService {
-    /// Applies the rules of `call`: checks its size, the load of the node, its session and its
+    /// Applies the rules of `call`: checks its addressee, its size, the load of the node, its session and its
     /// sender. Only then does it read a body into `call`, and wait for room to serve it.
     pub(super) async fn admit(
         &self,
@@ -62,6 +63,7 @@ impl ClientService {
         payload: &mut Payload<impl HttpBody<Data = Bytes, Error: Display>>,
     ) -> Result<Admitted<'_>, NotAdmitted> {
         use NotAdmitted::{Dropped, Refused};
+        check_addressee(&call.headers, || self.app.raft.standing().node).map_err(Refused)?;
         let limits = &self.app.limits;
         let bound = limits.body(call.rules().body);
         self.load

@@ -9,13 +9,13 @@ use axum::response::Response;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use quorate_client::answer::parsed;
-use quorate_client::{Content, SendError, authority};
+use quorate_client::{Content, SendError};
 use quorate_raft::Member;
 use serde_json::Value;
 
 use crate::core::{
     ApiError, CONSISTENCY_HEADER, ClientRequest, Code, INDEX, LENGTH_HEADER, Problem, READ_PARAMS,
-    ReadTerms, Result, SERVED_BY, add_forward, deadline,
+    ReadTerms, Result, add_forward, deadline,
 };
 use crate::kv::keys::plain_tag;
 use crate::service::ClientService;
@@ -142,21 +142,11 @@ impl ClientService {
         body: Bytes,
         leader: &(u64, Member),
     ) -> Result<Result<Response, Problem>, SendError> {
-        let address = authority(&leader.1.client_url).map_err(SendError::NotSent)?;
+        let to = self.app.addressee(leader.0, &leader.1);
         let (deadline, sent) = (deadline(call), Instant::now());
         let request = request(call, body, deadline);
-        let pool = &self.app.peers;
-        let response = pool
-            .begin(&address, request, deadline, call.is_safe())
-            .await?;
-        let (mut head, body) = response.into_parts();
-        if !head.headers.contains_key(SERVED_BY) {
-            let what = format!(
-                "the answer with HTTP status {} does not come from a Quorate node",
-                head.status
-            );
-            return Err(SendError::NoAnswer(what));
-        }
+        let sending = self.app.peers.send(&to, request, deadline, call.is_safe());
+        let (mut head, body) = sending.await?.into_parts();
         let len = head.headers.get(header::CONTENT_LENGTH).cloned();
         // If the whole body is in memory, the HTTP library sets `Content-Length`. For a streamed body or an answer to a HEAD
         // request, the value from the leader is kept.
@@ -264,7 +254,7 @@ mod tests {
     use super::*;
     use futures_util::FutureExt;
 
-    use crate::core::headers::{FORWARDED_HEADER, TIMEOUT_HEADER};
+    use crate::core::headers::TIMEOUT_HEADER;
     use crate::core::request::tests::call;
 
     #[test]
@@ -283,7 +273,6 @@ mod tests {
         let sent = request(&call, call.body.clone(), deadline(&call));
         assert_eq!(sent.uri(), "/v1/kv/a%2Fb?timeout=2s");
         assert_eq!(sent.headers()["if-match"], "\"4.0\"");
-        assert_eq!(sent.headers()[FORWARDED_HEADER], "1");
         for removed in ["connection", "keep-alive", "x-hop", "host", LENGTH_HEADER] {
             assert!(!sent.headers().contains_key(removed), "{removed}");
         }

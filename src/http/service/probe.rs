@@ -1,42 +1,55 @@
 //! The request with which a node tests whether it could forward requests to another one.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+use std::time::Instant;
 
-use axum::http::{HeaderValue, Request, Uri};
+use axum::http::{Request, Uri};
 use futures_util::FutureExt as _;
 use http_body_util::Full;
-use quorate_client::{Pool, authority};
-use quorate_raft::ClientProbe;
+use quorate_raft::{ClientProbe, ProbeError};
 
-use crate::core::headers::FORWARDED_HEADER;
-use crate::core::{ClientRequest, SERVED_BY};
+use crate::app::Served;
+use crate::core::peers::{Addressee, Peers, Undelivered};
+use crate::core::{ClientRequest, SESSION};
 
 /// Every release serves this path without a token.
 const PATH: &str = "/livez";
 
-/// Returns the probe that uses the connections of `pool`. Any response of a node counts, because an overloaded
-/// leader would be no better replaced.
-pub fn over(pool: Pool) -> ClientProbe {
-    let pool = Arc::new(pool);
-    Box::new(move |client_url, deadline| {
-        let (pool, address) = (pool.clone(), authority(client_url));
+/// Returns the probe of the node `app`, which uses the connections of `peers`. The node keeps its
+/// probe, so a strong reference would never release it.
+pub fn over(peers: Peers, app: Weak<Served>) -> ClientProbe {
+    let peers = Arc::new(peers);
+    Box::new(move |id, member, deadline| {
+        let (peers, to) = (
+            peers.clone(),
+            app.upgrade().map(|app| app.addressee(id, member)),
+        );
         let probing = async move {
-            let mut request = Request::new(Full::default());
-            *request.uri_mut() = Uri::from_static(PATH);
-            let headers = request.headers_mut();
-            headers.insert(FORWARDED_HEADER, HeaderValue::from_static("1"));
-            let response = pool.send(&address?, request, deadline).await;
-            let response = response.map_err(|error| error.to_string())?;
-            if response.headers().contains_key(SERVED_BY) {
-                return Ok(());
+            match to {
+                Some(to) => probe(&peers, &to, deadline).await,
+                // This node serves no clients any more, and so forwards nothing.
+                None => Ok(()),
             }
-            let status = response.status();
-            Err(format!(
-                "the answer with HTTP status {status} does not come from a Quorate node"
-            ))
         };
         probing.boxed()
     })
+}
+
+/// Any response of the member counts, because an overloaded leader would be no better replaced.
+async fn probe(peers: &Peers, to: &Addressee, deadline: Instant) -> Result<(), ProbeError> {
+    let mut request = Request::new(Full::default());
+    *request.uri_mut() = Uri::from_static(PATH);
+    let response = peers.send(to, request, deadline, false).await;
+    let response = response.map_err(|why| match why {
+        Undelivered::Lost(why) => ProbeError::NoMember(why.to_string()),
+        Undelivered::WrongNode(why) => ProbeError::WrongNode(why.to_string()),
+    })?;
+    // A node without a cluster refuses the session token. The first release ignores it.
+    if response.status().is_success() || response.headers().contains_key(SESSION) {
+        return Ok(());
+    }
+    let why = format!("the node at {} belongs to no cluster", to.client_url);
+    Err(ProbeError::NoMember(why))
 }
 
 /// Returns whether `call` is the probe of another node.

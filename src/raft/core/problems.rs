@@ -142,6 +142,8 @@ pub struct Health {
     pub critical_zones: Vec<String>,
     /// On the leader: the settings that should be equal and are not. Each has the nodes by their value.
     pub unequal_settings: BTreeMap<String, BTreeMap<String, Vec<u64>>>,
+    /// On the leader: set if it stays because an operator has chosen it, although a voter has a higher priority.
+    pub are_priorities_suspended: bool,
 }
 
 #[cfg(test)]

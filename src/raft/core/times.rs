@@ -46,6 +46,19 @@ const FIRST_RELEASE_LEASE: Duration = Duration::from_millis(2000);
 /// different times.
 const FORMING_ELECTIONS: u32 = 10;
 
+/// Minimum time limit for each step of an exchange with a permanent replica. The cluster does not depend on replicas, so this
+/// limit does not follow the election timeouts.
+pub const REPLICA_LIMIT: Duration = Duration::from_secs(5);
+
+/// Returns the time limit for an exchange between the leader and a member. `limit` is that for a voter.
+pub fn for_member(limit: Duration, is_replica: bool) -> Duration {
+    if is_replica {
+        limit.max(REPLICA_LIMIT)
+    } else {
+        limit
+    }
+}
+
 /// Returns the duration of the leader lease. During this time after the last message from a leader, a node votes for no other
 /// node.
 pub fn lease(options: &Options) -> Duration {

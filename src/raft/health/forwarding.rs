@@ -15,10 +15,22 @@ use crate::health::condition::Condition;
 use crate::health::contact::{self, LastContact};
 use crate::store::Raft;
 
-/// Function that sends a request to a client URL in the way of a forwarded request. It succeeds if a
-/// node answers by the deadline, with any status.
+/// Function that sends a request to a member in the way of a forwarded request. It succeeds if that
+/// member answers by the deadline, with any status.
 pub type ClientProbe =
-    Box<dyn Fn(&str, Instant) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+    Box<dyn Fn(u64, &Member, Instant) -> BoxFuture<'static, Result<(), ProbeError>> + Send + Sync>;
+
+/// The reason why a [`ClientProbe`] has failed.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProbeError {
+    /// No member of any cluster answers at the client URL.
+    #[error("{0}")]
+    NoMember(String),
+    /// The client URL leads to another node.
+    #[error("{0}")]
+    WrongNode(String),
+}
 
 /// The probe of a node, once it serves clients. Clones share it.
 #[derive(Clone, Default)]
@@ -30,10 +42,10 @@ impl Forwarding {
         self.0.get_or_init(|| probe);
     }
 
-    /// Checks that this node reaches the client listener of `member` within `limit`.
-    pub async fn check(&self, member: &Member, limit: Duration) -> Result<(), String> {
+    /// Checks that this node reaches the client listener of member `id` within `limit`.
+    pub async fn check(&self, id: u64, member: &Member, limit: Duration) -> Result<(), ProbeError> {
         match self.0.get() {
-            Some(probe) => probe(&member.client_url, now() + limit).await,
+            Some(probe) => probe(id, member, now() + limit).await,
             None => Ok(()),
         }
     }
@@ -46,23 +58,28 @@ impl Forwarding {
         condition: Condition,
         options: Options,
     ) {
-        let limit = times::stall(&options) / 2;
+        let interval = times::stall(&options) / 2;
         // The start of the first probe that failed, for each node whose last probe failed.
         let mut failing = BTreeMap::<u64, Instant>::new();
         loop {
             // A failure must be confirmed soon, and its end noticed soon.
             let pause = if failing.is_empty() {
-                limit
+                interval
             } else {
                 options.heartbeat * 2
             };
             pulse(pause).await;
-            let targets = targets(&raft.metrics().borrow_watched(), &contact, &options);
+            let seen = raft.metrics().borrow_watched().clone();
+            let targets = targets(&seen, &contact, &options);
+            let own = seen.membership_config.get_node(&seen.id);
+            let limit = times::for_member(interval, own.is_some_and(|own| own.replica));
             let began = now();
-            let probes = targets.iter().map(|(_, member)| self.check(member, limit));
+            let probes = targets
+                .iter()
+                .map(|(id, member)| self.check(*id, member, limit));
             let results = targets.iter().zip(join_all(probes).await);
             let failures = results.filter_map(|((id, _), result)| Some((*id, result.err()?)));
-            let failures: BTreeMap<u64, String> = failures.collect();
+            let failures: BTreeMap<u64, ProbeError> = failures.collect();
             failing.retain(|id, _| failures.contains_key(id));
             let unreached = &mut condition.lock().unreached;
             unreached.retain(|id| failures.contains_key(id));

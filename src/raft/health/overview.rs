@@ -86,6 +86,10 @@ fn add_members(health: &mut Health, context: &PeerContext, seen: &RaftMetrics) {
     let configs = seen.membership_config.get_joint_config();
     health.critical_zones = critical_zones(&health.profiles, configs, &healthy);
     health.unequal_settings = unequal_settings(&health.profiles);
+    let priority_of = |id| health.profiles.get(&id).map(|profile| profile.priority);
+    let mut voters = seen.membership_config.voter_ids();
+    health.are_priorities_suspended = condition.lock().chosen_for == Some(seen.current_term)
+        && voters.any(|id| priority_of(id) > priority_of(seen.id));
 }
 
 /// Returns the zones without which the `healthy` nodes would be no majority of the voters.

@@ -280,7 +280,12 @@ impl HandOver {
         );
         if must_be_reached
             && matches!(ability, Ability::Able(_))
-            && let Err(why) = self.context.health.forwarding.check(member, limit).await
+            && let Err(why) = self
+                .context
+                .health
+                .forwarding
+                .check(id, member, limit)
+                .await
         {
             return Ability::Unfit(format!("the client URL of node {id} does not work: {why}"));
         }

@@ -299,7 +299,8 @@ impl At<'_> {
         });
         match taken {
             Some((other, known)) => Err(MemberError::Exists(format!(
-                "node {other} already has this address: its addresses are {known}"
+                "node {other} already has this address: its addresses are {known}. If a new node has taken its place, remove node {other} \
+                 first, and then add and promote the new one"
             ))),
             None => Ok(()),
         }

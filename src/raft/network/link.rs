@@ -17,7 +17,7 @@ use openraft::raft::{
 use quorate_storage::{Vote, now};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::core::{Member, RaftVote, Types, convert};
+use crate::core::{Member, RaftVote, Types, convert, times};
 use crate::health::Ack;
 use crate::network::connect::{Connect, Lane};
 use crate::network::idle_limit::IdleLimit;
@@ -95,10 +95,7 @@ impl<C: Connect> Link<C> {
 
     /// Returns the time limit for one step of an exchange with the peer, such as connecting. `limit` is the limit for voters.
     pub fn limit(&self, limit: Duration) -> Duration {
-        match self.is_replica {
-            true => limit.max(REPLICA_LIMIT),
-            false => limit,
-        }
+        times::for_member(limit, self.is_replica)
     }
 
     /// Sends one unary call and returns its response, which must arrive within `limit`. `body` writes the whole request, beginning
@@ -400,10 +397,6 @@ pub fn nonsense(what: impl ToString) -> RpcError {
     RPCError::Network(NetworkError::from_string(what))
 }
 
-/// Minimum time limit for each step of an exchange with a permanent replica. The cluster does not depend on replicas, so this
-/// limit does not follow the election timeouts.
-pub const REPLICA_LIMIT: Duration = Duration::from_secs(5);
-
 /// Result of a heartbeat, with the link that has sent it.
 type Outcome<C> = (Link<C>, Result<AppendResult<Types>, RpcError>);
 
@@ -435,7 +428,7 @@ impl<C: Connect> DistantBeats<C> {
     ) -> Result<AppendResult<Types>, RpcError> {
         if let Some(mut link) = self.idle.take() {
             let beating = tokio::spawn(async move {
-                let response = link.append(request, REPLICA_LIMIT).await;
+                let response = link.append(request, times::REPLICA_LIMIT).await;
                 (link, response)
             });
             self.running = Some(AbortOnDropHandle::new(beating));

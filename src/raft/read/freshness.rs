@@ -15,7 +15,6 @@ use quorate_storage::{LogId, Moment, millis, next_pulse, now, watch};
 use crate::core::{Proofs, ReadQueue, Types, Waiter, reads, times};
 use crate::health::PeerContext;
 use crate::network::ask_member;
-use crate::network::link::REPLICA_LIMIT;
 use crate::network::unary::UnaryCall;
 use crate::wire::{Call, ReadIndexAsked, ReadIndexGiven, rare};
 
@@ -172,11 +171,7 @@ impl Prober {
         };
         let (id, member) = leader.ok_or("no leader is known")?;
         let limit = times::silence_max(&self.context.options);
-        let deadline = now()
-            + match is_replica {
-                true => limit.max(REPLICA_LIMIT),
-                false => limit,
-            };
+        let deadline = now() + times::for_member(limit, is_replica);
         if id == me {
             let index = reads::ask(&self.queue, deadline, Waiter::Index).await;
             return index.map_err(|error| error.to_string());

@@ -2,9 +2,13 @@
 
 use std::time::Duration;
 
-use crate::core::{Member, MemberChange, MemberError};
+use futures_util::FutureExt as _;
+use quorate_storage::now;
+use tokio::sync::mpsc;
 
-use crate::tests::cluster::{Cluster, soon};
+use crate::core::{Member, MemberChange, MemberError, Options, times};
+use crate::start::Guards;
+use crate::tests::cluster::{Cluster, patient, soon};
 use crate::tests::members::change;
 use crate::tests::net;
 
@@ -40,11 +44,31 @@ async fn all_voters_count_for_a_stricter_acknowledgement_and_replicas_do_not() {
     cluster.crash(3).await;
     let written = cluster.put(1, "a", "2").await;
     let handle = cluster.handle(1);
-    let patience = quorate_storage::clock::now() + Duration::from_millis(100);
+    let patience = now() + Duration::from_millis(100);
     assert!(!handle.is_on_all_voters(written.index, patience).await);
     // Once the node is back, a caller that still waits gets its answer.
     let (handle, index) = (handle.clone(), written.index);
     let waiting = tokio::spawn(async move { handle.is_on_all_voters(index, soon()).await });
     cluster.start(3).await;
     assert!(waiting.await.unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_gives_its_probe_more_time_than_the_election_timeouts_allow() {
+    let options = Options {
+        election_min: Duration::from_millis(200),
+        ..patient()
+    };
+    let mut cluster = Cluster::formed_with(1, options.clone(), Guards::ALL).await;
+    cluster.start(2).await;
+    let (sender, mut limits) = mpsc::unbounded_channel();
+    cluster
+        .handle(2)
+        .set_client_probe(Box::new(move |_, _, deadline| {
+            // The test needs only the first limit.
+            let _ = sender.send(deadline.saturating_duration_since(now()));
+            std::future::ready(Ok(())).boxed()
+        }));
+    change(&cluster.handles(), add_replica(2)).await.unwrap();
+    assert!(limits.recv().await.unwrap() > times::stall(&options));
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 
 use crate::core::{Cause, Options, Problem, Profile};
+use crate::health::forwarding::ProbeError;
 use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, fast, patient, put, soon};
 
@@ -38,11 +39,11 @@ impl Cluster {
     fn probe_clients(&self) -> Arc<Mutex<BTreeSet<u64>>> {
         let blocked = Arc::new(Mutex::new(BTreeSet::new()));
         for node in self.nodes.values() {
-            let (blocked, members) = (blocked.clone(), self.members());
-            node.handle.set_client_probe(Box::new(move |url, _| {
-                let blocked = blocked.lock().unwrap();
-                let is_open = blocked.iter().all(|id| members[id].client_url != url);
-                let result = is_open.then_some(()).ok_or_else(|| "refused".to_owned());
+            let blocked = blocked.clone();
+            node.handle.set_client_probe(Box::new(move |id, _, _| {
+                let is_open = !blocked.lock().unwrap().contains(&id);
+                let refused = || ProbeError::NoMember("refused".to_owned());
+                let result = is_open.then_some(()).ok_or_else(refused);
                 std::future::ready(result).boxed()
             }));
         }
@@ -177,6 +178,7 @@ async fn the_preferred_voter_leads_unless_an_operator_has_chosen_another() {
     // Node 2 can hear of the new leader before that one has published its metrics.
     eventually("node 1 leads", || cluster.nodes[&1].is_leader()).await;
     cluster.wait_reports(30).await;
+    assert!(cluster.handle(1).health().are_priorities_suspended);
 }
 
 #[tokio::test(flavor = "multi_thread")]
