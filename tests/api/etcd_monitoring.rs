@@ -130,7 +130,8 @@ fn the_probes_fail_on_a_node_that_can_read_but_cannot_forward_writes() {
             let (status, text) = get(&nodes, follower, "/readyz", None).await;
             let (health, reason) = get(&nodes, follower, "/health", None).await;
             let reads = get(&nodes, follower, "/readyz?exclude=progress", None).await;
-            (status, health, reads.0) == (503, 503, 200)
+            let lives = get(&nodes, follower, "/health?serializable=true", None).await;
+            (status, health, reads.0, lives.0) == (503, 503, 200, 200)
                 && text.contains(&format!("[-]progress failed: {cause}"))
                 && reason.contains(&cause)
         };

@@ -129,13 +129,19 @@ pub async fn version(_: &Shared, _: &ClientRequest) -> Result {
 }
 
 pub async fn health(app: &Shared, call: &ClientRequest) -> Result {
-    let checked = HealthCheckRequest::default().serve(app, call).await?;
-    Ok(if checked.status() == ServingStatus::Serving {
-        Response::json(&json!({ "health": "true", "reason": "" }))
+    let mut parameters = call.uri.query().unwrap_or_default().split('&');
+    // This is etcd's probe for liveness, which must not depend on a majority.
+    let failure = if parameters.any(|parameter| parameter == "serializable=true") {
+        app.raft.status().fault
     } else {
-        let reason = app.obstacle().unwrap_or("RAFT NO LEADER".to_owned());
-        Response::json(&json!({ "health": "false", "reason": reason }))
-            .status(StatusCode::SERVICE_UNAVAILABLE)
+        let checked = HealthCheckRequest::default().serve(app, call).await?;
+        let has_failed = checked.status() != ServingStatus::Serving;
+        has_failed.then(|| app.obstacle().unwrap_or("RAFT NO LEADER".to_owned()))
+    };
+    Ok(match failure {
+        None => Response::json(&json!({ "health": "true", "reason": "" })),
+        Some(reason) => Response::json(&json!({ "health": "false", "reason": reason }))
+            .status(StatusCode::SERVICE_UNAVAILABLE),
     })
 }
 
