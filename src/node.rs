@@ -50,7 +50,7 @@ mod join;
 mod offline;
 mod process;
 
-pub(crate) use first_host::member_to_restore;
+pub(crate) use first_host::{check_others_can_join, member_to_restore};
 pub use offline::{Remains, Restored, relocate, remains, restore};
 pub(crate) use offline::{finish_restore, restore_from};
 pub use process::{listen_for_signals, on_signals, tune_allocator};
@@ -244,7 +244,7 @@ impl Node {
         config.check()?;
         let tls = config.load_tls()?;
         let (access, profile) = (config.access_rules(), config.profile());
-        config.backup.check_environment()?;
+        config.backup.check_variables()?;
         let state = config.state_settings();
         let (backup, config) = (config.backup, config.base);
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and

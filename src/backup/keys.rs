@@ -1,9 +1,9 @@
 //! The key file: one line for each key, with its id and 256 random bits as hex digits.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use cobblestone::{KEY256_SIZE, Key256};
@@ -42,6 +42,17 @@ impl Keys {
         append_key(path).map_err(in_file(path))
     }
 
+    /// Returns a warning if every user of this machine may read or change the file at `path`.
+    #[doc(hidden)]
+    pub fn exposure(path: &Path) -> Option<String> {
+        const READ_OR_WRITE_BY_OTHERS: u32 = 0o006;
+        let file = path.metadata().ok().filter(Metadata::is_file)?;
+        (file.permissions().mode() & READ_OR_WRITE_BY_OTHERS != 0).then(|| {
+            let path = without_secret(path);
+            format!("all users have access to the key file {path}: remove it with `chmod o-rw`")
+        })
+    }
+
     fn parse(text: &str) -> io::Result<Keys> {
         let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
         let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
@@ -71,11 +82,19 @@ impl Keys {
 
 fn in_file(path: &Path) -> impl Fn(io::Error) -> Error {
     move |error| {
-        Error::Local(format!(
-            "cannot use the key file {}: {error}",
-            path.display()
-        ))
+        let path = without_secret(path);
+        Error::Local(format!("cannot use the key file {path}: {error}"))
     }
+}
+
+/// Returns `path` for a message. A user may have given the key itself in its place.
+fn without_secret(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    let mut digits = text.split(|letter: char| !letter.is_ascii_hexdigit());
+    if digits.any(|digits| digits.len() >= 2 * KEY256_SIZE) {
+        return "(its path looks like a key)".to_owned();
+    }
+    text.into_owned()
 }
 
 fn text_of(file: &File) -> io::Result<String> {

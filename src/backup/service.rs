@@ -84,20 +84,30 @@ impl Default for BackupOptions {
 }
 
 impl BackupOptions {
-    /// Checks the key file, and the variables that a bucket needs. It sends no request, because a node
-    /// must start while its target is absent.
+    /// Checks the key file, and the variables that a bucket needs. It sends no request.
     ///
     /// # Errors
     /// If credentials are missing, or a value is invalid.
     pub fn check_environment(&self) -> Result {
-        if let Some(Location::Bucket { name, .. }) = &self.target {
-            Environment::of_process().client(name, None)?;
-        }
+        self.check_variables()?;
         self.key_file
             .as_deref()
             .map(Keys::load)
             .transpose()
             .map(drop)
+    }
+
+    /// Checks what a node needs to start. A target or a key file that fails only stops the backups,
+    /// because both can change while the node runs.
+    ///
+    /// # Errors
+    /// If credentials are missing, or a value is invalid.
+    #[doc(hidden)]
+    pub fn check_variables(&self) -> Result {
+        if let Some(Location::Bucket { name, .. }) = &self.target {
+            Environment::of_process().client(name, None)?;
+        }
+        Ok(())
     }
 
     /// Returns the ids of the clusters that have backups in the target. It blocks the thread.
@@ -128,6 +138,9 @@ impl Service {
         let Some(location) = options.target.clone() else {
             return Ok(None);
         };
+        if let Some(warning) = options.key_file.as_deref().and_then(Keys::exposure) {
+            tracing::warn!("{warning}");
+        }
         let stopping = CancellationToken::new();
         let service = Service {
             stop: stopping.clone().drop_guard(),

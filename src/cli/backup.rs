@@ -27,7 +27,7 @@ use super::output::{Exit, Failure, Result, at};
 use super::{Global, arguments};
 use crate::config::NodeConfig;
 use crate::config::sources::FILE_ENV;
-use crate::node::{Restored, member_to_restore, restore_from};
+use crate::node::{Restored, check_others_can_join, member_to_restore, restore_from};
 use continuous::{RestoreOptions, is_target};
 use keys::{KeyFile, Trust};
 use report::{BackupReport, RestoreReport, give_verdict};
@@ -217,13 +217,13 @@ impl Backup {
                 key_file,
             } => {
                 let ask = backup_ask(global.level()).param("periods", live.then_some("none"));
-                asking(save::save(
-                    global,
-                    &ask,
-                    key_file.encryption()?,
-                    &file,
-                    force,
-                ))
+                asking(async {
+                    save::save(global, &ask, key_file.encryption()?, &file, force).await?;
+                    if !key_file.is_named() {
+                        keys::warn_if_cluster_encrypts(global).await?;
+                    }
+                    Ok(())
+                })
             }
             Backup::Now => asking(control::full_now(global)),
             Backup::Forget => asking(control::forget(global)),
@@ -277,6 +277,10 @@ impl Restore {
         if let (Some(file), Some(data_dir), Some(member)) =
             (&self.file, &self.data_dir, &self.member)
         {
+            // Without settings, the command cannot know the other hosts.
+            if let Ok(config) = node_settings(self.config.clone()) {
+                check_others_can_join(&config, data_dir, member.id)?;
+            }
             return self.restore(global, file, data_dir, member);
         }
         let config = node_settings(self.config.take()).map_err(|why| {

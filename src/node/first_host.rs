@@ -5,7 +5,7 @@
 //! container. The other hosts then join as usual.
 
 use std::convert::Infallible;
-use std::path::Path;
+use std::path::{Path, absolute};
 use std::time::Duration;
 
 use anyhow::bail;
@@ -20,6 +20,7 @@ use tokio::time::sleep;
 use super::hosts::Hosts;
 use super::notify;
 use crate::config::NodeConfig;
+use crate::config::join::HostList;
 
 /// Pause between two looks at the data directory or at the other hosts.
 const PAUSE: Duration = Duration::from_millis(300);
@@ -92,6 +93,33 @@ async fn until_found_empty(backup: &BackupOptions, stage: &watch::Sender<&'stati
     }
 }
 
+/// Checks a restore of node `id` into `data_dir`, if that is the directory of the node with the settings `config`.
+///
+/// # Errors
+/// If the other hosts could not join this node after its restore.
+pub(crate) fn check_others_can_join(
+    config: &NodeConfig,
+    data_dir: &Path,
+    id: u64,
+) -> anyhow::Result<()> {
+    match config.base.host_list()? {
+        Some(list) if absolute(data_dir)? == absolute(&config.base.data_dir)? => {
+            check_is_first(&list, id)
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_is_first(list: &HostList, id: u64) -> anyhow::Result<()> {
+    let first = &list.hosts()[0];
+    if first.id != id {
+        bail!(
+            "run this command on {first}, because a new member needs a higher id than all others"
+        );
+    }
+    Ok(())
+}
+
 /// Returns the id and the addresses of the node with the settings `config`.
 ///
 /// # Errors
@@ -101,14 +129,9 @@ pub(crate) async fn member_to_restore(mut config: NodeConfig) -> anyhow::Result<
     let base = &config.base;
     let me = base.member(base.listen, base.peer_listen)?;
     if let Some(list) = base.host_list()? {
+        check_is_first(&list, base.node_id)?;
         let mut hosts = Hosts::new(list, base.node_id, &me, config.load_tls()?.as_ref());
         hosts.answer_max = SURVIVOR_ANSWER_MAX;
-        if !hosts.is_first() {
-            bail!(
-                "run this command on {}, because a new member needs a higher id than all others",
-                hosts.first()
-            );
-        }
         if let Some(host) = hosts.find_member().await {
             bail!(
                 "{host} still belongs to a cluster, and may have later writes than the backups. Keep them with `quorate \
@@ -121,4 +144,22 @@ pub(crate) async fn member_to_restore(mut config: NodeConfig) -> anyhow::Result<
         peer_addr: me.peer_addr,
         client_url: me.client_url,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+
+    #[test]
+    fn only_the_first_host_is_restored_into_the_directory_of_the_settings() {
+        let address = ([127, 0, 0, 1], 1).into();
+        let mut config = NodeConfig::from(Config::new(0, "data".into(), address, address));
+        config.base.join = Some("1=127.0.0.1:1,2=127.0.0.1:2".to_owned());
+        let check = |dir: &str, id| check_others_can_join(&config, Path::new(dir), id);
+        let refused = check("./data/", 2).unwrap_err().to_string();
+        assert!(refused.contains("run this command on"), "{refused}");
+        check("data", 1).unwrap();
+        check("rehearsal", 2).unwrap();
+    }
 }

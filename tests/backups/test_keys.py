@@ -115,6 +115,33 @@ class Policy(Case):
         self.quorate("backup", "forget")
         wait_for("the end of the warning", lambda: not self.status().get("backup"))
 
+    def test_a_bad_key_file_stops_only_the_backups(self):
+        self.new_key()
+        self.restart(*self.flags, "--backup-key-file", self.keys)
+        self.wait_backed_up()
+        good = self.keys.read_text()
+        self.keys.write_text(good + "half a line\n")
+        self.restart(*self.flags, "--backup-key-file", self.keys)
+        self.env.pop("QUORATE_BACKUP_KEY_FILE")
+        self.quorate("kv", "put", "planted-key", "planted-value")
+        self.wait_for_warning("line 3 is not a key")
+        self.keys.write_text(good)
+        self.wait_backed_up()
+        self.assertEqual(revealed(*self.target.folder.rglob("*")), [])
+        self.assertIn("this one is plain text", self.run_command(BINARY, "backup", "save", "plain").stderr)
+
+    def test_no_key_is_called_unneeded_while_a_backup_is_missing(self):
+        self.new_key()
+        self.restart(*self.flags, "--backup-key-file", self.keys)
+        self.wait_backed_up()
+        self.stop()
+        unused = self.new_key()
+        for manifest in self.target.folder.glob("*/full/*"):
+            manifest.unlink()
+        refusal = self.run_command(BINARY, "backup", "keys", self.target.location, status=1)
+        self.assertIn("keep all", refusal.stderr)
+        self.assertNotIn(unused, refusal.stdout)
+
     def test_a_leader_without_the_key_uploads_nothing_and_a_plain_head_is_refused(self):
         self.restart(*self.flags)
         self.wait_backed_up()

@@ -19,6 +19,7 @@ use tracing::Dispatch;
 
 use super::requests::{Attempt, Store, StoreError, Upload};
 use super::s3::Environment;
+use super::transport::NoList;
 use crate::error::Result;
 
 type Client = PrefixStore<AmazonS3>;
@@ -67,7 +68,7 @@ impl Bucket {
 
     fn classify(&self, failure: &Failure) -> StoreError {
         let why = self.environment.describe(failure, &self.place);
-        let mut causes = std::iter::successors(failure.source(), |&cause| cause.source());
+        let causes = || std::iter::successors(failure.source(), |&cause| cause.source());
         if matches!(failure, Failure::NotFound { .. }) {
             StoreError::Absent(why)
         } else if why.contains("invalid peer certificate") {
@@ -75,7 +76,9 @@ impl Bucket {
                 "{why}. The system (package ca-certificates) or AWS_CA_BUNDLE must have the authority \
                  of the store. A self-signed certificate needs CA:FALSE"
             ))
-        } else if causes.any(<dyn StdError>::is::<HttpError>) {
+        } else if causes().any(<dyn StdError>::is::<HttpError>)
+            && !causes().any(<dyn StdError>::is::<NoList>)
+        {
             StoreError::Passing(why)
         } else {
             StoreError::Refused(why)

@@ -25,6 +25,11 @@ const PIECE_LEN: usize = 16 << 10;
 
 type Cause = Box<dyn std::error::Error + Send + Sync>;
 
+/// The library would read any document as a list without objects, such as the default page of a proxy.
+#[derive(Debug, thiserror::Error)]
+#[error("the response is no list of a bucket, so the endpoint is probably not an S3 service")]
+pub struct NoList;
+
 #[derive(Debug)]
 pub struct Transport {
     /// These are trusted beside the authorities of the system.
@@ -99,6 +104,8 @@ struct Watched {
 impl HttpService for Watched {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let ((head, body), sent) = (request.into_parts(), Arc::new(Notify::new()));
+        let mut parameters = head.uri.query().unwrap_or_default().split('&');
+        let asks_for_list = parameters.any(|parameter| parameter.starts_with("list-type="));
         let body = match body.as_bytes() {
             // Such a body is no object, and has no header with its length yet.
             Some(bytes) => bytes.clone().into(),
@@ -116,11 +123,14 @@ impl HttpService for Watched {
         };
         let (head, body) = http::Response::<Body>::from(response).into_parts();
         let body = without_stalls(body, self.stall_max);
-        if head.status.is_success() {
+        if head.status.is_success() && !asks_for_list {
             return Ok(HttpResponse::from_parts(head, body));
         }
         let body = body.bytes().await?;
         let text = String::from_utf8_lossy(&body);
+        if head.status.is_success() && !text.contains("ListBucketResult") {
+            return Err(HttpError::new(HttpErrorKind::Decode, NoList));
+        }
         if is_passing(head.status, &text) {
             let why = format!("{}: {text}", head.status);
             return Err(HttpError::new_boxed(HttpErrorKind::Request, why.into()));

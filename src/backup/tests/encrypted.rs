@@ -231,6 +231,21 @@ fn a_key_file_survives_an_editor_but_no_typo() {
     }
 }
 
+#[test]
+fn a_key_in_place_of_the_path_is_not_repeated_and_an_open_file_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("keys");
+    Keys::add_to(&path).unwrap();
+    let text = fs::read_to_string(&path).unwrap();
+    let line = text.lines().last().unwrap();
+    let error = Keys::load(Path::new(line)).unwrap_err().to_string();
+    assert!(!error.contains(&line[line.len() - 16..]), "{error}");
+    for (mode, is_exposed) in [(0o640, false), (0o644, true), (0o602, true)] {
+        fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+        assert_eq!(Keys::exposure(&path).is_some(), is_exposed, "{mode:o}");
+    }
+}
+
 /// The package `cryptography` for Python has written this backup, as `docs/formats.md` describes it.
 #[test]
 fn another_implementation_of_the_format_is_understood() {

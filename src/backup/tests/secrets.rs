@@ -3,7 +3,7 @@
 use crate::Location;
 use crate::store::s3::Environment;
 
-fn with_keys(name: &str, value: &str) -> Environment {
+pub(super) fn with_keys(name: &str, value: &str) -> Environment {
     let pairs = [
         ("AWS_ACCESS_KEY_ID", "hidden-id"),
         ("AWS_SECRET_ACCESS_KEY", "hidden-key"),

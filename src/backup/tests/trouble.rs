@@ -1,5 +1,7 @@
 //! A target that fails by half delays the backups, but never makes a promise false.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::ops::ControlFlow;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::sync::mpsc;
@@ -8,10 +10,13 @@ use std::time::Duration;
 use quorate_storage::snapshot::FileEntry;
 use quorate_test_support::random::Random;
 
+use super::secrets::with_keys;
 use super::*;
 use crate::cleanup::clean_up;
 use crate::full_upload::Coverage;
 use crate::read_ahead::{BYTES_MAX, read_segments};
+use crate::store::bucket::Bucket;
+use crate::store::requests::{Attempt, Store as _, StoreError};
 
 /// Only a test that hangs reaches this time.
 const PATIENCE: Duration = Duration::from_secs(100);
@@ -163,4 +168,33 @@ fn only_a_shared_directory_passes_its_rights_on() {
     for unshared in [0o777, 0o2750] {
         assert_eq!(modes_below(unshared), modes_below(0o700));
     }
+}
+
+/// Lists the folders of a bucket whose endpoint responds with `document`.
+fn folders_in(document: &'static str) -> Attempt<Vec<String>> {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    let server = std::thread::spawn(move || {
+        let (stream, _) = listener.accept().unwrap();
+        let mut head = BufReader::new(&stream).lines();
+        while !head.next().unwrap().unwrap().is_empty() {}
+        let len = document.len();
+        let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {len}\r\n\r\n{document}");
+        (&stream).write_all(response.as_bytes()).unwrap();
+    });
+    let bucket = Bucket::new(with_keys("AWS_ENDPOINT_URL", &endpoint), "bucket", "");
+    let folders = bucket.unwrap().folders("");
+    server.join().unwrap();
+    folders
+}
+
+#[test]
+fn a_web_page_is_no_empty_bucket() {
+    let empty = folders_in("<ListBucketResult><Name>bucket</Name></ListBucketResult>");
+    assert!(empty.unwrap().is_empty());
+    let page = folders_in("<html><body>It works</body></html>");
+    assert!(
+        matches!(&page, Err(StoreError::Refused(why)) if why.contains("no list of a bucket")),
+        "{page:?}"
+    );
 }

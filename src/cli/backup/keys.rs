@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_backup::{Encryption, KeyUse, Keys, Repository, key_use};
+use quorate_backup::{Catalog, Encryption, Error, KeyUse, Keys, Repository, key_use};
+use quorate_client::api::status::ClusterBody;
+use quorate_client::cluster::view_ask;
 use serde::Serialize;
 use serde_json::json;
 
 use super::continuous::open_patiently;
 use super::report::print_rows;
 use crate::cli::Global;
-use crate::cli::format::{Column, optional, tell};
+use crate::cli::format::{Column, decode, optional, tell};
 use crate::cli::output::{Failure, Progress, Result, note};
 
 /// Names the key file.
@@ -31,11 +33,17 @@ impl KeyFile {
     }
 
     fn keys(&self) -> Result<Option<Keys>> {
-        Ok(self
-            .backup_key_file
-            .as_deref()
-            .map(Keys::load)
-            .transpose()?)
+        let Some(path) = &self.backup_key_file else {
+            return Ok(None);
+        };
+        if let Some(warning) = Keys::exposure(path) {
+            note(&format!("warning: {warning}"));
+        }
+        Ok(Some(Keys::load(path)?))
+    }
+
+    pub fn is_named(&self) -> bool {
+        self.backup_key_file.is_some()
     }
 
     pub fn encryption(&self) -> Result<Encryption> {
@@ -62,6 +70,24 @@ impl Trust {
             encryption
         })
     }
+}
+
+/// Warns that a saved backup is plain text, if the cluster encrypts its own.
+pub async fn warn_if_cluster_encrypts(global: &Global) -> Result {
+    let client = global.client()?;
+    // The backup is complete, so a failure of this request must not fail the command.
+    let Ok(answer) = client.ask_one(&client.endpoints()[0], &view_ask()).await else {
+        return Ok(());
+    };
+    let backup = decode(&answer)
+        .ok()
+        .and_then(|view: ClusterBody| view.backup);
+    if backup.is_some_and(|backup| backup.key_id.is_some()) {
+        note(
+            "warning: the cluster encrypts its backups, but this one is plain text: add --backup-key-file",
+        );
+    }
+    Ok(())
 }
 
 pub fn create(global: &Global, file: &Path) -> Result {
@@ -111,8 +137,11 @@ const CSV_COLUMNS: &[Column<KeyRow>] = &[
 /// Prints the keys that the target `source` needs, and compares them with `key_file`.
 pub fn list(global: &Global, source: &Path, key_file: &KeyFile) -> Result {
     let (keys, target) = (key_file.keys()?, open_patiently(global, source)?);
-    let (mut rows, mut needed) = (Vec::new(), BTreeSet::new());
+    let encryption = keys.clone().map(Encryption::new).unwrap_or_default();
+    let (mut rows, mut needed, mut missing) = (Vec::new(), BTreeSet::new(), Vec::new());
     for repository in Repository::all(&target)? {
+        let readable = repository.with_encryption(encryption.clone().allowing_plain());
+        missing.extend(Catalog::read(&readable)?.survey().missing);
         let mut bar = None;
         let mut progress = |done, total| {
             bar.get_or_insert_with(|| Progress::new("objects", total))
@@ -140,16 +169,25 @@ pub fn list(global: &Global, source: &Path, key_file: &KeyFile) -> Result {
         }
     }
     let held = keys.map_or_else(|| needed.clone(), |keys| keys.ids().collect());
-    rows.extend(held.difference(&needed).map(|id| KeyRow {
-        key_id: Some(id.to_string()),
-        ..KeyRow::default()
-    }));
+    // An object that a list lacks can need any key. One with an unknown key has been counted.
+    missing.retain(|error| !matches!(error, Error::WrongKey { .. }));
+    if missing.is_empty() {
+        rows.extend(held.difference(&needed).map(|id| KeyRow {
+            key_id: Some(id.to_string()),
+            ..KeyRow::default()
+        }));
+    }
     print_rows(global.output, &rows, COLUMNS, CSV_COLUMNS);
     let lacking: Vec<String> = needed.difference(&held).map(ToString::to_string).collect();
     if !lacking.is_empty() {
         return Err(Failure::refused(format!(
             "the key file lacks {}",
             lacking.join(" and ")
+        )));
+    }
+    if let Some(error) = missing.first() {
+        return Err(Failure::refused(format!(
+            "the backups may need further keys, so keep all: {error}"
         )));
     }
     Ok(())
