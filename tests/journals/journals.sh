@@ -15,6 +15,8 @@ need hledger ledger beancount
 need_python_tools
 prepare_nodes 200
 tolerate_load
+# The import would repeat a slow request, whose transactions then count as existing.
+export QUORATE_ATTEMPT_TIMEOUT=1m
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-journals.XXXXXX")
 trap 'rm --recursive --force "$WORK"' EXIT
 python3 "$ROOT/tests/journals/check.py" "$WORK"
