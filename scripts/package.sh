@@ -14,6 +14,7 @@
 #   QUORATE_BIN        a built binary to package instead of building one
 #   QUORATE_PGO        `no` builds without profile-guided optimization, in half the time
 #   CARGO_TARGET_DIR   the folder to use instead of target/
+#   DEBFULLNAME, DEBEMAIL  the maintainer that the Debian package names
 #   SOURCE_DATE_EPOCH  the time that all files get (default: the time of the last commit)
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
@@ -22,6 +23,8 @@ help_if_asked "$@"
 
 TARGET=${CARGO_TARGET_DIR:-$ROOT/target}
 PARTS=$ROOT/scripts/package
+# The domain `invalid` is reserved, so the default reaches nobody.
+MAINTAINER="${DEBFULLNAME:-Quorate maintainers} <${DEBEMAIL:-maintainers@quorate.invalid}>"
 # The files must not depend on the permissions that this user gives to new files.
 umask 022
 
@@ -76,6 +79,17 @@ notices() {
   done <"$WORK/crates"
 }
 
+# changelog: prints the entry that Debian's tools expect.
+changelog() {
+  cat <<TEXT
+quorate (${version/-/\~}) unstable; urgency=medium
+
+  * Release $version. The manual has its effects in docs/upgrades.md.
+
+ -- $MAINTAINER  $(date --utc --rfc-email --date="@$SOURCE_DATE_EPOCH")
+TEXT
+}
+
 # collect: puts all files of the package into its folder.
 collect() {
   local page
@@ -94,7 +108,8 @@ collect() {
   settings | put 644 etc/quorate/quorate.toml
   put 644 etc/needrestart/conf.d/quorate.conf <"$PARTS/needrestart.conf"
   put 644 usr/lib/systemd/system/quorate.service <"$PARTS/quorate.service"
-  put 644 usr/share/doc/quorate/copyright <"$ROOT/LICENSE"
+  printf 'Copyright the authors of Quorate\n' | cat - "$ROOT/LICENSE" | put 644 usr/share/doc/quorate/copyright
+  changelog | gzip --best --no-name | put 644 usr/share/doc/quorate/changelog.gz
   notices | gzip --best --no-name | put 644 usr/share/doc/quorate/third-party-licences.gz
 }
 
@@ -132,7 +147,7 @@ build_deb() {
 Package: quorate
 Version: ${version/-/\~}
 Architecture: $1
-Maintainer: Quorate maintainers
+Maintainer: $MAINTAINER
 Installed-Size: $(du --summarize --apparent-size --block-size=1024 "$FILES" | cut --fields=1)
 Depends: $(<"$WORK/depends"), ca-certificates, passwd
 Section: database
