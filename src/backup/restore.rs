@@ -79,7 +79,9 @@ pub fn rebuild(
         (None, Moment::Before(time_ns)) => check_time(repository, &catalog, time_ns)?,
         (None, _) => {}
     }
-    let (chain, files, mut manifest) = choose_full(repository, &mut catalog, request)?;
+    let chosen = choose_full(repository, &mut catalog, request);
+    let (chain, files, mut manifest) =
+        chosen.map_err(|error| with_last_readable(error, repository, &catalog))?;
     manifest
         .files
         .retain(|file| request.has_periods || !file.is_period());
@@ -153,6 +155,25 @@ fn choose_full<'a>(
             _ => return Err(error),
         };
         tracing::warn!("{error}. The restore begins with an earlier full backup");
+    }
+}
+
+/// Adds the last state that the present keys can restore to an `error` about a missing key.
+fn with_last_readable(error: Error, repository: &Repository<'_>, catalog: &Catalog) -> Error {
+    let Error::WrongKey { object, why } = &error else {
+        return error;
+    };
+    let has_key = |path: &str| repository.has_unknown_key(path) == Ok(false);
+    let mut fulls = catalog.fulls.iter();
+    let Some(&full) = fulls.rfind(|full| has_key(&full.manifest_path())) else {
+        return error;
+    };
+    let segments = catalog.chain(full).segments;
+    let readable = segments.iter().take_while(|name| has_key(&name.path()));
+    let end = readable.filter_map(|name| name.proven_end()).last();
+    Error::WrongKey {
+        object: object.clone(),
+        why: ends_at(end.unwrap_or(full), why).to_string(),
     }
 }
 

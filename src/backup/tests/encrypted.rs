@@ -130,6 +130,17 @@ fn plain_text_and_old_keys_end_with_their_last_backup() {
 }
 
 #[test]
+fn a_restore_with_an_outdated_key_file_names_the_last_state_that_it_can_read() {
+    let mut node = encrypted();
+    let (outdated, last) = (node.encryption.clone(), node.index());
+    node.rotate();
+    renew(&mut node);
+    node.encryption = outdated;
+    node.assert_refused(Moment::Latest, &format!("--at-index {last},"));
+    assert_eq!(node.restored_index(Moment::Index(last)), last);
+}
+
+#[test]
 fn a_period_file_stays_unless_it_has_a_new_copy() {
     let mut node = encrypted();
     let lost = node.encryption.key;
