@@ -14,7 +14,7 @@
 #                                          must tell the truth
 #   scripts/faults.sh half-timed [SECONDS] each half failure of the leader and of a follower, with 3 and 5 nodes, for SECONDS (default
 #                                          60). Demands the promised 5 s, and so needs an idle machine
-#   scripts/faults.sh simulations          the simulation with 50 seeds by chance, 50 for each of its scenarios, and those that were red
+#   scripts/faults.sh simulations          the simulation with 50 seeds by chance, 200 that check progress, its scenarios, and those that were red
 #   scripts/faults.sh soak [HOURS]         runs drawn from seeds until the time is up (default 1; 0.5 is valid), then the totals
 #   scripts/faults.sh totals               the sum over all runs whose directories are still there
 #   scripts/faults.sh check DIR            checks the history of the run in DIR again
@@ -29,9 +29,9 @@
 #   scripts/faults.sh points [OPTION...]   the same with nodes that end or sleep at each crash point of src/machine/mutants.rs, between
 #                                          two steps that make something durable: 400 (with root, half of those that end also lose
 #                                          their power); builds a binary of its own. Red if a point was not reached in both ways
-#   scripts/faults.sh sim [--seeds N] [--seed S] [--scenario NAME] [--twice N] [--count]
+#   scripts/faults.sh sim [--seeds N] [--seed S] [--scenario NAME] [--twice N] [--count] [--log FILTER]
 #                                          runs the cluster in a simulation that a seed determines: N seeds on all cores. Checks the
-#                                          committed log, the votes and the digests after every simulated millisecond;
+#                                          committed log, the votes and the digests after every tick;
 #                                          sim --regressions repeats the seeds of tests/faults/sim/regressions.txt
 #   scripts/faults.sh flips [--flips N] [--seed S]
 #                                          damages one file of a node at a time, 40,000 single bits among others, opens the files as
@@ -103,29 +103,42 @@ with_mutants() {
   PROFILE=mutants/$FOLDER "$ROOT/scripts/lib/cache.sh" keep-crates
 }
 
-# build_mutant_harness FEATURES: builds a harness that contains the product. The simulation spends its time in quorate-raft. For the other
-# crates, the optimizer would take longer than the usual runs.
+# build_mutant_harness: builds a harness that contains the product. The optimizer would take longer than the usual runs.
 build_mutant_harness() {
-  local levels=("${UNOPTIMIZED[@]}" --config profile.release.package.quorate-raft.opt-level=1)
   "$ROOT/scripts/setup.sh"
-  HARNESS=$(with_mutants build_tests "building the simulation" 300 --test faults "${levels[@]}" --features "$1") ||
+  HARNESS=$(with_mutants build_tests "building the fault tests with injected bugs" 300 --test faults "${UNOPTIMIZED[@]}" --features mutants) ||
     die "the harness does not build"
 }
 
+# build_simulation: the simulation is always optimized, but only in the crates in which it spends its time.
+SIMULATION=$BUILD_DIR/mutants/tested/simulation
+build_simulation() {
+  local crate levels=("${UNOPTIMIZED[@]}")
+  for crate in raft storage; do levels+=(--config "profile.release.package.quorate-$crate.opt-level=1"); done
+  "$ROOT/scripts/setup.sh"
+  FOLDER=tested with_mutants cargo_step "building the simulation" 400 build --profile tested --locked --package quorate-simulation \
+    "${levels[@]}" --features simulation,mutants | without_verdict >&2
+}
+
 sim() {
-  build_mutant_harness simulation,mutants
+  build_simulation
   simulate "$@"
 }
-simulate() { QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$HARNESS" sim --root "$RUNS" "$@"; }
+simulate() { QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$SIMULATION" --root "$RUNS" "$@"; }
 
 simulations() {
   local name verdict=0 status=0
-  build_mutant_harness simulation,mutants
+  build_simulation
   simulate --seeds 50 --twice 10 || verdict=1
   simulate --regressions || verdict=1
   for name in bridge-restart late-answers deaf-transfer clocks-in-turn; do
     simulate --seeds 50 --scenario "$name" || verdict=1
   done
+  for name in lossy-leader no-better-voter lossy-follower idle-hung-disk slow-disks closed-ports preferred-voter resting-voter \
+    every-leader-fails; do
+    simulate --seeds 10 --scenario "$name" || verdict=1
+  done
+  simulate --seeds 200 --twice 5 --scenario recovery || verdict=1
   # A simulation that finds nothing would pass all of the above.
   QUORATE_MUTANT=no-vote-gate simulate --scenario bridge-restart --seeds 20 >/dev/null || status=$?
   ((status == 1)) || die "the simulation has not found the injected bug no-vote-gate"
@@ -133,13 +146,13 @@ simulations() {
 }
 
 flips() {
-  if [[ -z ${QUORATE_MUTANT:-} ]]; then build_harness; else build_mutant_harness mutants; fi
+  if [[ -z ${QUORATE_MUTANT:-} ]]; then build_harness; else build_mutant_harness; fi
   "$HARNESS" flips --root "$RUNS" "$@"
 }
 
 # lint: Clippy also checks every member of the workspace that these targets depend on.
 lint() {
-  (cd "$ROOT" && cargo clippy --locked --package quorate --quiet --lib --bins --test faults --example fuzzer \
+  (cd "$ROOT" && cargo clippy --locked --package quorate --package quorate-simulation --quiet --lib --bins --test faults --example fuzzer \
     --features simulation,mutants,fuzzing -- --deny warnings)
 }
 
@@ -200,7 +213,7 @@ cuts() { "$HARNESS" cuts --root "$RUNS" "$@"; }
 full() { "$HARNESS" full --root "$RUNS" "$@"; }
 
 # build_mutants: builds the harness, and as MUTANTS the program with the injected bugs and the crash points of src/machine/mutants.rs. It is a
-# copy, because the simulation is built in the same place.
+# copy, because the harness with injected bugs is built in the same place.
 MUTANTS=$RUNS-mutants/quorate
 build_mutants() {
   build_harness
@@ -220,14 +233,15 @@ build_mutant_units() {
 }
 
 # mutants: checks that the fault tests find each injected bug. Some bugs are found by unit tests, and some by `flips` and `sim`, which
-# run inside a harness. For the latter, the function uses the build of `sim`.
+# contain the product themselves.
 mutants() {
-  build_mutant_harness simulation,mutants
+  build_simulation
+  build_mutant_harness
   mkdir --parents "$(dirname "$MUTANTS")"
   cp --force "$HARNESS" "$MUTANTS-harness"
   build_mutant_units
   build_mutants
-  "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" "${UNITS[@]}" "$@"
+  "$HARNESS" mutants --root "$RUNS" --binary "$MUTANTS" --harness "$MUTANTS-harness" --simulation "$SIMULATION" "${UNITS[@]}" "$@"
 }
 
 core-mutants() {

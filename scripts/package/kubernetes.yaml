@@ -114,7 +114,8 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: clients, scheme: HTTPS}
+            # A problem of all nodes, such as slow disks, must not leave the service without a pod.
+            httpGet: {path: "/readyz?exclude=shared", port: clients, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2

@@ -27,8 +27,9 @@ pub const HELP: &str = "Example:
   quorate status
 
 Ends with 9 and names the reasons if the cluster is degraded: a node is unreachable, no leader answers, a node
-makes no progress, writes are refused, or an endpoint belongs to another cluster. A node is unreachable if the leader
-has no answer from it for twice election_max, or for half of election_max while the node also refuses connections.
+makes no progress, a voter catches up, writes are refused, or an endpoint belongs to another cluster. A node is
+unreachable if the leader has no answer from it for twice election_max, or for half of election_max while the node
+also refuses connections.
 Warnings do not change the exit code. They name, for example, a zone whose loss would stop writes, and each setting
 that should be equal on all nodes and is not.
 
@@ -314,7 +315,7 @@ struct WithLeader<'a> {
 struct Voters {
     /// Voters from which the node has heard recently.
     heard: u64,
-    /// Those of them without a problem that stops their writes.
+    /// Those of them on which the cluster can rely.
     healthy: u64,
     all: u64,
     quorum: u64,
@@ -503,8 +504,7 @@ impl View {
             .node_problems()
             .into_iter()
             .filter(|problem| self.degrades(problem));
-        let details = stopping.map(|problem| problem.detail.clone());
-        found.extend(details.filter(|detail| view.writes_refused.as_ref() != Some(detail)));
+        found.extend(stopping.map(|problem| problem.detail.clone()));
         if !self.leads() {
             found.push("no leader answers".to_owned());
             let silent = self.answers.iter().filter(|(_, answer)| answer.is_err());
@@ -516,7 +516,10 @@ impl View {
         if heard < quorum || quorum_ack.is_some_and(|age| age > self.cluster.silence_max_ms) {
             found.push("no majority answers the leader, so writes are refused".to_owned());
         }
-        if let Some(why) = &view.writes_refused {
+        // A leader that makes no progress is named already, and its writes wait.
+        if let Some(why) = &view.writes_refused
+            && !found.contains(why)
+        {
             found.push(format!("writes are refused: {why}"));
         }
         let silent = self
@@ -527,7 +530,24 @@ impl View {
                 !self.is_heard(member) && MemberRole::of(member) != MemberRole::Replica
             });
         found.extend(silent.map(|member| self.unreachable(member.id)));
+        let behind = self.members().iter().filter(|member| {
+            MemberRole::of(member) == MemberRole::Voter && self.catches_up(member.id)
+        });
+        found.extend(behind.map(|member| format!("n{} is catching up", member.id)));
         found
+    }
+
+    fn catches_up(&self, id: u64) -> bool {
+        let tolerance = self.cluster.tolerance.as_ref();
+        tolerance.is_some_and(|judged| judged.catching_up.contains(&id))
+    }
+
+    /// Returns true if the cluster can rely on member `id`. A leader of 0.1.5 or earlier reports only the problems.
+    fn is_healthy(&self, id: u64) -> bool {
+        match &self.cluster.tolerance {
+            Some(judged) => judged.healthy.contains(&id),
+            None => self.obstacle(id).is_none(),
+        }
     }
 
     /// Returns the problems that the node or the members themselves have reported.
@@ -592,9 +612,7 @@ impl View {
         let members = self.members().iter();
         let voters = members.filter(|member| MemberRole::of(member) == MemberRole::Voter);
         let heard = voters.clone().filter(|member| self.is_heard(member));
-        let healthy = heard
-            .clone()
-            .filter(|member| self.obstacle(member.id).is_none());
+        let healthy = heard.clone().filter(|member| self.is_healthy(member.id));
         Voters {
             healthy: healthy.count() as u64,
             heard: heard.count() as u64,
@@ -611,7 +629,16 @@ impl View {
             all,
             quorum,
         } = self.voters();
-        match healthy.checked_sub(quorum) {
+        // This command can learn before the leader that a voter has stopped.
+        let mut spare = healthy.checked_sub(quorum);
+        if let Some(judged) = &self.cluster.tolerance {
+            spare = if self.refusing.is_empty() {
+                judged.spare_voters
+            } else {
+                judged.spare_voters.min(spare)
+            };
+        }
+        match spare {
             Some(spare) => format!("can lose {spare} more of {all}"),
             None if heard >= quorum => format!("only {healthy} of {all} are healthy"),
             None => format!("no majority: {heard} of {all} answer, {quorum} are needed"),
@@ -639,6 +666,7 @@ impl View {
                 Some(Ok(_)) => "answers",
                 Some(Err(_)) => "unreachable",
             },
+            (true, false) if self.catches_up(member.id) => "catching_up",
             (true, false) => "replicating",
         };
         word.to_owned()

@@ -89,9 +89,12 @@ impl ClientService {
         let description = LazyLock::new(Box::new(describe) as Box<dyn FnOnce() -> _ + Send>);
         let connector = app.tls.as_ref().map(|tls| tls.connector().clone());
         let needs_encryption = app.tls.as_ref().is_some_and(|tls| !tls.accepts_plain());
-        let pool =
-            || Pool::between_nodes(connector.clone(), needs_encryption, app.laboratory.clone());
-        let (peers, probed) = (Peers::new(pool()), Peers::new(pool()));
+        let laboratory = app.laboratory.clone();
+        let new_peers = move || {
+            let (connector, laboratory) = (connector.clone(), laboratory.clone());
+            Peers::new(Pool::between_nodes(connector, needs_encryption, laboratory))
+        };
+        let peers = new_peers();
         let app = Arc::new(Served {
             budget: Budget::new(app.limits.bodies_bytes_max),
             watches: Quota::new("watches", &app.limits),
@@ -108,7 +111,7 @@ impl ClientService {
             etcd_urls: Default::default(),
             description,
         });
-        let probe = probe::over(probed, Arc::downgrade(&app));
+        let probe = probe::over(new_peers, Arc::downgrade(&app));
         app.raft.set_client_probe(probe);
         ClientService {
             router: Arc::new(router),

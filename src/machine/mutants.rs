@@ -126,6 +126,13 @@ mutants! {
     FailedLeaderStays "failed-leader-stays" "A leader that cannot serve writes keeps the leadership."
     ContactIsProgress "contact-is-progress" "A leader counts as healthy while a majority answers its heartbeats."
     IdleDiskTrusted "idle-disk-trusted" "An idle node does not notice that its disk hangs."
+    SnapshotIsStall "snapshot-is-stall" "A leader hands over while its commit waits for a voter that catches up."
+    StalledVoterCounts "stalled-voter-counts" "A change of members relies on every voter that answers."
+    LagIgnored "lag-ignored" "A voter counts as healthy however far it is behind."
+    DeadFollowersCount "dead-followers-count" "A leader counts as reachable unless a majority of all voters says otherwise."
+    FixedDiskLimit "fixed-disk-limit" "A voter is slow above a fixed limit, however long its leader has stalled."
+    NoTrial "no-trial" "A voter stands for election although it has failed its trial."
+    NoBackoff "no-backoff" "A leader hands over at once, however many leaders have failed before it."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data

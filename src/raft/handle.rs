@@ -24,7 +24,7 @@ use crate::core::{
     ReadTerms, Role, SharedBackupStatus, Standing, Status, Transferred, Types, WriteError, Written,
     blocking, epoch, next_id, times,
 };
-use crate::health::forwarding::ClientProbe;
+use crate::health::forwarding::{ClientProbe, Delivery};
 use crate::health::{
     LastContact, PeerContext, PeerHealth, contact, leader, overview, quorum_ack_age, role,
 };
@@ -344,6 +344,12 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         self.node.health.forwarding.set(probe);
     }
 
+    /// Records what has become of a request that this node has forwarded to its leader.
+    #[doc(hidden)]
+    pub fn note_forwarded(&self, delivery: Delivery) {
+        self.node.health.forwarding.note(delivery);
+    }
+
     /// Returns the summary of the status that is included in every response to a client.
     pub fn standing(&self) -> Standing {
         let node = &self.node;
@@ -459,11 +465,11 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     pub async fn shutdown(&self, deadline: Instant) -> anyhow::Result<()> {
         let node = &self.node;
         const STOPPING: &str = "this node is stopping";
-        node.queue.close_for_good(STOPPING);
+        node.queue.close(STOPPING);
         while node.queue.is_awaited() && now() < deadline {
             tokio::time::sleep(DRAIN_POLL).await;
         }
-        node.queue.close(STOPPING);
+        node.queue.refuse_waiting(STOPPING);
         node.faults.stop();
         let closed = tokio::time::timeout(CLOSE_MAX, node.close()).await;
         closed.context("the disk did not finish while this node stopped")?

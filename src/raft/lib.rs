@@ -54,7 +54,10 @@ pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
 pub use core::types;
 pub use core::{Cause, Health, Problem, Profile};
 #[doc(hidden)]
-pub use health::forwarding::{ClientProbe, ProbeError};
+pub use health::forwarding::{ClientProbe, Delivery, ProbeError};
+
+#[doc(hidden)]
+pub use wire::padding;
 
 pub use peer::{Peer, PeerError};
 pub use store::state_store::StateStore;

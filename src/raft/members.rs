@@ -29,6 +29,7 @@ pub mod plan;
 pub mod reports;
 pub mod succession;
 mod successor;
+pub mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -51,7 +52,7 @@ use crate::core::{
     RaftStoredMembership, Types, blocking, is_removed, times,
 };
 use crate::health::forwarding::ProbeError;
-use crate::health::{LastContact, PeerContext, contact, quorum_ack_age};
+use crate::health::{LastContact, PeerContext, contact, overview, quorum_ack_age};
 use crate::members::bootstrap::{adopt, check_free, identify};
 use crate::members::leadership_transfer::{HandOver, Reason};
 use crate::members::plan::{Plan, Proposal};
@@ -143,8 +144,9 @@ impl Members {
         let patience = deadline.min(now() + self.lease);
         let mut metrics = self.raft.metrics();
         loop {
-            let is_full = |id| self.context.health.space.is_full(id);
-            let planned = plan::plan(&metrics.borrow_and_update(), change, self.lease, is_full);
+            let seen = metrics.borrow_and_update().clone();
+            let fitness = |id| overview::fitness(&self.context, &seen, id);
+            let planned = plan::plan(&seen, change, fitness);
             match planned {
                 Err(
                     MemberError::QuorumLost(_)

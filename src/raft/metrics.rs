@@ -50,7 +50,7 @@ impl RaftHandle {
         }
         let unbalanced = self.of_state(&mut page)?;
         let health = self.health();
-        of_health(&mut page, &health, status.node);
+        of_health(&mut page, &health, &status);
         let leads = status.role == Role::Leader;
         let alarms = Alarms {
             no_leader: status.leader_missing(silence_max).is_some(),
@@ -299,13 +299,19 @@ impl Status {
     }
 }
 
-fn of_health(page: &mut Metrics, health: &Health, node: u64) {
+fn of_health(page: &mut Metrics, health: &Health, status: &Status) {
+    let (node, leads) = (status.node, status.role == Role::Leader);
     let has = |cause: Cause| health.problems.contains(&Problem { node, cause });
     page.series(
         "quorate_problems",
         "1 for each cause that currently hinders this node in serving writes, else 0.",
         ["cause"],
         Cause::ALL.iter().map(|cause| ([cause.name()], has(*cause))),
+    );
+    page.value(
+        "quorate_spare_voters",
+        "On the leader: how many more voters can fail before writes stop.",
+        leads.then(|| health.spare_voters.unwrap_or(0)),
     );
     let zones = health.profiles.values();
     let zones: BTreeSet<&String> = zones.filter_map(|of| of.zone.as_ref()).collect();

@@ -47,6 +47,7 @@ use crate::members::early_election::EarlyElection;
 use crate::members::leadership_transfer::HandOver;
 use crate::members::reports::Reporter;
 use crate::members::succession::Succession;
+use crate::members::trial::Trial;
 use crate::network::connect::Tcp;
 use crate::network::unary::UnaryCall;
 use crate::network::{Network, call_limit, unary_calls};
@@ -312,13 +313,13 @@ where
         options.clone(),
     );
     faults.supervise("majority watching", silencing);
-    let (heard, condition) = (health.heard.clone(), health.condition.clone());
+    let (heard, voter) = (health.heard.clone(), context.clone());
     let holding = vote_gate::hold_back(
         raft.clone(),
         context.gate,
         options.clone(),
         heard,
-        condition,
+        move || voter.abstains(),
     );
     faults.supervise("promise", holding);
     let early = EarlyElection {
@@ -370,6 +371,12 @@ where
         call: call.clone(),
     };
     faults.supervise("reporting", reporter.run(raft.clone()));
+    let trial = Trial {
+        context: context.clone(),
+        call: call.clone(),
+    };
+    health.trial.get_or_init(|| trial.on_request());
+    faults.supervise("trials", trial.run(raft.clone()));
     let succession = Succession::new(context.clone(), raft.clone(), hand_over.clone());
     faults.supervise("succession", succession.run());
 

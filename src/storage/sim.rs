@@ -10,6 +10,9 @@ use tokio::sync::watch::{self, Ref, error::RecvError};
 use super::export::line;
 use super::{Kind, LogEntry};
 
+/// The only file in the snapshot of a simulated node. It is no database.
+pub const STATE_FILE: &str = "simulated";
+
 /// The sending half of a watch channel.
 #[derive(Debug)]
 pub struct Sender<T> {

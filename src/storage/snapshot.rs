@@ -327,6 +327,10 @@ pub fn verify_all(dir: &Path) -> io::Result<SnapshotReport> {
 /// # Errors
 /// If the checkpoint cannot be opened, if it ends at another entry, or if rows are wrong or missing.
 pub fn check_inside(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
+    #[cfg(feature = "simulation")]
+    if manifest.find(crate::sim::STATE_FILE).is_some() {
+        return Ok(());
+    }
     let held = State::inspect_checkpoint(&state_dir(dir)).map_err(|fault| damaged(fault.what))?;
     if held != manifest.applied && !mutants::on(Mutant::SnapshotMislabelled) {
         return Err(damaged(format!(

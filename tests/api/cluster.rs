@@ -32,6 +32,8 @@ fn a_node_of_no_cluster_is_alive_and_not_ready() {
             "{lines}"
         );
         assert_eq!(alone.status == 200, !lines.contains("[-]"), "{lines}");
+        let balanced = nodes.get(1, "/readyz?exclude=shared").await;
+        assert_eq!(balanced.status, 503, "a node without a cluster");
         let unknown = nodes.get(1, "/readyz?exclude=core").await;
         assert_eq!(unknown.problem(), (400, "invalid_value".to_owned()));
         let version = nodes.get(1, "/version").await.json();

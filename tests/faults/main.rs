@@ -1,11 +1,7 @@
 //! The program behind `scripts/faults.sh`, which describes its commands.
 //!
 //! [`quorate_fault_harness`] makes runs on real processes, and [`quorate_checkers`] checks them.
-//! The simulation is part of this program, because it needs a feature of the product. The exit code
-//! is 1 for a red run, and 2 for an error of the program itself.
-
-#[cfg(feature = "simulation")]
-mod sim;
+//! The exit code is 1 for a red run, and 2 for an error of the program itself.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -33,9 +29,6 @@ enum Command {
     Run(Box<Options>),
     /// Play a directed scenario on real processes.
     Scenario(Box<scenarios::Options>),
-    /// Play seeds in the simulation.
-    #[cfg(feature = "simulation")]
-    Sim(Box<sim::Options>),
     /// Harm files, and see that whatever is harmed is found.
     Flips(Box<corruption::Options>),
     /// Run builds that are broken on purpose until each is found out.
@@ -80,8 +73,6 @@ fn run_command(command: Command) -> anyhow::Result<bool> {
     match command {
         Command::Run(options) => harness::run(&options, say),
         Command::Scenario(options) => scenarios::play(&options, say),
-        #[cfg(feature = "simulation")]
-        Command::Sim(options) => sim::play(&options, say),
         Command::Flips(options) => corruption::play(&options, say),
         Command::Mutants(options) => mutants::hunt(&options, say),
         Command::CoreMutants(options) => mutants::core::count(&options, say),

@@ -20,7 +20,10 @@ fn manifest(text: &str) -> Vec<String> {
             line.contains(&format!("{feature}\"")) && !line.starts_with(&format!("{feature} = "))
         })
     };
-    text.lines().filter(turns_on).map(str::to_owned).collect()
+    let only_names =
+        |line: &&str| line.starts_with("name = ") || line.starts_with("required-features = ");
+    let lines = text.lines().filter(|line| !only_names(line));
+    lines.filter(turns_on).map(str::to_owned).collect()
 }
 
 /// Scripts, by path and text, that build with features.

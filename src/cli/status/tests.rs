@@ -54,6 +54,19 @@ fn a_member_that_answers_without_progress_degrades_a_cluster_and_is_named() {
 }
 
 #[test]
+fn a_voter_that_catches_up_is_no_spare() {
+    let mut view = view(Some(20));
+    let judged = json!({ "spare_voters": 0, "healthy": [1, 2], "catching_up": [3] });
+    view.cluster.tolerance = serde_json::from_value(judged).unwrap();
+    assert_eq!(view.problems(), ["n3 is catching up"]);
+    let shown = view.render();
+    assert!(shown.contains("can lose 0 more of 3"), "{shown}");
+    assert!(shown.contains("catching_up"), "{shown}");
+    view.cluster.members[2].role = "learner".to_owned();
+    assert!(view.problems().is_empty());
+}
+
+#[test]
 fn a_missing_replica_is_shown_and_does_not_degrade_a_cluster() {
     let mut view = view(None);
     view.cluster.members[2].role = "replica".to_owned();

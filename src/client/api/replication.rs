@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
+use super::status::Tolerance;
 use super::{schema, text};
 
 /// Replication as the leader sees it.
@@ -24,6 +25,10 @@ pub struct ReplicationBody<R = MemberLag> {
     pub commit_index: u64,
     #[schema(value_type = Vec<MemberLag>)]
     pub members: Vec<R>,
+    /// Absent if the leader runs version 0.1.5 or earlier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub tolerance: Option<Tolerance>,
     /// The last log index that the leader has applied.
     #[schema(schema_with = schema::digits)]
     #[serde(with = "text")]
@@ -35,7 +40,7 @@ pub struct ReplicationBody<R = MemberLag> {
 #[schema(as = Replica)]
 pub struct MemberLag {
     pub id: u64,
-    /// `leader`, `replicating`, `catching_up` (more entries are missing than are normally on their way), `snapshot` (the member
+    /// `leader`, `replicating`, `catching_up` (the member lacks entries, and is not healthy), `snapshot` (the member
     /// receives a snapshot), or `unreachable`.
     #[schema(schema_with = states)]
     pub state: ReplicationState,

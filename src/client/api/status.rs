@@ -83,6 +83,10 @@ pub struct ClusterBody<R = Member> {
     #[serde(default)]
     #[schema(required = true)]
     pub problems: Vec<NodeProblem>,
+    /// The leader's judgement of the members. Absent on other nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub tolerance: Option<Tolerance>,
     /// The zone and the priority of this node, and on the leader those of all members that answer it. A node with neither is left out.
     #[serde(default)]
     #[schema(required = true)]
@@ -95,6 +99,17 @@ pub struct ClusterBody<R = Member> {
     #[schema(schema_with = schema::digits, required = true)]
     #[serde(default, with = "text")]
     pub index: u64,
+}
+
+/// The members on which the cluster can rely, as its leader judges them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Tolerance {
+    /// How many more voters can fail before writes stop. Null if the healthy voters are no majority.
+    pub spare_voters: Option<u64>,
+    /// The ids of the members that store and apply new entries without much delay.
+    pub healthy: Vec<u64>,
+    /// The ids of the members that make progress, but are far behind.
+    pub catching_up: Vec<u64>,
 }
 
 /// A problem of one node.

@@ -209,6 +209,7 @@ fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
             .chain(health::warnings(&health))
             .collect(),
         problems: health::problems(&health),
+        tolerance: (status.role == Role::Leader).then(|| health::tolerance(&health)),
         placements: health::placements(&health),
         index,
     }

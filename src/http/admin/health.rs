@@ -1,6 +1,6 @@
 //! Converts the health of the cluster to the fields of `GET /v1/cluster`.
 
-use quorate_client::api::status::{NodeProblem, Placement};
+use quorate_client::api::status::{NodeProblem, Placement, Tolerance};
 use quorate_raft::{Health, Problem};
 
 pub fn problems(health: &Health) -> Vec<NodeProblem> {
@@ -11,6 +11,14 @@ pub fn problems(health: &Health) -> Vec<NodeProblem> {
         stops_writes: problem.cause.stops_writes(),
     };
     health.problems.iter().map(body).collect()
+}
+
+pub fn tolerance(health: &Health) -> Tolerance {
+    Tolerance {
+        spare_voters: health.spare_voters,
+        healthy: health.healthy.iter().copied().collect(),
+        catching_up: health.catching_up.iter().copied().collect(),
+    }
 }
 
 pub fn placements(health: &Health) -> Vec<Placement> {

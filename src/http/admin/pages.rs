@@ -96,8 +96,9 @@ pub fn routes() -> Routes {
             ))
             .query(
                 "exclude",
-                "Checks to leave out, separated by commas. Leave out `leader`, which implies `progress`, if only reads at level `follower` are needed.",
-                schema::pattern(&format!("^({0})(,({0}))*$", OPTIONAL.join("|"))),
+                "Checks to leave out, separated by commas. Leave out `leader`, which implies `progress`, if only reads at level `follower` are needed. \
+                 A load balancer leaves out `shared`: `progress` then fails only if another node would serve better.",
+                schema::pattern(&format!("^({0})(,({0}))*$", EXCLUDABLE.join("|"))),
             ),
         )
         .route(
@@ -158,6 +159,12 @@ fn probe(operation: Operation) -> Operation {
 
 /// The checks of `/readyz` that a client can exclude, in the order in which the answer lists them. The check `core` always runs.
 const OPTIONAL: [&str; 5] = ["serving", "member", "recovered", "leader", "progress"];
+/// The part of the check `progress` that concerns problems of all nodes.
+const SHARED: &str = "shared";
+const EXCLUDABLE: [&str; 6] = {
+    let [serving, member, recovered, leader, progress] = OPTIONAL;
+    [serving, member, recovered, leader, progress, SHARED]
+};
 
 /// The result of a health check: the name of the check, and the reason if the check failed.
 pub type Check = (&'static str, Option<String>);
@@ -200,7 +207,13 @@ async fn readyz(app: &Shared, call: &ClientRequest) -> Result {
     let counts = |name: &&str| !excluded.iter().any(|excluded| excluded == name);
     let mut checks = vec![("core", status.fault.clone())];
     for name in OPTIONAL.into_iter().filter(counts) {
-        checks.push((name, unready(name, app, &status)));
+        let why = if name == "progress" && !counts(&SHARED) {
+            let problem = app.raft.health().unshared_obstacle;
+            problem.map(|problem| problem.to_string())
+        } else {
+            unready(name, app, &status)
+        };
+        checks.push((name, why));
     }
     Ok(lines(&checks))
 }
@@ -211,11 +224,14 @@ fn excluded(params: &mut Params<'_>) -> Vec<String> {
         return Vec::new();
     };
     let names: Vec<String> = text.split(',').map(str::to_owned).collect();
-    if let Some(name) = names.iter().find(|name| !OPTIONAL.contains(&name.as_str())) {
+    if let Some(name) = names
+        .iter()
+        .find(|name| !EXCLUDABLE.contains(&name.as_str()))
+    {
         let place = Place::parameter("exclude");
-        let detail = format!("{name:?} is not one of {}", OPTIONAL.join(", "));
+        let detail = format!("{name:?} is not one of {}", EXCLUDABLE.join(", "));
         let problems = &mut params.problems;
-        problems.add_allowed(place, Code::InvalidValue, detail, &OPTIONAL);
+        problems.add_allowed(place, Code::InvalidValue, detail, &EXCLUDABLE);
     }
     names
 }

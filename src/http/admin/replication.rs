@@ -6,21 +6,18 @@ use quorate_client::api::replication::{MemberLag, ReplicationBody, ReplicationSt
 use quorate_client::api::schema;
 use quorate_client::api::text::Text;
 use quorate_machine::units::millis;
-use quorate_raft::{Agreement, Consistency, MemberStatus, NodeDigest, Role, Status};
+use quorate_raft::{Agreement, Consistency, Health, MemberStatus, NodeDigest, Role, Status};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
 use crate::access::READ_CLUSTER;
 use crate::admin::cluster::percent;
+use crate::admin::health::tolerance;
 use crate::app::{Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Response, Result, Rules};
 use crate::openapi::Operation;
 use crate::routes::Routes;
-
-/// Maximum number of log entries that a member with the state `replicating` may lack. Under load, a few entries are always in
-/// transit.
-const IN_FLIGHT_MAX: u64 = 64;
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| {
@@ -66,16 +63,17 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
     let (raft, silence_max) = (app.raft.clone(), app.silence_max);
     // `log_bytes_after` reads the sizes of log files, so it may wait for the disk.
     blocking(move || {
-        let index = raft.view().index();
+        let (index, health) = (raft.view().index(), raft.health());
         let members = status.members.iter().map(|member| {
             let bytes = raft.log_bytes_after(member.matched);
-            member_lag(&status, member, bytes, silence_max)
+            member_lag((&status, &health), member, bytes, silence_max)
         });
         let replication = ReplicationBody {
             leader: status.node,
             last_log_index: status.last_log_index.unwrap_or(0),
             commit_index: status.committed_index.unwrap_or(0),
             members: members.collect(),
+            tolerance: Some(tolerance(&health)),
             index,
         };
         Ok(Response::json(&replication).index(index))
@@ -85,7 +83,7 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
 
 /// Describes the replication to `member`. `bytes` is the total size of the log entries that this member lacks.
 fn member_lag(
-    status: &Status,
+    (status, health): (&Status, &Health),
     member: &MemberStatus,
     bytes: u64,
     silence_max: Duration,
@@ -97,7 +95,7 @@ fn member_lag(
         _ if is_leader => ReplicationState::Leader,
         Some("unreachable") => ReplicationState::Unreachable,
         Some("snapshot") => ReplicationState::Snapshot,
-        _ if lag > IN_FLIGHT_MAX => ReplicationState::CatchingUp,
+        _ if lag > 0 && !health.healthy.contains(&member.id) => ReplicationState::CatchingUp,
         _ => ReplicationState::Replicating,
     };
     MemberLag {

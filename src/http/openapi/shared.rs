@@ -526,7 +526,7 @@ const FIELDS: &[(&str, &str)] = &[
     ),
     (
         "state",
-        "`catching_up`: the member lacks more entries than are normally on their way. `snapshot`: it receives a snapshot.",
+        "`catching_up`: the member lacks entries, and a majority cannot rely on it. `snapshot`: it receives a snapshot.",
     ),
     ("term", "The current term of the leader election."),
     (

@@ -10,9 +10,10 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use quorate_client::answer::parsed;
 use quorate_client::{Content, SendError};
-use quorate_raft::Member;
+use quorate_raft::{Delivery, Member};
 use serde_json::Value;
 
+use crate::core::peers::Undelivered;
 use crate::core::{
     ApiError, CONSISTENCY_HEADER, ClientRequest, Code, INDEX, LENGTH_HEADER, Problem, READ_PARAMS,
     ReadTerms, Result, add_forward, deadline,
@@ -146,7 +147,14 @@ impl ClientService {
         let (deadline, sent) = (deadline(call), Instant::now());
         let request = request(call, body, deadline);
         let sending = self.app.peers.send(&to, request, deadline, call.is_safe());
-        let (mut head, body) = sending.await?.into_parts();
+        let response = sending.await;
+        match &response {
+            Ok(_) => self.app.raft.note_forwarded(Delivery::Answered),
+            // The leader may have the request, and only be slow.
+            Err(Undelivered::Lost(SendError::NoAnswer(_))) => {}
+            Err(_) => self.app.raft.note_forwarded(Delivery::Failed),
+        }
+        let (mut head, body) = response?.into_parts();
         let len = head.headers.get(header::CONTENT_LENGTH).cloned();
         // If the whole body is in memory, the HTTP library sets `Content-Length`. For a streamed body or an answer to a HEAD
         // request, the value from the leader is kept.

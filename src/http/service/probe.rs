@@ -1,12 +1,12 @@
 //! The request with which a node tests whether it could forward requests to another one.
 
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Instant;
 
-use axum::http::{Request, Uri};
+use axum::http::{HeaderName, HeaderValue, Request, Uri};
 use futures_util::FutureExt as _;
 use http_body_util::Full;
-use quorate_raft::{ClientProbe, ProbeError};
+use quorate_raft::{ClientProbe, ProbeError, padding};
 
 use crate::app::Served;
 use crate::core::peers::{Addressee, Peers, Undelivered};
@@ -15,15 +15,15 @@ use crate::core::{ClientRequest, SESSION};
 /// Every release serves this path without a token.
 const PATH: &str = "/livez";
 
-/// Returns the probe of the node `app`, which uses the connections of `peers`. The node keeps its
-/// probe, so a strong reference would never release it.
-pub fn over(peers: Peers, app: Weak<Served>) -> ClientProbe {
-    let peers = Arc::new(peers);
+/// This header makes a probe as large as a request with data, because a network can lose only the large packets.
+const PADDING: HeaderName = HeaderName::from_static("quorate-padding");
+
+/// Returns the probe of the node `app`. The node keeps its probe, so a strong reference would never release it.
+///
+/// Each probe gets new `peers`, and so a new connection. A firewall can refuse those and let the open ones pass.
+pub fn over(peers: impl Fn() -> Peers + Send + Sync + 'static, app: Weak<Served>) -> ClientProbe {
     Box::new(move |id, member, deadline| {
-        let (peers, to) = (
-            peers.clone(),
-            app.upgrade().map(|app| app.addressee(id, member)),
-        );
+        let (peers, to) = (peers(), app.upgrade().map(|app| app.addressee(id, member)));
         let probing = async move {
             match to {
                 Some(to) => probe(&peers, &to, deadline).await,
@@ -39,6 +39,8 @@ pub fn over(peers: Peers, app: Weak<Served>) -> ClientProbe {
 async fn probe(peers: &Peers, to: &Addressee, deadline: Instant) -> Result<(), ProbeError> {
     let mut request = Request::new(Full::default());
     *request.uri_mut() = Uri::from_static(PATH);
+    let padding = HeaderValue::try_from(padding()).expect("it is plain ASCII");
+    request.headers_mut().insert(PADDING, padding);
     let response = peers.send(to, request, deadline, false).await;
     let response = response.map_err(|why| match why {
         Undelivered::Lost(why) => ProbeError::NoMember(why.to_string()),

@@ -91,7 +91,7 @@ pub enum WriteError {
     #[error("the deadline passed before the command was proposed")]
     Expired,
     /// The command is not applied, because the node is stopping, is not a member yet, or refuses proposals. A node refuses
-    /// proposals if its disk hangs, for example.
+    /// proposals if the states of the nodes differ, for example.
     #[error("not ready: {0}")]
     NotReady(String),
     /// Too little disk space is free, so the command is not applied. The text names the nodes concerned.

@@ -20,7 +20,7 @@ pub async fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -
     // In a simulation, `work` runs directly, because there is only one thread and the simulated storage never blocks.
     #[cfg(feature = "simulation")]
     if crate::sim::dice::is_simulated() {
-        crate::sim::hesitate().await;
+        crate::sim::disk::hesitate().await;
         return Ok(work());
     }
     let done = run_boxed(Box::new(|| Box::new(work()))).await?;
@@ -52,7 +52,7 @@ pub async fn repeat(pause: Duration, mut work: impl FnMut() + Send + 'static) {
     #[cfg(feature = "simulation")]
     if crate::sim::dice::is_simulated() {
         loop {
-            crate::sim::hesitate().await;
+            crate::sim::disk::hesitate().await;
             work();
             tokio::time::sleep(pause).await;
         }

@@ -1,6 +1,6 @@
 //! Problems that keep a node from serving writes, and the settings by which nodes choose their leader.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub enum Cause {
     ReplicationStalls,
     /// This follower cannot reach the client listener of the leader.
     ForwardingFails,
-    /// A majority cannot reach the client listener of this leader, or the leader that of this voter.
+    /// Most followers cannot reach the client listener of this leader, or the leader that of this voter.
     Unreachable,
     /// The disk is below [`SpaceOptions::low_bytes`](crate::SpaceOptions::low_bytes).
     DiskLow,
@@ -136,6 +136,14 @@ pub struct Health {
     pub problems: Vec<Problem>,
     /// The problem of this node or of its leader that keeps this node from serving writes.
     pub obstacle: Option<Problem>,
+    /// The obstacle, unless another node would serve no better.
+    pub unshared_obstacle: Option<Problem>,
+    /// On the leader: the members on which a majority can rely.
+    pub healthy: BTreeSet<u64>,
+    /// On the leader: the members that work, but are too far behind for that.
+    pub catching_up: BTreeSet<u64>,
+    /// On the leader: how many more voters can fail before writes stop. `None` if the healthy ones are no majority.
+    pub spare_voters: Option<u64>,
     /// The profile of each node that has reported one.
     pub profiles: BTreeMap<u64, Profile>,
     /// On the leader: the zones without which too few healthy voters would remain.

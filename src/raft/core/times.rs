@@ -12,6 +12,7 @@
 //! | [`vote_gate`] | 1.3 leases, or lease reads of the first release | refusal of votes after a restart |
 //! | [`silence_max`] | 2 leases | a node counts as unreachable |
 //! | [`forming_max`] | 10 leases and 1 s | the first election of a cluster |
+//! | [`trial`] | 0.5 leases | a voter tests its connections to the others |
 //! | [`abstention`] | 3 leases | a node with a problem lets the others stand first |
 //!
 //! The times that judge progress are multiples of the shortest election timeout. By default, each of
@@ -19,9 +20,13 @@
 //!
 //! | time | timeouts | use |
 //! |---|---|---|
+//! | [`successor_disk`] | 0.3 | a disk is too slow for a transfer that is not necessary |
+//! | [`successor_lag`] | 0.5 | a voter is too far behind to take over |
+//! | [`backoff`] | 0.5, 1, 2, ... | a leader stays although it fails, because those before it have failed too |
 //! | [`flush_hang`] | 2 | a disk counts as hanging |
+//! | [`vote`] | 4 | a voter saves its vote and answers |
 //! | [`probe_every`] | 4 | an idle node tests its disk |
-//! | [`stall`] | 4 | commits, replication or forwarding count as stalled |
+//! | [`stall`] | 4 | commits, replication or forwarding count as stalled, and a member as catching up |
 //! | [`apply_stall`] | 6 | the state counts as stalled |
 //! | [`probation`] | 20 | a preferred voter must be healthy before it leads again |
 //! | [`rest`] | 120 | a leader that has failed is the last choice |
@@ -45,6 +50,13 @@ const FIRST_RELEASE_LEASE: Duration = Duration::from_millis(2000);
 /// Number of elections that may fail while a cluster is being formed. Elections can fail then because the nodes start at
 /// different times.
 const FORMING_ELECTIONS: u32 = 10;
+
+/// An entry can wait for this many writes of one disk: an earlier one, the sync mark, its own, and its repetition on a new stream.
+/// Only a longer wait is not explained by that disk.
+pub const WRITES_PER_ENTRY: u32 = 4;
+
+/// With default settings, the longest [`backoff`] is three days.
+const BACKOFF_DOUBLINGS_MAX: u32 = 20;
 
 /// Minimum time limit for each step of an exchange with a permanent replica. The cluster does not depend on replicas, so this
 /// limit does not follow the election timeouts.
@@ -102,8 +114,8 @@ pub fn forming_max(options: &Options) -> Duration {
     lease(options) * FORMING_ELECTIONS + Duration::from_secs(1)
 }
 
-/// Returns the time after which an unfinished write to the log means that the disk hangs. A leader then refuses writes and
-/// transfers leadership. Even a slow disk finishes a write sooner.
+/// Returns the time after which an unfinished write to the log means that the disk hangs. A leader then looks for a voter
+/// with a faster one.
 pub fn flush_hang(options: &Options) -> Duration {
     options.election_min * 2
 }
@@ -128,6 +140,42 @@ pub fn apply_stall(options: &Options) -> Duration {
 /// after at most two leases.
 pub fn abstention(options: &Options) -> Duration {
     lease(options) * 3
+}
+
+/// Returns the time limit of a request for a vote. The voter must write to its disk, which may be slow without hanging.
+pub fn vote(options: &Options) -> Duration {
+    flush_hang(options) * 2
+}
+
+/// Returns how long a node lets an election run before it begins another one, if its disk needs `disk_delay` for a write.
+/// Candidate, voter and new leader write one after the other, and each may wait for an earlier write.
+pub fn election(disk_delay: Duration) -> Duration {
+    disk_delay * 6
+}
+
+/// Returns the time limit of a [trial](crate::members::trial). A voter that has lost its leader knows the result before the lease ends.
+pub fn trial(options: &Options) -> Duration {
+    lease(options) / 2
+}
+
+/// Returns how far a voter may be behind to take over. The core gives it only `election_min` for the missing entries, and the old
+/// leader serves nothing meanwhile.
+pub fn successor_lag(options: &Options) -> Duration {
+    options.election_min / 2
+}
+
+/// Returns how long the disk of a voter may need for a write, so that it certainly has the last entries of its leader in time.
+pub fn successor_disk(options: &Options) -> Duration {
+    options.election_min / 3
+}
+
+/// Returns how long a leader bears a problem if this many leaders in a row have made way before it. The time grows until it
+/// suffices for any work that a change of the leader would interrupt.
+pub fn backoff(options: &Options, failed_leaders: u32) -> Duration {
+    match failed_leaders.checked_sub(1) {
+        Some(doublings) => options.election_min / 2 * (1 << doublings.min(BACKOFF_DOUBLINGS_MAX)),
+        None => Duration::ZERO,
+    }
 }
 
 /// Returns how long a voter with a higher priority must be healthy before the leader hands over to it.

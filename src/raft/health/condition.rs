@@ -5,14 +5,16 @@
 //! probes read from here, so that they cannot disagree.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
-use quorate_storage::now;
+use quorate_storage::{Vote, now};
 
 use crate::core::{Cause, Options, Profile, times};
-use crate::wire::{Candidacy, LeaderReport};
+use crate::health::gauges::{Peak, Timeline};
+use crate::wire::{Candidacy, LeaderReport, MemberReport};
 
 /// Clones share the facts.
 #[derive(Clone, Default)]
@@ -26,24 +28,42 @@ pub struct Condition {
 pub struct Facts {
     /// The problems of this node that it has measured itself.
     pub causes: BTreeSet<Cause>,
-    /// Until then, this node counts as slow.
-    pub slow_until: Option<Instant>,
+    /// How long the disk has lately needed for one write.
+    pub disk_delay: Peak,
+    /// How long the state has lately needed for one step.
+    pub apply_delay: Peak,
+    /// How long the oldest committed entry has waited to be applied.
+    pub apply_lag: Duration,
+    /// When the entries were appended to the log of this node.
+    pub appended: Timeline,
+    /// When this node learned that they are committed.
+    pub committed: Timeline,
+    /// For each node whose client listener this node fails to reach: the time from the first failure to the latest.
+    pub client_failures: BTreeMap<u64, Range<Instant>>,
+
     /// Until then, this node leaves the leadership to others, because it has failed as the leader.
     pub rests_until: Option<Instant>,
-    /// Set while this node does not stand for election.
-    pub abstains: bool,
-    /// The nodes whose client listeners this node cannot reach.
-    pub unreached: BTreeSet<u64>,
+    /// Set if this node has no leader, and has failed its last [trial](crate::members::trial).
+    pub has_failed_trial: bool,
+    /// The last time when the other voters had no occasion to win an election: there was a leader, or no majority.
+    pub vacant_since: Option<Instant>,
+    /// The vote of this node while its election is open, and when it was given.
+    pub open_vote: Option<(Vote, Instant)>,
+    /// The number of leaders in a row that have made way, and when the last one did.
+    pub failed_leaders: Option<(u32, Instant)>,
     /// The term for which an operator has chosen this node as the leader.
     pub chosen_for: Option<u64>,
     /// The last report of a leader.
     pub of_leader: Option<FromLeader>,
+
     /// On the leader: the last response of each member.
     pub of_members: BTreeMap<u64, FromMember>,
     /// On the leader: when each member last answered within half a lease, even if it did not understand the request.
     pub answered_promptly: BTreeMap<u64, Instant>,
     /// On the leader: the members that acknowledge no entries.
     pub lacking: BTreeSet<u64>,
+    /// On the leader: how long its entries have waited without any commit.
+    pub uncommitted: Duration,
 }
 
 pub struct FromLeader {
@@ -70,21 +90,41 @@ impl Condition {
 }
 
 impl Facts {
-    pub fn is_slow(&self) -> bool {
-        self.slow_until.is_some_and(|until| now() < until)
+    /// Returns the longest recent wait for the disk or the state. Nodes compare each other by it.
+    pub fn delay(&self) -> Duration {
+        self.disk_delay.get().max(self.apply_delay.get())
+    }
+
+    /// Returns whether the disk or the state has lately come near to a stall.
+    pub fn is_slow(&self, options: &Options) -> bool {
+        self.disk_delay.get() > times::flush_hang(options) / 2
+            || self.apply_delay.get() > times::apply_stall(options) / 2
     }
 
     pub fn is_resting(&self) -> bool {
         self.rests_until.is_some_and(|until| now() < until)
     }
 
+    /// Returns whether the client listener of node `id` has failed for a while.
+    pub fn is_unreached(&self, id: u64, options: &Options) -> bool {
+        let failures = self.client_failures.get(&id);
+        failures.is_some_and(|span| span.end - span.start >= times::stall(options))
+    }
+
     /// Returns the problems that this node sees by itself while it follows `leader`.
-    pub fn own_causes(&self, leader: Option<u64>) -> BTreeSet<Cause> {
+    pub fn own_causes(&self, leader: Option<u64>, options: &Options) -> BTreeSet<Cause> {
         let mut causes = self.causes.clone();
-        if leader.is_some_and(|leader| self.unreached.contains(&leader)) {
+        if leader.is_some_and(|leader| self.is_unreached(leader, options)) {
             causes.insert(Cause::ForwardingFails);
         }
         causes
+    }
+
+    /// Returns the last report of `leader`, unless it is too old.
+    pub fn report_of_leader(&self, leader: u64, options: &Options) -> Option<&LeaderReport> {
+        let heard = self.of_leader.as_ref()?;
+        let is_recent = now() - heard.received < times::report_age_max(options);
+        (heard.leader == leader && is_recent).then_some(&heard.report)
     }
 
     /// Returns whether member `id` has recently answered this leader in time.
@@ -93,48 +133,14 @@ impl Facts {
         answered.is_some_and(|at| now() - *at < times::report_age_max(options))
     }
 
-    /// Returns the last response of member `id`, unless it is older than `age_max`.
-    pub fn of_member(&self, id: u64, age_max: Duration) -> Option<&Candidacy> {
+    /// Returns the last response of member `id`, unless it is too old.
+    pub fn of_member(&self, id: u64, options: &Options) -> Option<&Candidacy> {
         let heard = self.of_members.get(&id)?;
-        (now() - heard.received < age_max).then_some(&heard.candidacy)
+        (now() - heard.received < times::report_age_max(options)).then_some(&heard.candidacy)
     }
-}
 
-/// Measures how long work has waited without any progress.
-#[derive(Debug, Default)]
-pub struct Stall<T> {
-    done: T,
-    length: Duration,
-}
-
-impl<T: PartialEq> Stall<T> {
-    /// Returns the length of the stall. `done` describes the finished work, `is_waiting` tells whether there
-    /// is more, and `passed` is the time since the last call.
-    pub fn observe(&mut self, done: T, is_waiting: bool, passed: Duration) -> Duration {
-        self.length = if is_waiting && done == self.done {
-            self.length + passed
-        } else {
-            Duration::ZERO
-        };
-        self.done = done;
-        self.length
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_work_that_waits_without_any_progress_stalls() {
-        let mut stall = Stall::default();
-        let mut observe = |done: u64, is_waiting| {
-            let length = stall.observe(done, is_waiting, Duration::from_secs(1));
-            length.as_secs()
-        };
-        assert_eq!([observe(0, false), observe(0, false)], [0, 0], "idle");
-        assert_eq!([observe(0, true), observe(0, true)], [1, 2]);
-        assert_eq!([observe(1, true), observe(2, true)], [0, 0], "slow");
-        assert_eq!([observe(2, true), observe(2, false)], [1, 0]);
+    /// Returns the report in that response. Older releases send none.
+    pub fn report_of(&self, id: u64, options: &Options) -> Option<&MemberReport> {
+        self.of_member(id, options)?.report.as_ref()
     }
 }

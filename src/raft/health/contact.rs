@@ -194,15 +194,21 @@ impl Silence {
 
     /// Silences this node as the leader of `term` for long enough that the others can elect another one.
     pub fn resign(&self, term: u64, options: &Options) {
-        let until = now() + times::lease(options) + options.quorum_loss_probe;
+        // The voter with the longest log may abstain at first.
+        let until = now() + times::abstention(options) + times::silence_max(options);
         *self.resigned.lock() = Some((term, until));
         self.is_on.store(true, Ordering::Relaxed);
     }
 
+    /// Returns the term whose leadership this node has given up, while it is silent for that reason.
+    pub fn resigned_term(&self) -> Option<u64> {
+        let resigned = *self.resigned.lock();
+        resigned.and_then(|(term, until)| (now() < until).then_some(term))
+    }
+
     /// Returns whether this node is silent because it has given up the leadership of `term`.
     pub fn has_resigned(&self, term: u64) -> bool {
-        let resigned = *self.resigned.lock();
-        resigned.is_some_and(|(of, until)| of == term && now() < until)
+        self.resigned_term() == Some(term)
     }
 
     /// Sets the value for the node with the core `raft`, for as long as the node runs. `contact` provides the time since the node
@@ -221,11 +227,13 @@ impl Silence {
             let seen = raft.server_metrics().borrow_watched().clone();
             let is_prompt = |id| id == seen.id || condition.lock().is_prompt(id, &options);
             let is_silent = match phase {
-                Phase::Confirmed => self.has_resigned(seen.vote.leader_id.term),
+                Phase::Confirmed => false,
                 Phase::Silent => true,
                 Phase::Trying => !is_quorum(seen.membership_config.get_joint_config(), is_prompt),
             };
-            self.is_on.store(is_silent, Ordering::Relaxed);
+            let has_resigned = self.has_resigned(seen.vote.leader_id.term);
+            self.is_on
+                .store(is_silent || has_resigned, Ordering::Relaxed);
         }
     }
 

@@ -6,16 +6,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_storage::Moment;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::Log;
+use quorate_storage::{Moment, now};
 
-use crate::core::{Counters, Member, Options, ReadQueue};
+use crate::core::{Cause, Counters, Member, Options, ReadQueue, times};
 use crate::health::forwarding::Forwarding;
 use crate::health::{BootHistory, Clocks, Condition, Gate, QuorumAcks, Silence, Space};
 use crate::store::{Marks, Raft, Snapshots};
-use crate::wire::{Readiness, ResponseMeta};
+use crate::wire::{Readiness, ResponseMeta, Support};
+
+/// Function that makes a [trial](crate::members::trial) for the leader with the given id.
+pub type TrialOnRequest = Box<dyn Fn(u64) -> BoxFuture<'static, Support> + Send + Sync>;
 
 /// Data that the core, the handle, the outgoing network and the peer listener of one node share.
 pub struct PeerContext {
@@ -69,6 +73,24 @@ impl PeerContext {
         }
     }
 
+    /// Returns whether this node must not stand for election now.
+    pub fn abstains(&self) -> bool {
+        let facts = self.health.condition.lock();
+        let is_poor_choice = facts.is_resting()
+            || facts.has_failed_trial
+            || facts.causes.contains(&Cause::ApplyStalls)
+            || self.stopping.load(Ordering::SeqCst);
+        let others_may_win = facts
+            .vacant_since
+            .is_some_and(|since| now() - since < times::abstention(&self.options));
+        // On slow disks, each election would otherwise be interrupted by the next.
+        let is_voting = facts
+            .open_vote
+            .is_some_and(|(_, at)| now() - at < times::election(facts.disk_delay.get()));
+        // A poor leader is better than none. A node whose disk hangs could not even save its own vote.
+        facts.causes.contains(&Cause::DiskHangs) || is_voting || (is_poor_choice && others_may_win)
+    }
+
     /// Checks whether this node may help to transfer leadership to node `target`, which can be this node.
     ///
     /// # Errors
@@ -99,6 +121,8 @@ pub struct PeerHealth {
     pub condition: Condition,
     /// Tests whether this node reaches the client listener of another one.
     pub forwarding: Forwarding,
+    /// It is set at the start.
+    pub trial: Arc<OnceLock<TrialOnRequest>>,
     /// Latest report of each other node about its progress.
     pub reports: Arc<Mutex<BTreeMap<u64, Report>>>,
     /// Counters of this node, for monitoring.
@@ -117,6 +141,7 @@ impl PeerHealth {
             silence: Silence::default(),
             condition: Condition::default(),
             forwarding: Forwarding::default(),
+            trial: Arc::default(),
             reports: Arc::default(),
             counters: Arc::default(),
         }

@@ -1,7 +1,7 @@
 //! Tests the way of forwarded requests. They go to the client listener of the leader, which a
 //! firewall or a wrong URL can block while the peer listener works.
 
-use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -11,11 +11,11 @@ use openraft::async_runtime::WatchReceiver;
 use quorate_storage::{now, pulse};
 
 use crate::core::{Member, Options, RaftMetrics, times};
-use crate::health::condition::Condition;
+use crate::health::condition::{Condition, Facts};
 use crate::health::contact::{self, LastContact};
 use crate::store::Raft;
 
-/// Function that sends a request to a member in the way of a forwarded request. It succeeds if that
+/// Function that sends a request to a member in the way of a forwarded request, on a new connection. It succeeds if that
 /// member answers by the deadline, with any status.
 pub type ClientProbe =
     Box<dyn Fn(u64, &Member, Instant) -> BoxFuture<'static, Result<(), ProbeError>> + Send + Sync>;
@@ -32,25 +32,53 @@ pub enum ProbeError {
     WrongNode(String),
 }
 
-/// The probe of a node, once it serves clients. Clones share it.
+/// What has become of a forwarded request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Delivery {
+    /// The leader has answered.
+    Answered,
+    /// The request has certainly not reached the leader.
+    Failed,
+}
+
+/// The probe of a node, and the fate of its forwarded requests. Clones share them.
 #[derive(Clone, Default)]
-pub struct Forwarding(Arc<OnceLock<ClientProbe>>);
+pub struct Forwarding(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    /// It is set once the node serves clients.
+    probe: OnceLock<ClientProbe>,
+    /// Set if the latest forwarded request has failed since the last probe.
+    has_request_failed: AtomicBool,
+}
 
 impl Forwarding {
     /// Sets the probe, unless there is one.
     pub fn set(&self, probe: ClientProbe) {
-        self.0.get_or_init(|| probe);
+        self.0.probe.get_or_init(|| probe);
+    }
+
+    pub fn note(&self, delivery: Delivery) {
+        let has_failed = delivery == Delivery::Failed;
+        // Most requests change nothing, and so need not write to memory that all threads share.
+        if self.0.has_request_failed.load(Ordering::Relaxed) != has_failed {
+            self.0
+                .has_request_failed
+                .store(has_failed, Ordering::Relaxed);
+        }
     }
 
     /// Checks that this node reaches the client listener of member `id` within `limit`.
     pub async fn check(&self, id: u64, member: &Member, limit: Duration) -> Result<(), ProbeError> {
-        match self.0.get() {
+        match self.0.probe.get() {
             Some(probe) => probe(id, member, now() + limit).await,
             None => Ok(()),
         }
     }
 
-    /// Probes other nodes for as long as this one runs, and records in `condition` those for which that fails for a while.
+    /// Probes other nodes for as long as this one runs, and records the failures in `condition`.
     pub async fn watch(
         self,
         raft: Raft,
@@ -59,11 +87,9 @@ impl Forwarding {
         options: Options,
     ) {
         let interval = times::stall(&options) / 2;
-        // The start of the first probe that failed, for each node whose last probe failed.
-        let mut failing = BTreeMap::<u64, Instant>::new();
         loop {
             // A failure must be confirmed soon, and its end noticed soon.
-            let pause = if failing.is_empty() {
+            let pause = if condition.lock().client_failures.is_empty() {
                 interval
             } else {
                 options.heartbeat * 2
@@ -77,19 +103,38 @@ impl Forwarding {
             let probes = targets
                 .iter()
                 .map(|(id, member)| self.check(*id, member, limit));
-            let results = targets.iter().zip(join_all(probes).await);
-            let failures = results.filter_map(|((id, _), result)| Some((*id, result.err()?)));
-            let failures: BTreeMap<u64, ProbeError> = failures.collect();
-            failing.retain(|id, _| failures.contains_key(id));
-            let unreached = &mut condition.lock().unreached;
-            unreached.retain(|id| failures.contains_key(id));
-            for (id, why) in failures {
-                let since = *failing.entry(id).or_insert(began);
-                if now() - since >= times::stall(&options) && unreached.insert(id) {
-                    tracing::warn!("cannot reach the client URL of node {id}: {why}");
+            let results = join_all(probes).await;
+            let has_request_failed = self.0.has_request_failed.swap(false, Ordering::Relaxed);
+            let mut facts = condition.lock();
+            for ((id, _), mut result) in targets.iter().zip(results) {
+                if has_request_failed && seen.current_leader == Some(*id) {
+                    let why = "forwarded requests fail".to_owned();
+                    result = result.and(Err(ProbeError::NoMember(why)));
                 }
+                record(&mut facts, (*id, began), result, &options);
             }
+            // The failures of a candidate are kept for a while, because it may become the leader.
+            let failures = &mut facts.client_failures;
+            failures.retain(|_, span| now() - span.end < times::stall(&options));
         }
+    }
+}
+
+/// Records the `result` of a probe of node `id` that `began` at that time.
+pub fn record(
+    facts: &mut Facts,
+    (id, began): (u64, Instant),
+    result: Result<(), ProbeError>,
+    options: &Options,
+) {
+    let Err(why) = result else {
+        facts.client_failures.remove(&id);
+        return;
+    };
+    let was_unreached = facts.is_unreached(id, options);
+    facts.client_failures.entry(id).or_insert(began..began).end = now();
+    if facts.is_unreached(id, options) && !was_unreached {
+        tracing::warn!("cannot reach the client URL of node {id}: {why}");
     }
 }
 

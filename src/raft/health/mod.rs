@@ -6,7 +6,9 @@ pub mod condition;
 pub mod contact;
 pub mod context;
 pub mod disk_space;
+pub mod fitness;
 pub mod forwarding;
+pub mod gauges;
 pub mod overview;
 pub mod promise;
 pub mod vote_gate;
@@ -19,4 +21,5 @@ pub use contact::{
 };
 pub use context::{PeerContext, PeerHealth, Report};
 pub use disk_space::Space;
+pub use fitness::Fitness;
 pub use vote_gate::{Gate, is_promised};

@@ -1,12 +1,15 @@
 //! Derives the [`Health`] of the cluster from the facts of one node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use openraft::ServerState;
 use quorate_storage::now;
 
-use crate::core::{Cause, Health, Problem, Profile, RaftMetrics, is_quorum, times};
+use crate::core::{Cause, Health, Problem, Profile, RaftMetrics, is_quorum};
+use crate::health::contact;
 use crate::health::context::PeerContext;
+use crate::health::fitness::{Fitness, Observation, is_clearly_faster};
 
 /// Returns the health of the cluster as the node of `context` sees it. `seen` are the metrics of its core.
 pub fn health(context: &PeerContext, seen: &RaftMetrics) -> Health {
@@ -29,17 +32,49 @@ pub fn health(context: &PeerContext, seen: &RaftMetrics) -> Health {
     health
 }
 
-/// Returns the problems of member `id`, as its leader knows them. `reported` are those that it sees by itself.
-pub fn causes_of_member(context: &PeerContext, id: u64, reported: &[Cause]) -> BTreeSet<Cause> {
-    let mut causes: BTreeSet<Cause> = reported.iter().copied().collect();
-    // Nodes of older releases report nothing but their disk level.
-    causes.extend(context.health.space.heard_of(id).cause());
-    let is_explained = causes.contains(&Cause::DiskHangs) || causes.contains(&Cause::DiskFull);
+/// Returns the judgement of member `id` by this leader.
+pub fn fitness(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Fitness {
+    observe(context, seen, id).judge(&context.options)
+}
+
+/// Returns what this leader knows about member `id`, which can be itself.
+pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observation {
+    if id == seen.id {
+        return Observation {
+            silence: Some(Duration::ZERO),
+            causes: context.health.condition.lock().causes.clone(),
+            log_lag: Some(Duration::ZERO),
+            ..Observation::default()
+        };
+    }
+    let causes = causes_of_member(context, id);
+    let sending = context.snapshots.transfers().sending();
     let facts = context.health.condition.lock();
+    let matched = contact::matched(seen, id);
+    let report = facts.report_of(id, &context.options);
+    Observation {
+        silence: contact::last_response(seen, id),
+        causes,
+        log_lag: matched.map(|_| facts.appended.lag(matched, now())),
+        commit_lag: matched.map_or(Duration::ZERO, |_| facts.committed.lag(matched, now())),
+        apply_lag: Duration::from_millis(report.map_or(0, |report| report.apply_lag_ms)),
+        receives_snapshot: sending.iter().any(|transfer| transfer.peer == id),
+    }
+}
+
+/// Returns the problems of member `id`, as its leader knows them.
+pub fn causes_of_member(context: &PeerContext, id: u64) -> BTreeSet<Cause> {
+    // Nodes of older releases report nothing but their disk level.
+    let mut causes = BTreeSet::from_iter(context.health.space.heard_of(id).cause());
+    let facts = context.health.condition.lock();
+    if let Some(report) = facts.report_of(id, &context.options) {
+        causes.extend(&report.causes);
+    }
+    let is_explained = causes.contains(&Cause::DiskHangs) || causes.contains(&Cause::DiskFull);
     if !is_explained && facts.lacking.contains(&id) {
         causes.insert(Cause::ReplicationStalls);
     }
-    if facts.unreached.contains(&id) {
+    if facts.is_unreached(id, &context.options) {
         causes.insert(Cause::Unreachable);
     }
     causes
@@ -53,43 +88,65 @@ fn add_problems(health: &mut Health, node: u64, causes: impl IntoIterator<Item =
 /// Adds what a node knows that does not lead.
 fn add_leader(health: &mut Health, context: &PeerContext, seen: &RaftMetrics) {
     let facts = context.health.condition.lock();
-    add_problems(health, seen.id, facts.own_causes(seen.current_leader));
-    if let Some(heard) = &facts.of_leader
-        && Some(heard.leader) == seen.current_leader
-        && now() - heard.received < times::report_age_max(&context.options)
-    {
-        add_problems(health, heard.leader, heard.report.causes.iter().copied());
-        let lacking = heard.report.lacks_entries;
-        add_problems(health, seen.id, lacking.then_some(Cause::ReplicationStalls));
+    let mut own = facts.own_causes(seen.current_leader, &context.options);
+    let report_of = |leader| Some((leader, facts.report_of_leader(leader, &context.options)?));
+    let heard = seen.current_leader.and_then(report_of);
+    if let Some((leader, report)) = heard {
+        add_problems(health, leader, report.causes.iter().copied());
+        own.extend(report.lacks_entries.then_some(Cause::ReplicationStalls));
     }
+    // Every write passes the leader, so a node is compared with that one.
+    let is_shared = |cause: Cause| {
+        heard.is_some_and(|(_, report)| {
+            let of_leader = Duration::from_millis(report.delay_ms);
+            report.causes.iter().any(|cause| cause.stops_writes())
+                || (cause.is_stall() && !is_clearly_faster(of_leader, facts.delay()))
+        })
+    };
+    let node = seen.id;
+    health.unshared_obstacle = own
+        .iter()
+        .find(|cause| cause.stops_writes() && !is_shared(**cause))
+        .map(|&cause| Problem { node, cause });
+    add_problems(health, node, own);
 }
 
-/// Adds what the leader knows.
+/// Adds what the leader knows. Its own problems are shared by all nodes for as long as it leads.
 fn add_members(health: &mut Health, context: &PeerContext, seen: &RaftMetrics) {
-    let condition = &context.health.condition;
-    add_problems(health, seen.id, condition.lock().causes.clone());
-    let age_max = times::report_age_max(&context.options);
-    let mut healthy = BTreeSet::from([seen.id]);
+    let (condition, options) = (&context.health.condition, &context.options);
     for (&id, _) in seen.membership_config.nodes() {
-        let Some(heard) = condition.lock().of_member(id, age_max).cloned() else {
-            continue;
-        };
-        let reported = heard.report.as_ref().map(|report| &report.causes[..]);
-        let causes = causes_of_member(context, id, reported.unwrap_or_default());
-        if !causes.iter().any(|cause| cause.stops_writes()) {
-            healthy.insert(id);
+        let member = observe(context, seen, id);
+        let fitness = member.judge(options);
+        if fitness.counts() {
+            health.healthy.insert(id);
+        } else if fitness.advances() {
+            health.catching_up.insert(id);
         }
-        add_problems(health, id, causes);
-        let profile = heard.report.map(|report| (id, report.profile));
+        let facts = condition.lock();
+        if id == seen.id || facts.of_member(id, options).is_some() {
+            add_problems(health, id, member.causes);
+        }
+        let report = facts.report_of(id, options);
+        let profile = report.map(|report| (id, report.profile.clone()));
         health.profiles.extend(profile);
     }
     let configs = seen.membership_config.get_joint_config();
-    health.critical_zones = critical_zones(&health.profiles, configs, &healthy);
+    health.spare_voters = spare_voters(configs, &health.healthy);
+    health.critical_zones = critical_zones(&health.profiles, configs, &health.healthy);
     health.unequal_settings = unequal_settings(&health.profiles);
     let priority_of = |id| health.profiles.get(&id).map(|profile| profile.priority);
     let mut voters = seen.membership_config.voter_ids();
     health.are_priorities_suspended = condition.lock().chosen_for == Some(seen.current_term)
         && voters.any(|id| priority_of(id) > priority_of(seen.id));
+}
+
+/// Returns how many of the `healthy` voters can fail while the rest is a majority of each of `configs`.
+fn spare_voters(configs: &[BTreeSet<u64>], healthy: &BTreeSet<u64>) -> Option<u64> {
+    let spare = |voters: &BTreeSet<u64>| {
+        let healthy = voters.intersection(healthy).count();
+        healthy.checked_sub(voters.len() / 2 + 1)
+    };
+    Some(configs.iter().map(spare).min()?? as u64)
 }
 
 /// Returns the zones without which the `healthy` nodes would be no majority of the voters.
@@ -148,6 +205,15 @@ mod tests {
         assert_eq!(critical(&["a", "a", "b"], &[1, 2, 3]), ["a"]);
         assert!(critical(&["", "", "b"], &[1, 2, 3]).is_empty());
         assert!(critical(&five, &[1, 2]).is_empty(), "writes have stopped");
+    }
+
+    #[test]
+    fn during_a_change_the_weaker_set_of_voters_decides_how_many_can_fail() {
+        let configs = [BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 2, 4])];
+        let spare = |healthy: &[u64]| spare_voters(&configs, &healthy.iter().copied().collect());
+        assert_eq!(spare(&[1, 2, 3, 4]), Some(1));
+        assert_eq!(spare(&[1, 2, 3]), Some(0));
+        assert_eq!(spare(&[1, 3]), None);
     }
 
     #[test]

@@ -26,7 +26,7 @@ use quorate_storage::pulse;
 use tokio::time::Instant;
 
 use crate::core::{Options, RaftVote, Types, times};
-use crate::health::{BootHistory, Condition};
+use crate::health::BootHistory;
 use crate::store::Raft;
 
 /// Gate that decides whether this node may help to elect a leader. All clones open at the same time.
@@ -115,7 +115,7 @@ pub async fn hold_back(
     gate: Gate,
     options: Options,
     heard: BootHistory,
-    condition: Condition,
+    abstains: impl Fn() -> bool,
 ) {
     let mut was_held = false;
     loop {
@@ -127,7 +127,7 @@ pub async fn hold_back(
         let Ok(is_given) = promised else {
             return std::future::pending().await;
         };
-        let is_held = is_given || condition.lock().abstains;
+        let is_held = is_given || abstains();
         if is_held || was_held {
             raft.runtime_config()
                 .elect(!is_held && gate.check().is_ok());

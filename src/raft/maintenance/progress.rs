@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use openraft::ServerState;
@@ -14,8 +13,8 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{LogId, now, pulse, watch};
 
 use crate::core::{Cause, DiskLevel, Faults, RaftMetrics, is_quorum, times};
-use crate::health::condition::{Facts, Stall};
-use crate::health::{LastContact, PeerContext, Suspensions, contact};
+use crate::health::gauges::Stall;
+use crate::health::{Fitness, LastContact, PeerContext, Suspensions, contact, overview};
 use crate::maintenance::consistency_check::Compared;
 use crate::maintenance::watchdog::report_unless_stopping;
 use crate::store::Raft;
@@ -38,19 +37,10 @@ pub struct ProgressWatch {
 struct Stalls {
     apply: Stall<Option<u64>>,
     commit: Stall<Option<u64>>,
+    /// The received bytes of an incoming snapshot.
+    snapshot: Stall<u64>,
     /// On the leader, for each member. The second number counts the bytes of a snapshot in transit.
     replication: BTreeMap<u64, Stall<(Option<u64>, u64)>>,
-}
-
-/// How the replication to one member goes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Replication {
-    /// The member has all entries, or comes closer to that.
-    Advances,
-    /// The member answers, but acknowledges no entries.
-    Stalls,
-    /// The member does not answer.
-    Silent,
 }
 
 impl ProgressWatch {
@@ -60,7 +50,8 @@ impl ProgressWatch {
     pub async fn run(self) {
         let (options, log) = (&self.context.options, &self.context.log);
         let mut suspensions = Suspensions::new(now(), options.heartbeat, options.election_min);
-        let (mut stalls, mut probed, mut last_leader) = (Stalls::default(), now(), now());
+        let (mut stalls, mut probed) = (Stalls::default(), now());
+        self.context.health.condition.lock().vacant_since = Some(now());
         loop {
             // The age is read before suspensions are detected. Otherwise, it could include a suspension that has not been detected
             // yet.
@@ -79,20 +70,25 @@ impl ProgressWatch {
                 log.probe(Box::new(drop));
             }
             let seen = self.raft.metrics().borrow_watched().clone();
-            let causes = self.measure(&mut stalls, &seen, unflushed);
-            last_leader = last_leader.max(self.last_leader(&seen).unwrap_or(last_leader));
-            self.publish(&causes, now.saturating_duration_since(last_leader));
+            // A write also waits for the one before it, which says nothing about the speed of the disk.
+            let disk_delay = unflushed.min(log.since_last_write());
+            let mut causes = self.measure(&mut stalls, &seen, disk_delay);
+            self.measure_replication(&mut stalls, &seen);
+            if seen.state == ServerState::Leader {
+                causes.extend(self.causes_of_leader(&seen));
+            }
+            self.publish(&causes, &seen);
             pulse(options.heartbeat).await;
         }
     }
 
-    /// Returns the present problems of this node. `unflushed` is the age of the oldest unfinished write to the log. Each call counts
+    /// Returns the problems that any node can have. `disk_delay` is how long the present write to the log has taken. Each call counts
     /// as one heartbeat interval, so a suspension of the process is no stall.
     fn measure(
         &self,
         stalls: &mut Stalls,
         seen: &RaftMetrics,
-        unflushed: Duration,
+        disk_delay: Duration,
     ) -> BTreeSet<Cause> {
         let PeerContext {
             options,
@@ -100,54 +96,48 @@ impl ProgressWatch {
             snapshots,
             ..
         } = &*self.context;
+        let (stall, passed) = (times::stall(options), options.heartbeat);
         let mut causes: BTreeSet<Cause> = health.space.room().cause().into_iter().collect();
         let committed = seen.local_committed.map(|id| id.index);
         let applied = self.applied.borrow().map(|id| id.index);
+        let incoming = snapshots.transfers().receiving();
         // The installation of a snapshot has no steps that could be measured.
-        let is_applying = committed > applied && snapshots.transfers().receiving().is_none();
-        let unapplied = stalls
-            .apply
-            .observe(applied, is_applying, options.heartbeat);
-        let (flush_hang, apply_stall) = (times::flush_hang(options), times::apply_stall(options));
-        // The state waits for the disk, so a disk that hangs explains both.
-        if unflushed > flush_hang {
+        let is_applying = committed > applied && incoming.is_none();
+        let unapplied = stalls.apply.observe(applied, is_applying, passed);
+        // The sender counts the bytes in its buffers as sent, so only the receiver sees that the last ones are missing.
+        let (done, total) = incoming.map_or((0, 0), |snapshot| (snapshot.done, snapshot.total));
+        let unreceived = stalls.snapshot.observe(done, done < total, passed);
+        // The state and a snapshot wait for the disk, so a disk that hangs explains all of them.
+        if disk_delay > times::flush_hang(options) {
             causes.insert(Cause::DiskHangs);
-        } else if unapplied > apply_stall {
+        } else if unapplied > times::apply_stall(options) {
             causes.insert(Cause::ApplyStalls);
+        } else if unreceived >= stall {
+            causes.insert(Cause::ReplicationStalls);
         }
-        // The margin ensures that nodes with the same speed know themselves to be slow before their leader stalls.
-        if unflushed > flush_hang / 2 || unapplied > apply_stall / 2 {
-            health.condition.lock().slow_until = Some(now() + times::stall(options));
-        }
-        let leads = seen.state == ServerState::Leader;
-        let is_committing = leads && seen.last_log_index > committed;
-        let uncommitted = stalls
-            .commit
-            .observe(committed, is_committing, options.heartbeat);
-        let replication = self.replication(stalls, seen);
-        let mut facts = health.condition.lock();
-        let lacking = replication
-            .iter()
-            .filter(|(_, how)| **how == Replication::Stalls);
-        facts.lacking = lacking.map(|(id, _)| *id).collect();
-        if leads {
-            causes.extend(self.causes_of_leader(&facts, seen, &replication, uncommitted));
-        }
+        let is_committing = seen.state == ServerState::Leader && seen.last_log_index > committed;
+        let (mut facts, now) = (health.condition.lock(), now());
+        facts.uncommitted = stalls.commit.observe(committed, is_committing, passed);
+        facts.disk_delay.note(disk_delay, now, stall);
+        facts.apply_delay.note(unapplied, now, stall);
+        facts.appended.note(seen.last_log_index, now, stall);
+        facts.committed.note(committed, now, stall);
+        facts.apply_lag = facts.committed.lag(applied, now);
         causes
     }
 
-    /// Judges the replication to each member, if this node leads.
-    fn replication(&self, stalls: &mut Stalls, seen: &RaftMetrics) -> BTreeMap<u64, Replication> {
+    /// Finds the members that answer this leader, but acknowledge no entries.
+    fn measure_replication(&self, stalls: &mut Stalls, seen: &RaftMetrics) {
         let options = &self.context.options;
         let members = seen.membership_config.nodes();
         // A distant replica may be slower than any limit.
         let watched = members.filter(|(id, member)| {
             seen.state == ServerState::Leader && **id != seen.id && !member.replica
         });
-        let watched: BTreeSet<u64> = watched.map(|(id, _)| *id).collect();
+        let mut watched: BTreeSet<u64> = watched.map(|(id, _)| *id).collect();
         stalls.replication.retain(|id, _| watched.contains(id));
         let sending = self.context.snapshots.transfers().sending();
-        let mut judge = |id: &u64| {
+        watched.retain(|id| {
             let matched = contact::matched(seen, *id);
             let snapshot = sending.iter().find(|transfer| transfer.peer == *id);
             let installs = snapshot.is_some_and(|snapshot| snapshot.done >= snapshot.total);
@@ -157,47 +147,29 @@ impl ProgressWatch {
             let is_waiting = matched < seen.last_log_index && answers && !installs;
             let done = (matched, snapshot.map_or(0, |snapshot| snapshot.done));
             let stall = stalls.replication.entry(*id).or_default();
-            if stall.observe(done, is_waiting, options.heartbeat) >= times::stall(options) {
-                Replication::Stalls
-            } else if answers {
-                Replication::Advances
-            } else {
-                Replication::Silent
-            }
-        };
-        watched.iter().map(|id| (*id, judge(id))).collect()
+            let facts = self.context.health.condition.lock();
+            let disk_ms = facts
+                .report_of(*id, options)
+                .map_or(0, |of| of.disk_delay_ms);
+            let explained = Duration::from_millis(disk_ms).saturating_mul(times::WRITES_PER_ENTRY);
+            stall.observe(done, is_waiting, options.heartbeat)
+                >= times::stall(options).max(explained)
+        });
+        self.context.health.condition.lock().lacking = watched;
     }
 
-    /// Returns the problems that only a leader can have. `uncommitted` is the time without a commit.
-    fn causes_of_leader(
-        &self,
-        facts: &Facts,
-        seen: &RaftMetrics,
-        replication: &BTreeMap<u64, Replication>,
-        uncommitted: Duration,
-    ) -> Vec<Cause> {
-        let PeerContext {
-            options, health, ..
-        } = &*self.context;
+    /// Returns the problems that only a leader can have.
+    fn causes_of_leader(&self, seen: &RaftMetrics) -> Vec<Cause> {
+        let health = &self.context.health;
         let configs = seen.membership_config.get_joint_config();
-        let heard = |id| facts.of_member(id, times::report_age_max(options));
-        let cannot_forward = |id| {
-            let report = heard(id).and_then(|heard| heard.report.as_ref());
-            report.is_some_and(|report| report.causes.contains(&Cause::ForwardingFails))
-        };
-        // Without any contact, the majority is missing, which has its own checks.
-        let has_contact = is_quorum(configs, |id| id == seen.id || heard(id).is_some());
-        // A commit can wait long for a voter that receives a snapshot. Another leader would begin that snapshot again.
-        let advances = |id| id == seen.id || replication.get(&id) == Some(&Replication::Advances);
-        let is_stalled = has_contact
-            && !is_quorum(configs, advances)
-            && uncommitted >= times::stall(options)
-            && !mutants::on(Mutant::ContactIsProgress);
         let is_majority_full = health.space.room() != DiskLevel::Full
             && health.space.check(false, seen.id, configs).is_err();
         let checks = [
-            (Cause::CommitStalls, is_stalled && !is_majority_full),
-            (Cause::Unreachable, is_quorum(configs, cannot_forward)),
+            (
+                Cause::CommitStalls,
+                !is_majority_full && self.is_commit_stalled(seen),
+            ),
+            (Cause::Unreachable, self.is_unreachable(seen)),
             (Cause::MajorityFull, is_majority_full),
             (
                 Cause::StateDisputed,
@@ -206,6 +178,45 @@ impl ProgressWatch {
         ];
         let failed = checks.into_iter().filter(|(_, has_failed)| *has_failed);
         failed.map(|(cause, _)| cause).collect()
+    }
+
+    fn is_commit_stalled(&self, seen: &RaftMetrics) -> bool {
+        let (condition, options) = (&self.context.health.condition, &self.context.options);
+        let configs = seen.membership_config.get_joint_config();
+        // Without any contact, the majority is missing, which has its own checks.
+        let has_contact = |id| id == seen.id || condition.lock().of_member(id, options).is_some();
+        // A commit can wait long for a voter that receives a snapshot. Another leader would begin that snapshot again.
+        let advances = |id| {
+            let fitness = overview::fitness(&self.context, seen, id);
+            fitness.counts() || (fitness.advances() && !mutants::on(Mutant::SnapshotIsStall))
+        };
+        let uncommitted = condition.lock().uncommitted;
+        uncommitted >= times::stall(options)
+            && is_quorum(configs, has_contact)
+            && !is_quorum(configs, |id| id == seen.id || advances(id))
+            && !mutants::on(Mutant::ContactIsProgress)
+    }
+
+    /// Returns whether most of the voters that follow this leader cannot forward requests to it.
+    fn is_unreachable(&self, seen: &RaftMetrics) -> bool {
+        let (condition, options) = (&self.context.health.condition, &self.context.options);
+        let voters = BTreeSet::from_iter(seen.membership_config.voter_ids());
+        let (mut asked, mut failing) = (0, 0);
+        for &id in &voters {
+            let is_silent = overview::fitness(&self.context, seen, id) == Fitness::Silent;
+            if let Some(report) = condition
+                .lock()
+                .report_of(id, options)
+                .filter(|_| !is_silent)
+            {
+                asked += 1;
+                failing += usize::from(report.causes.contains(&Cause::ForwardingFails));
+            }
+        }
+        if mutants::on(Mutant::DeadFollowersCount) {
+            asked = voters.len();
+        }
+        failing * 2 > asked
     }
 
     /// Returns when this node last knew a leader with a majority.
@@ -217,17 +228,15 @@ impl ProgressWatch {
         now().checked_sub(age?)
     }
 
-    /// Records `causes`, and acts on their changes. `leaderless` is the time since this node last knew a leader.
-    fn publish(&self, causes: &BTreeSet<Cause>, leaderless: Duration) {
-        let context = &self.context;
-        let hangs = causes.contains(&Cause::DiskHangs);
-        let mut facts = context.health.condition.lock();
-        let is_poor_choice = facts.is_resting()
-            || causes.contains(&Cause::ApplyStalls)
-            || context.stopping.load(Ordering::SeqCst);
-        // A poor leader is better than none. A node whose disk hangs could not even save its own vote.
-        facts.abstains =
-            hangs || (is_poor_choice && leaderless < times::abstention(&context.options));
+    /// Records `causes`, and acts on them.
+    fn publish(&self, causes: &BTreeSet<Cause>, seen: &RaftMetrics) {
+        let last_leader = self.last_leader(seen);
+        let open_vote = self.context.log.state().vote.filter(|vote| !vote.committed);
+        let mut facts = self.context.health.condition.lock();
+        facts.vacant_since = facts.vacant_since.max(last_leader);
+        if facts.open_vote.map(|(vote, _)| vote) != open_vote {
+            facts.open_vote = open_vote.map(|vote| (vote, now()));
+        }
         let before = std::mem::replace(&mut facts.causes, causes.clone());
         drop(facts);
         // Changes of the disk level and of the comparison have their own messages.
@@ -239,12 +248,10 @@ impl ProgressWatch {
         {
             tracing::info!("this node makes progress again");
         }
-        match (before.contains(&Cause::DiskHangs), hangs) {
-            (false, true) => self
-                .queue
-                .close("the disk of the log does not finish a write"),
-            (true, false) if !self.faults.is_stopping() => self.queue.open(),
-            _ => {}
+        // Writes wait for a slow leader, because no other node can serve them. Once another one leads, they need not.
+        if causes.contains(&Cause::DiskHangs) && seen.state != ServerState::Leader {
+            let why = "the disk of the log does not finish a write";
+            self.queue.refuse_waiting(why);
         }
     }
 }

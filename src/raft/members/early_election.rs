@@ -147,8 +147,7 @@ impl EarlyElection {
     /// own lease, but ignores that [`crate::health::vote_gate`] has disabled elections.
     async fn may_stand(&self) -> Result<bool, Fatal<Types>> {
         let context = &self.context;
-        let abstains = context.health.condition.lock().abstains;
-        let is_ready = context.readiness() == Readiness::Ready && !abstains;
+        let is_ready = context.readiness() == Readiness::Ready && !context.abstains();
         let is_bound = is_promised(&self.raft, &context.options, &context.health.heard, None);
         Ok(is_ready && !is_bound.await?)
     }

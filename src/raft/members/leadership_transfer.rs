@@ -7,7 +7,7 @@
 //! Nodes of the first release do not support that request, so this node estimates their response. If it learned of a node's latest
 //! process start only recently, it assumes that the node must still refuse votes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -16,19 +16,31 @@ use futures_util::future::join_all;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use quorate_storage::now;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout_at;
 
 use crate::core::{
-    Cause, DiskLevel, Member, MemberError, RaftMetrics as Metrics, Transferred, is_removed, times,
+    Cause, DiskLevel, Member, MemberError, RaftMetrics as Metrics, Transferred, is_quorum,
+    is_removed, times,
 };
-use crate::health::{PeerContext, contact, overview};
+use crate::health::{Fitness, PeerContext, contact, overview};
 use crate::members::reports::Reporter;
 pub use crate::members::successor::Reason;
-use crate::members::successor::{Ability, Waits, check_target, choose, judge};
+use crate::members::successor::{
+    Ability, Candidate, Leader, Poll, Voter, Waits, check_target, judge,
+};
 use crate::network::unary::{CallError, UnaryCall};
 use crate::store::Raft;
 use crate::wire::{Candidacy, LeaderReport, MemberReport, Readiness};
+
+/// How a leader with a problem has made way.
+#[derive(Clone, Copy, Debug)]
+pub enum Escape {
+    /// This node leads now.
+    HandedOver(u64),
+    /// No voter has the whole log, so the leader is silent until the others have elected one.
+    Resigned,
+}
 
 /// Handle for leadership transfers. Clones share its state.
 #[derive(Clone)]
@@ -83,10 +95,7 @@ impl HandOver {
         to: Option<u64>,
         deadline: Instant,
     ) -> Result<Transferred, MemberError> {
-        let Ok(_running) = timeout_at(deadline.into(), self.running.lock()).await else {
-            let why = "another leadership transfer is in progress".to_owned();
-            return Err(MemberError::NoHeir(why));
-        };
+        let _running = self.take_turn(deadline).await?;
         let seen = self.raft.metrics().borrow_watched().clone();
         if seen.state == ServerState::Leader && to == Some(seen.id) {
             self.context.health.condition.lock().chosen_for = Some(seen.current_term);
@@ -96,18 +105,64 @@ impl HandOver {
                 moved: false,
             });
         }
-        let mut target = self.find_target(reason, to, deadline).await?;
+        let target = self.find_target(reason, to, deadline).await?;
         if reason == Reason::Request {
             self.announce_choice(target, &seen).await;
         }
+        self.move_to(target, seen.current_term, deadline).await
+    }
+
+    /// Makes way for a voter that is clearly better than this leader, which has the problem `cause`. `predecessors` is the number of
+    /// leaders in a row that have made way before it. The call does not wait for such a voter.
+    pub async fn escape(&self, cause: Cause, predecessors: u32) -> Result<Escape, MemberError> {
+        let (health, options) = (&self.context.health, &self.context.options);
+        let _running = self.take_turn(now() + times::abstention(options)).await?;
+        let (poll, seen) = self.ask_voters(Reason::Failure(cause), None).await?;
+        let lacks_space = matches!(cause, Cause::DiskLow | Cause::DiskFull);
+        let target = match poll.choose(&seen, None, self.waits) {
+            Ok(target) => Some(target),
+            Err(_) if !lacks_space && poll.can_others_elect(&seen) => None,
+            Err(obstacle) => return Err(MemberError::NoHeir(obstacle.why)),
+        };
+        let count = predecessors.saturating_add(1);
+        {
+            let mut facts = health.condition.lock();
+            facts.failed_leaders = Some((count, now()));
+            // The rest begins before the transfer, or this node would stand again if the transfer failed. Free space needs no
+            // rest, because the others see exactly when it has returned.
+            if !lacks_space {
+                facts.rests_until = Some(now() + times::rest(options));
+            }
+        }
+        let Some(target) = target else {
+            health.silence.resign(seen.current_term, options);
+            self.reporter.announce_failure(&seen, count);
+            return Ok(Escape::Resigned);
+        };
+        self.reporter.announce_failure(&seen, count);
+        let deadline = now() + times::abstention(options);
+        let moved = self.move_to(target, seen.current_term, deadline).await?;
+        Ok(Escape::HandedOver(moved.leader))
+    }
+
+    async fn take_turn(&self, deadline: Instant) -> Result<MutexGuard<'_, ()>, MemberError> {
+        let turn = timeout_at(deadline.into(), self.running.lock()).await;
+        let why = "another leadership transfer is in progress";
+        turn.map_err(|_| MemberError::NoHeir(why.to_owned()))
+    }
+
+    /// Ends the leadership of this node in `term`, and waits until `target` or another voter leads.
+    async fn move_to(
+        &self,
+        mut target: u64,
+        term: u64,
+        deadline: Instant,
+    ) -> Result<Transferred, MemberError> {
         loop {
             tracing::info!("transferring leadership to node {target}");
             let triggered = self.raft.trigger().transfer_leader(target).await;
             triggered.map_err(|fatal| MemberError::Unknown(fatal.to_string()))?;
-            if let Some(transferred) = self
-                .wait_successor(target, seen.current_term, deadline)
-                .await?
-            {
+            if let Some(transferred) = self.wait_successor(target, term, deadline).await? {
                 return Ok(transferred);
             }
             tracing::warn!("node {target} can no longer take over leadership");
@@ -150,19 +205,12 @@ impl HandOver {
         let began = now();
         let mut is_waiting = false;
         loop {
-            let seen = self.raft.metrics().borrow_watched().clone();
-            check_target(&seen, to)?;
-            let abilities = self.ask_voters(&seen, reason).await;
-            let seen = self.raft.metrics().borrow_watched().clone();
-            check_target(&seen, to)?;
-            let can_vote = reason != Reason::Failure(Cause::DiskHangs);
-            let obstacle = match choose(&seen, to, self.waits, &abilities, can_vote) {
+            let (poll, seen) = self.ask_voters(reason, to).await?;
+            let obstacle = match poll.choose(&seen, to, self.waits) {
                 Ok(target) => return Ok(target),
                 Err(obstacle) => obstacle,
             };
-            // A leader with a problem tries again by itself, and has another way if no voter can take over.
-            let is_patient = !matches!(reason, Reason::Failure(_));
-            if !is_patient || now() >= deadline.min(began + obstacle.patience) {
+            if now() >= deadline.min(began + obstacle.patience) {
                 return Err(MemberError::NoHeir(obstacle.why));
             }
             if !is_waiting {
@@ -223,7 +271,7 @@ impl HandOver {
                 return;
             };
             if let Ability::Stopping | Ability::Gone =
-                self.ask(target, member, Reason::Leaving).await
+                self.ask(target, member, Reason::Leaving).await.ability
             {
                 return;
             }
@@ -235,75 +283,108 @@ impl HandOver {
         self.context.options.heartbeat / 4
     }
 
-    /// Asks all other voters whether they can take over leadership now. A voter that has stopped answering this leader is not
-    /// asked.
-    async fn ask_voters(&self, seen: &Metrics, reason: Reason) -> BTreeMap<u64, Ability> {
+    /// Asks all other voters whether they can take over leadership now. Also returns the metrics after their responses.
+    async fn ask_voters(
+        &self,
+        reason: Reason,
+        to: Option<u64>,
+    ) -> Result<(Poll, Metrics), MemberError> {
+        let seen = &self.raft.metrics().borrow_watched().clone();
+        check_target(seen, to)?;
         let voters: BTreeSet<u64> = seen.membership_config.voter_ids().collect();
         let members = seen.membership_config.nodes();
         let others = members.filter(|(id, _)| **id != seen.id && voters.contains(id));
         // After a leader has completed its own removal, it still leads, but the other nodes no longer answer it. Their abilities
         // are therefore estimated.
         let is_gone = is_removed(&seen.committed_membership_config, seen.id);
-        let asked = others.map(|(id, member)| async move {
-            let is_silent =
-                contact::last_response(seen, *id).is_some_and(|ago| ago >= self.waits.lease);
-            let ability = match () {
-                () if is_silent => Ability::Unable(format!("node {id} has not answered recently")),
-                () if is_gone => self.estimate(*id, reason),
-                () => self.ask(*id, member, reason).await,
+        let asked = others.map(|(&id, member)| async move {
+            let voter = if !self.is_worth_asking(seen, id, reason) {
+                Ability::Unable(Fitness::Silent.describe(id)).into()
+            } else if is_gone {
+                self.estimate(id, reason)
+            } else {
+                self.ask(id, member, reason).await
             };
-            (*id, ability)
+            (id, voter)
         });
-        join_all(asked).await.into_iter().collect()
+        let poll = Poll {
+            voters: join_all(asked).await.into_iter().collect(),
+            can_leader_vote: reason != Reason::Failure(Cause::DiskHangs),
+        };
+        let seen = self.raft.metrics().borrow_watched().clone();
+        check_target(&seen, to)?;
+        Ok((poll, seen))
     }
 
-    async fn ask(&self, id: u64, member: &Member, reason: Reason) -> Ability {
+    /// Returns false if voter `id` has stopped answering. Behind a congested link, a voter can miss all heartbeats, and still answer
+    /// the reports. A leader with a problem needs that voter, while one that leaves must not wait for it.
+    fn is_worth_asking(&self, seen: &Metrics, id: u64, reason: Reason) -> bool {
+        let facts = self.context.health.condition.lock();
+        let has_reported = facts.of_member(id, &self.context.options).is_some();
+        contact::last_response(seen, id).is_none_or(|ago| ago < self.waits.lease)
+            || (has_reported && matches!(reason, Reason::Failure(_)))
+    }
+
+    async fn ask(&self, id: u64, member: &Member, reason: Reason) -> Voter {
         let report = LeaderReport {
             wants_disk_test: reason == Reason::Failure(Cause::DiskHangs),
+            wants_trial: reason.needs_trial(),
             ..self.reporter.report_for(id)
         };
-        let limit = self.waits.lease / 2;
+        let mut limit = self.waits.lease / 2;
+        if report.wants_trial {
+            limit += times::trial(&self.context.options);
+        }
         let ability = match self.reporter.exchange((id, member), &report, limit).await {
             Ok(Candidacy { readiness, report }) => match readiness {
-                Readiness::Ready => self.judge(id, &report.unwrap_or_default(), reason),
+                Readiness::Ready => return self.judge(id, report.unwrap_or_default(), reason),
                 Readiness::Gated => Ability::Gated,
                 Readiness::Stopping => Ability::Stopping,
             },
-            Err(CallError::Unsupported) => self.estimate(id, reason),
+            Err(CallError::Unsupported) => return self.estimate(id, reason),
             Err(CallError::Connect(_) | CallError::Certificate(_)) => Ability::Gone,
             Err(why) => Ability::Unable(format!("node {id} does not answer ({why})")),
         };
-        // If no node reaches the client URL of any other, the leadership must not move in circles.
-        let must_be_reached = matches!(
-            reason,
-            Reason::Priority | Reason::Failure(Cause::Unreachable)
-        );
-        if must_be_reached
-            && matches!(ability, Ability::Able(_))
-            && let Err(why) = self
-                .context
-                .health
-                .forwarding
-                .check(id, member, limit)
-                .await
-        {
-            return Ability::Unfit(format!("the client URL of node {id} does not work: {why}"));
-        }
-        ability
+        ability.into()
     }
 
-    fn judge(&self, id: u64, report: &MemberReport, reason: Reason) -> Ability {
-        let causes = overview::causes_of_member(&self.context, id, &report.causes);
-        let has_room = self.context.health.space.room() == DiskLevel::Enough;
-        judge((id, &causes), report, reason, has_room)
+    fn judge(&self, id: u64, report: MemberReport, reason: Reason) -> Voter {
+        let (context, seen) = (&self.context, self.raft.metrics().borrow_watched().clone());
+        let member = overview::observe(context, &seen, id);
+        let configs = seen.membership_config.get_joint_config();
+        let has_room = context.health.space.room() == DiskLevel::Enough;
+        let facts = context.health.condition.lock();
+        let is_reached = match &report.support {
+            Some(support) => is_quorum(configs, |id| support.forwarders.contains(&id)),
+            None => !facts.client_failures.contains_key(&id),
+        };
+        let candidate = Candidate {
+            id,
+            fitness: member.judge(&context.options),
+            causes: &member.causes,
+            report: &report,
+            is_reached,
+        };
+        let leader = Leader {
+            reason,
+            has_room,
+            delay: facts
+                .delay()
+                .max(facts.uncommitted / times::WRITES_PER_ENTRY),
+            disk_delay_max: times::successor_disk(&context.options),
+        };
+        Voter {
+            ability: judge(candidate, leader),
+            support: report.support,
+        }
     }
 
     /// Estimates whether node `id` can take over leadership, without asking that node.
-    fn estimate(&self, id: u64, reason: Reason) -> Ability {
+    fn estimate(&self, id: u64, reason: Reason) -> Voter {
         let gate = times::vote_gate(&self.context.options);
         if self.context.health.heard.is_new(id, gate) {
-            return Ability::Gated;
+            return Ability::Gated.into();
         }
-        self.judge(id, &MemberReport::default(), reason)
+        self.judge(id, MemberReport::default(), reason)
     }
 }

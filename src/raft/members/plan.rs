@@ -1,15 +1,15 @@
 //! Plans membership changes. Planning uses only facts that the leader already knows, so it sends no requests.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use openraft::{ChangeMembers, ServerState};
+use quorate_machine::mutants::{self, Mutant};
 
 use crate::core::{
     Member, MemberChange, MemberError, RaftLogId, RaftMetrics as Metrics, RaftStoredMembership,
     types as ids,
 };
-use crate::health::contact;
+use crate::health::{Fitness, contact};
 
 /// Maximum number of log entries that a node may lack when it becomes a voter, unless the request sets another limit.
 pub const LAG_MAX: u64 = 1024;
@@ -37,17 +37,14 @@ pub struct Proposal {
     pub decided_on: Option<RaftLogId>,
 }
 
-/// Returns the next step of `change`, according to the leader's metrics `now`. `is_full` returns whether a node's disk is full. A
-/// node counts as available if it has answered within `lease` and its disk is not full. A node with a full disk answers
-/// heartbeats, but accepts no entries.
+/// Returns the next step of `change`, according to the leader's metrics `now` and its judgement of each member.
 ///
 /// # Errors
 /// If the change is refused. The error gives the reason.
 pub fn plan(
     now: &Metrics,
     change: &MemberChange,
-    lease: Duration,
-    is_full: impl Fn(u64) -> bool,
+    fitness: impl Fn(u64) -> Fitness,
 ) -> Result<Plan, MemberError> {
     if now.state != ServerState::Leader {
         return Err(MemberError::NotLeader(contact::leader(now)));
@@ -59,12 +56,10 @@ pub fn plan(
         let why = "the previous membership change is not finished yet".to_owned();
         return Err(MemberError::InProgress(why));
     }
-    let full = stored.nodes().map(|(id, _)| *id).filter(|id| is_full(*id));
     let at = At {
         now,
         stored,
-        lease,
-        full: full.collect(),
+        fitness: &fitness,
     };
     match change {
         MemberChange::Add { id, member } => at.add(*id, member),
@@ -85,9 +80,7 @@ pub fn plan(
 struct At<'a> {
     now: &'a Metrics,
     stored: &'a RaftStoredMembership,
-    lease: Duration,
-    /// Nodes whose disks are full.
-    full: BTreeSet<u64>,
+    fitness: &'a dyn Fn(u64) -> Fitness,
 }
 
 impl At<'_> {
@@ -178,7 +171,7 @@ impl At<'_> {
         voters.insert(id);
         if !force {
             self.check_caught_up(id, lag_max)?;
-            self.check_quorum(&voters)?;
+            self.check_quorum(&voters, Some(id))?;
         }
         let ids = BTreeSet::from([id]);
         Ok(self.propose(ChangeMembers::AddVoterIds(ids), true))
@@ -243,7 +236,7 @@ impl At<'_> {
         voters.insert(new);
         if !force {
             self.check_caught_up(new, lag_max)?;
-            self.check_quorum(&voters)?;
+            self.check_quorum(&voters, Some(new))?;
         }
         if old == self.now.id {
             return Ok(Plan::HandOver);
@@ -306,20 +299,15 @@ impl At<'_> {
         }
     }
 
-    /// Returns whether node `id` has answered within the lease and has disk space for new entries.
-    fn answers(&self, id: u64) -> bool {
-        if id == self.now.id || self.full.contains(&id) {
-            return id == self.now.id;
-        }
-        contact::last_response(self.now, id).is_some_and(|ago| ago < self.lease)
-    }
-
+    /// Checks that learner `id` can get a vote. A caller that sets `lag_max` accepts a learner that is still catching up.
     fn check_caught_up(&self, id: u64, lag_max: Option<u64>) -> Result<(), MemberError> {
+        let fitness = (self.fitness)(id);
+        if !(counts(fitness) || (fitness.advances() && lag_max.is_some())) {
+            return Err(MemberError::NotCaughtUp(fitness.describe(id)));
+        }
         let last = self.now.last_log_index.unwrap_or(0);
         let lag_max = lag_max.unwrap_or(LAG_MAX);
         let why = match contact::matched(self.now, id) {
-            _ if self.full.contains(&id) => "has a full disk and accepts no data".to_owned(),
-            _ if !self.answers(id) => "has not answered recently".to_owned(),
             Some(matched) if matched.saturating_add(lag_max) >= last => return Ok(()),
             Some(matched) => {
                 format!(
@@ -340,30 +328,31 @@ impl At<'_> {
         }
         match force {
             true => Ok(()),
-            false => self.check_quorum(&voters),
+            false => self.check_quorum(&voters, None),
         }
     }
 
-    /// Checks that a majority of `voters` is available now. Otherwise, no writes would be possible after the change.
-    fn check_quorum(&self, voters: &BTreeSet<u64>) -> Result<(), MemberError> {
-        let answering = voters.iter().filter(|id| self.answers(**id)).count();
-        let needed = voters.len() / 2 + 1;
-        if answering >= needed {
+    /// Checks that a majority of `voters` is healthy now. Otherwise, no writes would be possible after the change. The `new`
+    /// voter has been checked already.
+    fn check_quorum(&self, voters: &BTreeSet<u64>, new: Option<u64>) -> Result<(), MemberError> {
+        let judged = voters.iter().map(|id| (*id, (self.fitness)(*id)));
+        let unfit = judged.filter(|(id, fitness)| !counts(*fitness) && Some(*id) != new);
+        let reasons: Vec<String> = unfit.map(|(id, fitness)| fitness.describe(id)).collect();
+        let (healthy, needed) = (voters.len() - reasons.len(), voters.len() / 2 + 1);
+        if healthy >= needed {
             return Ok(());
         }
-        let silent = voters.iter().filter(|id| !self.answers(**id));
-        let silent = silent.map(|id| match self.full.contains(id) {
-            true => format!("{id} (disk full)"),
-            false => id.to_string(),
-        });
-        let silent: Vec<String> = silent.collect();
         Err(MemberError::QuorumLost(format!(
-            "the change would give {} voters, of which only {answering} answer and have disk space, but {needed} are needed: \
-             no writes would be possible until node {} is back",
+            "the change would give {} voters, of which only {healthy} are healthy, but {needed} are needed: no writes would be \
+             possible, because {}",
             voters.len(),
-            silent.join(" or ")
+            reasons.join(", and ")
         )))
     }
+}
+
+fn counts(fitness: Fitness) -> bool {
+    fitness.counts() || (mutants::on(Mutant::StalledVoterCounts) && fitness != Fitness::Silent)
 }
 
 /// Returns whether both records can belong to the same data directory. An unknown directory matches any other.

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_storage::{now, pulse};
+use quorate_storage::{millis, now, pulse};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::core::{Cause, Member, times};
+use crate::core::{Cause, Member, RaftMetrics, times};
 use crate::health::condition::FromMember;
 use crate::health::{PeerContext, overview};
 use crate::network::call_member;
@@ -28,18 +28,26 @@ pub struct Reporter {
 impl Reporter {
     /// Returns the present report of this leader for member `id`.
     pub fn report_for(&self, id: u64) -> LeaderReport {
+        let of_member = overview::causes_of_member(&self.context, id);
         let facts = self.context.health.condition.lock();
-        let causes = facts.causes.iter().copied().collect();
-        let heard = facts.of_members.get(&id);
-        let heard = heard.and_then(|heard| heard.candidacy.report.as_ref());
-        let reported = heard.map(|report| report.causes.clone());
-        drop(facts);
-        let of_member =
-            overview::causes_of_member(&self.context, id, &reported.unwrap_or_default());
         LeaderReport {
-            causes,
+            causes: facts.causes.iter().copied().collect(),
             lacks_entries: of_member.contains(&Cause::ReplicationStalls),
+            delay_ms: millis(facts.delay()),
+            resigned_term: self.context.health.silence.resigned_term(),
             ..LeaderReport::default()
+        }
+    }
+
+    /// Tells all members in the background that this leader makes way, as the last of `count` in a row.
+    pub fn announce_failure(&self, seen: &RaftMetrics, count: u32) {
+        let others = seen.membership_config.nodes();
+        for (&id, member) in others.filter(|(id, _)| **id != seen.id) {
+            let report = LeaderReport {
+                failed_leaders: Some(count),
+                ..self.report_for(id)
+            };
+            tokio::spawn(self.clone().tell(id, member.clone(), report));
         }
     }
 
@@ -88,16 +96,16 @@ impl Reporter {
             running.retain(|id, task| is_asked(id) && !task.is_finished());
             for (&id, member) in seen.membership_config.nodes() {
                 if leads && id != seen.id && !running.contains_key(&id) {
-                    let task = tokio::spawn(self.clone().tell(id, member.clone()));
+                    let report = self.report_for(id);
+                    let task = tokio::spawn(self.clone().tell(id, member.clone(), report));
                     running.insert(id, AbortOnDropHandle::new(task));
                 }
             }
         }
     }
 
-    async fn tell(self, id: u64, member: Member) {
+    async fn tell(self, id: u64, member: Member, report: LeaderReport) {
         let limit = times::silence_max(&self.context.options);
-        let report = self.report_for(id);
         // The links already log a member that does not answer.
         if let Err(error) = self.exchange((id, &member), &report, limit).await {
             tracing::trace!(peer = id, %error, "no health report");

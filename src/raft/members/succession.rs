@@ -2,12 +2,13 @@
 //!
 //! | the leader | does this |
 //! |---|---|
-//! | has a problem that another voter does not have | hands over to the best voter |
-//! | makes no progress, and no voter has its whole log | falls silent, if the others are a healthy majority |
+//! | has a problem, and another voter is clearly better | hands over to the best voter |
+//! | has a problem other than space, and that voter lacks entries | falls silent, if the others are a healthy majority |
 //! | is healthy, and so is a voter with a higher priority | hands over to that voter, unless an operator has chosen the leader |
 //!
 //! If the others are as slow as the leader, it stays. After a failure it rests: the others are chosen first,
-//! and stand for election first. None of this changes a rule for votes, on which the leases depend.
+//! and stand for election first. If its successor fails too, the problem is probably not that of one node, so
+//! each further leader waits twice as long. None of this changes a rule for votes, on which the leases depend.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,11 +19,11 @@ use openraft::async_runtime::WatchReceiver;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{now, pulse};
 
-use crate::core::{Cause, MemberError, RaftMetrics, is_quorum, times};
+use crate::core::{Cause, RaftMetrics, times};
 use crate::health::{PeerContext, overview};
-use crate::members::leadership_transfer::{HandOver, Reason};
+use crate::members::leadership_transfer::{Escape, HandOver, Reason};
 use crate::store::Raft;
-use crate::wire::{MemberReport, Readiness};
+use crate::wire::Readiness;
 
 /// The probation of a voter is doubled at most this many times.
 const DOUBLINGS_MAX: u32 = 6;
@@ -39,8 +40,18 @@ pub struct Succession {
     losses: Losses,
     /// On the leader: since when each voter with a higher priority has been healthy.
     healthy_since: BTreeMap<u64, Instant>,
-    /// The problem that could not be escaped, and the time of the last attempt.
-    tried: Option<(Cause, Instant)>,
+    /// On the leader: its recent problems.
+    trouble: Option<Trouble>,
+}
+
+/// A time in which this leader has problems, perhaps with pauses.
+struct Trouble {
+    /// The number of leaders in a row that have made way just before it.
+    predecessors: u32,
+    next_attempt: Instant,
+    last_seen: Instant,
+    /// The problem for which the log says that no voter can take over.
+    logged: Option<Cause>,
 }
 
 /// How often each node has lately lost the leadership, and when it did so last.
@@ -75,20 +86,25 @@ impl Succession {
             leader: None,
             losses: Losses::default(),
             healthy_since: BTreeMap::new(),
-            tried: None,
+            trouble: None,
         }
     }
 
     /// Runs as long as the node.
     pub async fn run(mut self) {
+        let mut term = 0;
         loop {
             pulse(self.context.options.heartbeat).await;
             let seen = self.raft.metrics().borrow_watched().clone();
             self.note_leader(seen.current_leader);
+            // A leader whose transfer has failed can win the next term itself.
+            if std::mem::replace(&mut term, seen.current_term) != seen.current_term {
+                self.trouble = None;
+            }
             let health = &self.context.health;
             if seen.state != ServerState::Leader || health.silence.has_resigned(seen.current_term) {
                 self.healthy_since.clear();
-                self.tried = None;
+                self.trouble = None;
                 continue;
             }
             let worst = health.condition.lock().causes.first().copied();
@@ -96,9 +112,11 @@ impl Succession {
                 // Another leader would have the same problem.
                 Some(Cause::MajorityFull | Cause::StateDisputed) => {}
                 Some(_) if mutants::on(Mutant::FailedLeaderStays) => {}
-                Some(cause) => self.escape(cause, &seen).await,
+                Some(cause) => self.escape(cause).await,
                 None => {
-                    self.tried = None;
+                    let memory = times::probation(&self.context.options);
+                    self.trouble
+                        .take_if(|trouble| now() - trouble.last_seen > memory);
                     self.follow_priority(&seen).await;
                 }
             }
@@ -115,60 +133,54 @@ impl Succession {
         }
     }
 
-    /// Makes way for a voter that does not have the problem `cause`, if there is one.
-    async fn escape(&mut self, cause: Cause, seen: &RaftMetrics) {
+    /// Makes way for a voter that does not have the problem `cause`, if there is one and an attempt is due.
+    async fn escape(&mut self, cause: Cause) {
         let options = &self.context.options;
-        let last = self.tried.filter(|(tried, _)| *tried == cause);
-        if last.is_some_and(|(_, at)| now() - at < times::report_every(options)) {
+        let trouble = self.trouble.get_or_insert_with(|| {
+            let failed = self.context.health.condition.lock().failed_leaders;
+            let recent = failed.filter(|(_, at)| now() - *at < times::probation(options));
+            let predecessors = recent.map_or(0, |(count, _)| count);
+            Trouble {
+                predecessors,
+                next_attempt: now() + times::backoff(options, predecessors),
+                last_seen: now(),
+                logged: None,
+            }
+        });
+        trouble.last_seen = now();
+        if now() < trouble.next_attempt && !mutants::on(Mutant::NoBackoff) {
             return;
         }
-        // The rest begins before the transfer, or this node would stand again if the transfer failed. Free space needs no
-        // rest, because the others see exactly when it has returned.
-        if !matches!(cause, Cause::DiskLow | Cause::DiskFull) {
-            self.context.health.condition.lock().rests_until = Some(now() + times::rest(options));
-        }
-        let deadline = now() + times::abstention(options);
-        let transfer = self
-            .hand_over
-            .transfer(Reason::Failure(cause), None, deadline);
         let problem = cause.description();
-        match transfer.await {
-            Ok(to) => tracing::info!("node {} leads now, because this node {problem}", to.leader),
-            Err(MemberError::NoHeir(_)) if cause.is_stall() && self.others_can_elect(seen) => {
-                tracing::warn!("this node {problem}, so it lets the others elect another leader");
-                let silence = &self.context.health.silence;
-                silence.resign(seen.current_term, options);
+        match self.hand_over.escape(cause, trouble.predecessors).await {
+            Ok(Escape::HandedOver(to)) => {
+                tracing::info!("node {to} leads now, because this node {problem}");
             }
-            Err(why) if last.is_none() => tracing::warn!("cannot transfer leadership: {why}"),
-            Err(_) => {}
+            Ok(Escape::Resigned) => {
+                tracing::warn!("this node {problem}, so it lets the others elect another leader");
+            }
+            Err(why) => {
+                if trouble.logged.replace(cause) != Some(cause) {
+                    tracing::warn!("cannot transfer leadership: {why}");
+                }
+            }
         }
-        self.tried = Some((cause, now()));
+        trouble.next_attempt = now() + times::report_every(options);
     }
 
-    /// Returns the report of member `id` if it is younger than `age_max`, and that member can stand for election.
-    fn report_of(&self, id: u64, age_max: Duration) -> Option<MemberReport> {
-        let facts = self.context.health.condition.lock();
-        let heard = facts.of_member(id, age_max)?;
-        let is_ready = heard.readiness == Readiness::Ready;
-        is_ready.then(|| heard.report.clone().unwrap_or_default())
-    }
-
-    /// Returns whether a majority without this node could commit entries. Its members may lack entries of this
-    /// leader, which is the reason for the silence.
-    fn others_can_elect(&self, seen: &RaftMetrics) -> bool {
+    /// Returns the priority of voter `id`, if it has no problem at all.
+    fn priority_if_flawless(&self, seen: &RaftMetrics, id: u64) -> Option<u64> {
         let options = &self.context.options;
-        // With a long lease, a report counts for longer than a stall takes. One from before the
-        // stall can be that of a member which has stopped since.
-        let age_max = times::report_age_max(options).min(times::stall(options));
-        let is_able = |id| {
-            self.report_of(id, age_max).is_some_and(|report| {
-                let causes = overview::causes_of_member(&self.context, id, &report.causes);
-                let is_own = |cause: &Cause| cause.is_stall() || *cause == Cause::DiskFull;
-                !report.is_slow && !causes.iter().any(is_own)
-            })
-        };
-        let configs = seen.membership_config.get_joint_config();
-        is_quorum(configs, |id| id != seen.id && is_able(id))
+        let member = overview::observe(&self.context, seen, id);
+        let facts = self.context.health.condition.lock();
+        let heard = facts.of_member(id, options)?;
+        let report = heard.report.as_ref()?;
+        let is_flawless = member.judge(options).counts()
+            && member.causes.is_empty()
+            && heard.readiness == Readiness::Ready
+            && !report.is_slow
+            && !report.is_resting;
+        is_flawless.then_some(report.profile.priority)
     }
 
     /// Hands over to the voter with the highest priority above that of this node, once it has passed its probation.
@@ -178,14 +190,9 @@ impl Succession {
             return;
         }
         let own = condition.profile.get().map_or(0, |own| own.priority);
-        let age_max = times::report_age_max(&self.context.options);
         let priority_if_better = |id| {
-            let report = self.report_of(id, age_max)?;
-            let is_healthy = !report.is_slow
-                && !report.is_resting
-                && overview::causes_of_member(&self.context, id, &report.causes).is_empty();
-            let priority = report.profile.priority;
-            (is_healthy && priority > own).then_some((id, priority))
+            let priority = self.priority_if_flawless(seen, id)?;
+            (priority > own).then_some((id, priority))
         };
         let voters = seen.membership_config.voter_ids();
         let better: BTreeMap<u64, u64> = voters.filter_map(priority_if_better).collect();

@@ -4,14 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use openraft::ServerState;
+use quorate_machine::mutants::{self, Mutant};
 
 use crate::core::{Cause, MemberError, Problem, RaftMetrics as Metrics, is_quorum};
-use crate::health::contact;
-use crate::wire::MemberReport;
-
-/// Maximum number of log entries that the target of a transfer may lack. The target receives these entries before it stands for
-/// election.
-const LAG_MAX: u64 = 1024;
+use crate::health::fitness::is_clearly_faster;
+use crate::health::{Fitness, contact};
+use crate::wire::{MemberReport, Support};
 
 /// Time limits for waiting until a voter can take over leadership.
 #[derive(Clone, Copy, Debug)]
@@ -22,10 +20,27 @@ pub struct Waits {
     pub gate: Duration,
 }
 
-/// Ability of a voter to take over leadership. The end of the voter's log is checked separately.
+/// A voter that was asked to take over.
+#[derive(Clone, Debug)]
+pub struct Voter {
+    pub ability: Ability,
+    /// The result of its trial. Older releases make none, and a leader that leaves asks for none.
+    pub support: Option<Support>,
+}
+
+impl From<Ability> for Voter {
+    fn from(ability: Ability) -> Voter {
+        let support = None;
+        Voter { ability, support }
+    }
+}
+
+/// Ability of a voter to take over leadership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ability {
     Able(Rank),
+    /// The voter would be a good leader, but lacks entries of this one. The text gives the reason.
+    Behind(String),
     /// The voter would be no good leader, but votes for other nodes. The text gives the reason.
     Unfit(String),
     /// The voter has restarted recently, and may not take part in elections yet. See [`crate::health::vote_gate`].
@@ -41,6 +56,7 @@ pub enum Ability {
 /// Order of the voters that can take over. The fields are compared one after the other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
+    is_current: bool,
     is_reached: bool,
     has_room: bool,
     is_quick: bool,
@@ -61,45 +77,101 @@ pub enum Reason {
     Failure(Cause),
 }
 
-/// Returns the ability of voter `node`, which is ready and has the problems `causes`. `leader_has_room` tells
-/// whether the disk of the leader has enough free space.
-pub fn judge(
-    (node, causes): (u64, &BTreeSet<Cause>),
-    report: &MemberReport,
-    reason: Reason,
-    leader_has_room: bool,
-) -> Ability {
+impl Reason {
+    /// Returns whether the leader has decided by itself. It must then be sure that its successor can serve.
+    pub fn needs_trial(self) -> bool {
+        matches!(self, Reason::Priority | Reason::Failure(_))
+    }
+}
+
+/// The leader with which the voters are compared.
+#[derive(Clone, Copy, Debug)]
+pub struct Leader {
+    pub reason: Reason,
+    /// Whether its disk has enough free space.
+    pub has_room: bool,
+    /// How long one step of its disk, its state or its commit has lately taken.
+    pub delay: Duration,
+    /// See [`crate::core::times::successor_disk`].
+    pub disk_delay_max: Duration,
+}
+
+/// What the leader knows about a voter that is ready.
+#[derive(Clone, Copy, Debug)]
+pub struct Candidate<'a> {
+    pub id: u64,
+    pub fitness: Fitness,
+    pub causes: &'a BTreeSet<Cause>,
+    pub report: &'a MemberReport,
+    /// Whether other nodes reach its client URL.
+    pub is_reached: bool,
+}
+
+/// Returns whether `candidate` can take over from `leader`.
+pub fn judge(candidate: Candidate<'_>, leader: Leader) -> Ability {
+    let Candidate {
+        id: node,
+        fitness,
+        causes,
+        report,
+        is_reached,
+    } = candidate;
     let describe = |cause| Problem { node, cause }.to_string();
-    // A vote is written to the disk before it is given.
-    if causes.contains(&Cause::DiskHangs) {
-        return Ability::Unable(describe(Cause::DiskHangs));
+    match fitness {
+        // A vote is written to the disk before it is given.
+        Fitness::Impaired(Cause::DiskHangs) => return Ability::Unable(fitness.describe(node)),
+        // The leader itself can be the cause of this one.
+        Fitness::Impaired(Cause::ReplicationStalls) => {}
+        Fitness::Impaired(_) => return Ability::Unfit(fitness.describe(node)),
+        Fitness::Silent | Fitness::CatchesUp | Fitness::Follows | Fitness::Current => {}
     }
-    let needs_room = match reason {
-        Reason::Leaving => false,
-        // The successor would hand the leadership back at once.
-        Reason::Request => leader_has_room,
-        Reason::Priority => true,
-        Reason::Failure(cause) => matches!(cause, Cause::DiskLow | Cause::Unreachable),
+    // A successor with the problem of its leader would hand the leadership back.
+    let (needs_room, must_be_reached) = match leader.reason {
+        Reason::Leaving => (false, false),
+        Reason::Request => (leader.has_room, false),
+        Reason::Priority | Reason::Failure(Cause::Unreachable) => (true, true),
+        Reason::Failure(cause) => (cause == Cause::DiskLow, false),
     };
-    let disqualifies = |cause: &&Cause| match cause {
-        Cause::DiskLow => needs_room,
-        // A leader forwards nothing.
-        Cause::ForwardingFails => false,
-        other => other.stops_writes(),
-    };
-    if let Some(cause) = causes.iter().find(disqualifies) {
-        return Ability::Unfit(describe(*cause));
+    let has_room = !causes.contains(&Cause::DiskLow);
+    if needs_room && !has_room {
+        return Ability::Unfit(describe(Cause::DiskLow));
     }
-    if report.is_slow && matches!(reason, Reason::Failure(cause) if cause.is_stall()) {
+    if must_be_reached && !is_reached {
+        return Ability::Unfit(describe(Cause::Unreachable));
+    }
+    let is_stalled = matches!(leader.reason, Reason::Failure(cause) if cause.is_stall());
+    if is_stalled && !is_faster(report, leader.delay) {
         return Ability::Unfit(format!("node {node} is slow, too"));
     }
+    // A priority is not worth a transfer that may fail.
+    let disk_delay = Duration::from_millis(report.disk_delay_ms);
+    if leader.reason == Reason::Priority && disk_delay > leader.disk_delay_max {
+        return Ability::Unfit(format!(
+            "the disk of node {node} is too slow for a transfer"
+        ));
+    }
+    let is_current = fitness == Fitness::Current;
+    if !(is_current || (fitness.counts() && leader.reason == Reason::Leaving)) {
+        return Ability::Behind(fitness.describe(node));
+    }
     Ability::Able(Rank {
-        is_reached: !causes.contains(&Cause::Unreachable),
-        has_room: !causes.contains(&Cause::DiskLow),
+        is_current,
+        is_reached,
+        has_room,
         is_quick: !report.is_slow,
         is_rested: !report.is_resting,
         priority: report.profile.priority,
     })
+}
+
+/// Returns whether the author of `report` is clearly faster than a leader that stalls for `stall`.
+fn is_faster(report: &MemberReport, stall: Duration) -> bool {
+    match report.delay_ms {
+        Some(delay_ms) if !mutants::on(Mutant::FixedDiskLimit) => {
+            is_clearly_faster(Duration::from_millis(delay_ms), stall)
+        }
+        _ => !report.is_slow,
+    }
 }
 
 /// Reason why leadership cannot be transferred now.
@@ -128,297 +200,99 @@ pub fn check_target(seen: &Metrics, to: Option<u64>) -> Result<(), MemberError> 
     Ok(())
 }
 
-/// Returns the voter to which leadership can be transferred. This is `to` if it is given, and otherwise the voter with the
-/// highest rank, and among those the one with the longest log. `can_vote` tells whether the leader itself can vote for it.
-pub fn choose(
-    seen: &Metrics,
-    to: Option<u64>,
-    waits: Waits,
-    abilities: &BTreeMap<u64, Ability>,
-    can_vote: bool,
-) -> Result<u64, Obstacle> {
-    let voters: BTreeSet<u64> = seen.membership_config.voter_ids().collect();
-    let others = voters.into_iter().filter(|id| *id != seen.id);
-    let (mut best, mut obstacles) = (None, Vec::new());
-    for id in others.filter(|id| to.is_none_or(|to| to == *id)) {
-        match check_voter(seen, id, waits, abilities.get(&id)) {
-            Ok(merit) => best = best.max(Some((merit, id))),
-            Err(obstacle) => obstacles.push(obstacle),
-        }
-    }
-    if let Some((_, id)) = best {
-        return check_votes(seen, waits, abilities, can_vote).map(|()| id);
-    }
-    let reasons: Vec<&str> = obstacles.iter().map(|obstacle| &*obstacle.why).collect();
-    Err(Obstacle {
-        why: match reasons.is_empty() {
-            true => "no other node has a vote".to_owned(),
-            false => reasons.join(", "),
-        },
-        patience: obstacles
-            .iter()
-            .map(|o| o.patience)
-            .max()
-            .unwrap_or_default(),
-    })
+/// The responses of the other voters to one leader.
+#[derive(Debug)]
+pub struct Poll {
+    pub voters: BTreeMap<u64, Voter>,
+    /// Whether the leader itself can vote for its successor.
+    pub can_leader_vote: bool,
 }
 
-/// Fails if too few voters can vote for another leader now.
-fn check_votes(
-    seen: &Metrics,
-    waits: Waits,
-    abilities: &BTreeMap<u64, Ability>,
-    can_vote: bool,
-) -> Result<(), Obstacle> {
-    let votes = |id| {
-        let ability = abilities.get(&id);
-        (id == seen.id && can_vote) || matches!(ability, Some(Ability::Able(_) | Ability::Unfit(_)))
-    };
-    let configs = seen.membership_config.membership().get_joint_config();
-    if is_quorum(configs, votes) {
-        return Ok(());
+impl Poll {
+    /// Returns the voter to which leadership can be transferred. This is `to` if it is given, and otherwise the voter with the
+    /// highest rank, and among those the one with the longest log.
+    pub fn choose(&self, seen: &Metrics, to: Option<u64>, waits: Waits) -> Result<u64, Obstacle> {
+        let voters: BTreeSet<u64> = seen.membership_config.voter_ids().collect();
+        let others = voters.into_iter().filter(|id| *id != seen.id);
+        let (mut best, mut obstacles) = (None, Vec::new());
+        for id in others.filter(|id| to.is_none_or(|to| to == *id)) {
+            match self.check(seen, id, waits) {
+                Ok(rank) => best = best.max(Some((rank, contact::matched(seen, id), id))),
+                Err(obstacle) => obstacles.push(obstacle),
+            }
+        }
+        if let Some((.., id)) = best {
+            return Ok(id);
+        }
+        let reasons: Vec<&str> = obstacles.iter().map(|obstacle| &*obstacle.why).collect();
+        let patience = obstacles.iter().map(|obstacle| obstacle.patience).max();
+        Err(Obstacle {
+            why: if reasons.is_empty() {
+                "no other node has a vote".to_owned()
+            } else {
+                reasons.join(", ")
+            },
+            patience: patience.unwrap_or_default(),
+        })
     }
-    let is_gated = abilities.values().any(|ability| *ability == Ability::Gated);
-    Err(Obstacle {
-        why: "too few voters can elect another leader now".to_owned(),
-        patience: if is_gated { waits.gate } else { Duration::ZERO },
-    })
-}
 
-/// Checks that node `id` can take over leadership, and returns its rank and its last log index.
-fn check_voter(
-    seen: &Metrics,
-    id: u64,
-    waits: Waits,
-    ability: Option<&Ability>,
-) -> Result<(Rank, u64), Obstacle> {
-    let obstacle = |why: String, patience| Err(Obstacle { why, patience });
-    let rank = match ability {
-        Some(Ability::Able(rank)) => *rank,
-        Some(Ability::Gated) => {
-            let why = format!("node {id} has just started and cannot vote yet");
-            return obstacle(why, waits.gate);
-        }
-        Some(Ability::Stopping) => {
-            return obstacle(format!("node {id} is stopping"), Duration::ZERO);
-        }
-        Some(Ability::Gone) => {
-            return obstacle(format!("node {id} accepts no connections"), Duration::ZERO);
-        }
-        Some(Ability::Unfit(why) | Ability::Unable(why)) => {
-            return obstacle(why.clone(), Duration::ZERO);
-        }
+    /// Returns whether a majority without the leader could elect a better one. That one may lack entries of this leader.
+    pub fn can_others_elect(&self, seen: &Metrics) -> bool {
+        let configs = seen.membership_config.get_joint_config();
+        self.voters.values().any(|voter| {
+            let supporters = self.supporters(voter, seen.id);
+            matches!(voter.ability, Ability::Able(_) | Ability::Behind(_))
+                && is_quorum(configs, |id| id != seen.id && supporters.contains(&id))
+        })
+    }
+
+    /// Checks that node `id` can take over leadership, and returns its rank.
+    fn check(&self, seen: &Metrics, id: u64, waits: Waits) -> Result<Rank, Obstacle> {
+        let obstacle = |why: String, patience| Err(Obstacle { why, patience });
         // The node became a voter after the others had been asked.
-        None => return obstacle(format!("node {id} has not been asked yet"), waits.lease),
-    };
-    if contact::last_response(seen, id).is_none_or(|ago| ago >= waits.lease) {
-        return obstacle(
-            format!("node {id} has not answered this leader yet"),
-            waits.lease,
-        );
+        let Some(voter) = self.voters.get(&id) else {
+            return obstacle(format!("node {id} has not been asked yet"), waits.lease);
+        };
+        let rank = match &voter.ability {
+            Ability::Able(rank) => *rank,
+            Ability::Behind(why) => return obstacle(why.clone(), waits.lease),
+            Ability::Gated => {
+                let why = format!("node {id} has just started and cannot vote yet");
+                return obstacle(why, waits.gate);
+            }
+            Ability::Stopping => return obstacle(format!("node {id} is stopping"), Duration::ZERO),
+            Ability::Gone => {
+                return obstacle(format!("node {id} accepts no connections"), Duration::ZERO);
+            }
+            Ability::Unfit(why) | Ability::Unable(why) => {
+                return obstacle(why.clone(), Duration::ZERO);
+            }
+        };
+        let supporters = self.supporters(voter, seen.id);
+        let configs = seen.membership_config.get_joint_config();
+        if is_quorum(configs, |id| supporters.contains(&id)) {
+            return Ok(rank);
+        }
+        let is_gated = self.voters.values().any(|of| of.ability == Ability::Gated);
+        let patience = if is_gated { waits.gate } else { Duration::ZERO };
+        obstacle(format!("too few voters can elect node {id} now"), patience)
     }
-    let matched = contact::matched(seen, id).unwrap_or(0);
-    let last = seen.last_log_index.unwrap_or(0);
-    if matched + LAG_MAX < last {
-        return obstacle(
-            format!("node {id} has log entries only up to {matched} of {last}"),
-            waits.lease,
-        );
+
+    /// Returns the nodes that would elect `voter`. Without a trial, these are the ones that the `leader` reaches.
+    fn supporters(&self, voter: &Voter, leader: u64) -> BTreeSet<u64> {
+        if let Some(support) = &voter.support {
+            return support.voters.clone();
+        }
+        let voting = self.voters.iter().filter(|(_, other)| {
+            matches!(
+                other.ability,
+                Ability::Able(_) | Ability::Behind(_) | Ability::Unfit(_)
+            )
+        });
+        let own = self.can_leader_vote.then_some(leader);
+        voting.map(|(id, _)| *id).chain(own).collect()
     }
-    Ok((rank, matched))
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use openraft::Instant as _;
-    use quorate_storage::LogId;
-
-    use super::*;
-    use crate::core::{Member, RaftMembership, RaftStoredMembership, convert};
-
-    const LEASE: Duration = Duration::from_secs(60);
-    const WAITS: Waits = Waits {
-        lease: LEASE,
-        gate: Duration::from_secs(100),
-    };
-    const NOW: Duration = Duration::ZERO;
-    const ABLE: Ability = Ability::Able(Rank {
-        is_reached: true,
-        has_room: true,
-        is_quick: true,
-        is_rested: true,
-        priority: 0,
-    });
-
-    /// Returns the ability of node 3 for a leader with room.
-    fn judged(causes: &[Cause], report: &MemberReport, reason: Reason) -> Ability {
-        judge((3, &causes.iter().copied().collect()), report, reason, true)
-    }
-
-    fn full() -> Ability {
-        judged(
-            &[Cause::DiskFull],
-            &MemberReport::default(),
-            Reason::Leaving,
-        )
-    }
-
-    /// Metrics of node 1 as the leader of three voters, with entries up to `last`. `others` holds each other voter that it heard
-    /// of, with the last log index of that voter and the time since its last response.
-    fn leader(last: u64, others: &[(u64, u64, Duration)]) -> Metrics {
-        let nodes = (1..=3).map(|id| (id, Member::default()));
-        let nodes: BTreeMap<u64, Member> = nodes.collect();
-        let voters: BTreeSet<u64> = nodes.keys().copied().collect();
-        let membership = RaftMembership::new(vec![voters], nodes).unwrap();
-        let mut now = Metrics::new_initial(1);
-        now.membership_config = Arc::new(RaftStoredMembership::new(None, membership));
-        now.last_log_index = Some(last);
-        let matched = others.iter().map(|(id, index, _)| {
-            let (term, node, index) = (1, 1, *index);
-            let matched = LogId { term, node, index };
-            (*id, Some(convert::raft_log_id(matched)))
-        });
-        now.replication = Some(matched.collect());
-        let answered = others
-            .iter()
-            .map(|(id, _, ago)| (*id, Some((openraft::TokioInstant::now() - *ago).into())));
-        now.heartbeat = Some(answered.collect());
-        now
-    }
-
-    /// Returns the abilities of the other voters, as given by `ability`.
-    fn others(ability: impl Fn(u64) -> Ability) -> BTreeMap<u64, Ability> {
-        [2, 3].map(|id| (id, ability(id))).into()
-    }
-
-    fn chosen(now: &Metrics, to: Option<u64>) -> Result<u64, String> {
-        let abilities = others(|_| ABLE);
-        choose(now, to, WAITS, &abilities, true).map_err(|obstacle| obstacle.why)
-    }
-
-    #[test]
-    fn the_target_is_the_voter_with_most_of_the_log_among_those_that_answer() {
-        let both = leader(100, &[(2, 98, NOW), (3, 99, NOW)]);
-        assert_eq!(chosen(&both, None), Ok(3));
-        assert_eq!(chosen(&both, Some(2)), Ok(2));
-        let gone = leader(100, &[(2, 98, NOW), (3, 99, LEASE * 2)]);
-        assert_eq!(chosen(&gone, None), Ok(2));
-        assert!(chosen(&gone, Some(3)).is_err());
-    }
-
-    #[test]
-    fn a_leader_waits_for_the_first_responses_of_the_others() {
-        let abilities = others(|_| ABLE);
-        let obstacle = choose(&leader(100, &[]), None, WAITS, &abilities, true).unwrap_err();
-        assert_eq!(obstacle.patience, LEASE, "{}", obstacle.why);
-    }
-
-    #[test]
-    fn a_voter_that_cannot_take_over_is_passed_over_and_the_reason_told() {
-        let both = leader(100, &[(2, 98, NOW), (3, 99, NOW)]);
-        let gone = Ability::Unable("node 3 has not answered recently".to_owned());
-        for (ability, why, is_for_good) in [
-            (full(), "node 3 has a full disk", true),
-            (Ability::Gated, "node 3 has just started", false),
-            (Ability::Stopping, "node 3 is stopping", true),
-            (gone, "node 3 has not answered recently", true),
-        ] {
-            let abilities = others(|id| match id {
-                3 => ability.clone(),
-                _ => ABLE,
-            });
-            assert_eq!(choose(&both, None, WAITS, &abilities, true), Ok(2));
-            let named = choose(&both, Some(3), WAITS, &abilities, true).unwrap_err();
-            assert!(named.why.starts_with(why), "{}", named.why);
-            assert_eq!(named.patience.is_zero(), is_for_good, "{why}");
-        }
-    }
-
-    #[test]
-    fn a_leader_does_not_wait_when_all_others_are_stopping() {
-        let both = leader(100, &[(2, 98, NOW), (3, 99, NOW)]);
-        let abilities = others(|_| Ability::Stopping);
-        let obstacle = choose(&both, None, WAITS, &abilities, true).unwrap_err();
-        assert_eq!(obstacle.why, "node 2 is stopping, node 3 is stopping");
-        assert_eq!(obstacle.patience, Duration::ZERO);
-    }
-
-    #[test]
-    fn a_transfer_waits_until_enough_voters_may_elect_the_target() {
-        let mut five = leader(100, &[(2, 100, NOW), (3, 100, NOW)]);
-        let nodes: BTreeMap<u64, Member> = (1..=5).map(|id| (id, Member::default())).collect();
-        let membership = RaftMembership::new(vec![nodes.keys().copied().collect()], nodes);
-        five.membership_config = Arc::new(RaftStoredMembership::new(None, membership.unwrap()));
-        let with = |three| {
-            BTreeMap::from([
-                (2, ABLE),
-                (3, three),
-                (4, Ability::Gated),
-                (5, Ability::Gated),
-            ])
-        };
-        let obstacle = choose(&five, None, WAITS, &with(Ability::Gated), true).unwrap_err();
-        assert!(obstacle.patience > LEASE, "{}", obstacle.why);
-        assert_eq!(choose(&five, None, WAITS, &with(ABLE), true), Ok(3));
-        assert_eq!(choose(&five, None, WAITS, &with(full()), true), Ok(2));
-    }
-
-    #[test]
-    fn a_voter_that_lags_is_not_chosen() {
-        let near = leader(LAG_MAX + 7, &[(2, 7, NOW)]);
-        assert_eq!(chosen(&near, None), Ok(2));
-        let far = leader(LAG_MAX + 8, &[(2, 7, NOW)]);
-        let why = chosen(&far, Some(2)).unwrap_err();
-        assert_eq!(why, "node 2 has log entries only up to 7 of 1032");
-        assert!(chosen(&far, None).is_err());
-    }
-
-    #[test]
-    fn health_counts_before_priority_and_priority_before_the_log() {
-        let both = leader(100, &[(2, 100, NOW), (3, 99, NOW)]);
-        let mut preferred = MemberReport::default();
-        preferred.profile.priority = 1;
-        let chosen = |causes, report: &MemberReport| {
-            let abilities = [(2, ABLE), (3, judged(causes, report, Reason::Leaving))];
-            choose(&both, None, WAITS, &abilities.into(), true).unwrap()
-        };
-        assert_eq!(chosen(&[], &preferred), 3);
-        assert_eq!(chosen(&[Cause::ForwardingFails], &preferred), 3);
-        assert_eq!(chosen(&[Cause::DiskLow], &preferred), 2);
-        assert_eq!(chosen(&[Cause::Unreachable], &preferred), 2);
-        assert_eq!(chosen(&[Cause::ApplyStalls], &preferred), 2);
-        for (is_slow, is_resting) in [(true, false), (false, true)] {
-            let report = MemberReport {
-                is_slow,
-                is_resting,
-                ..preferred.clone()
-            };
-            assert_eq!(chosen(&[], &report), 2);
-        }
-    }
-
-    #[test]
-    fn a_leader_does_not_hand_its_problem_to_a_voter_with_the_same_one() {
-        let slow = MemberReport {
-            is_slow: true,
-            ..MemberReport::default()
-        };
-        let is_able = |causes, cause| {
-            let ability = judged(causes, &slow, Reason::Failure(cause));
-            matches!(ability, Ability::Able(_))
-        };
-        assert!(!is_able(&[], Cause::DiskHangs) && !is_able(&[], Cause::ApplyStalls));
-        assert!(is_able(&[], Cause::DiskLow) && !is_able(&[Cause::DiskLow], Cause::DiskLow));
-        assert!(is_able(&[Cause::DiskLow], Cause::DiskFull));
-    }
-
-    #[test]
-    fn a_leader_whose_disk_hangs_does_not_count_its_own_vote() {
-        let both = leader(100, &[(2, 100, NOW), (3, 100, NOW)]);
-        let abilities = [(2, ABLE), (3, Ability::Gone)].into();
-        assert_eq!(choose(&both, None, WAITS, &abilities, true), Ok(2));
-        assert!(choose(&both, None, WAITS, &abilities, false).is_err());
-    }
-}
+mod tests;

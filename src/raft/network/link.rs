@@ -265,11 +265,11 @@ impl<C: Connect> Link<C> {
             header.encode(out);
             out.put(&body);
         };
-        match self
-            .call(call, vote, put, option.soft_ttl())
-            .await?
-            .response
-        {
+        let limit = match call {
+            Call::Vote => self.shared.vote_limit,
+            _ => option.soft_ttl(),
+        };
+        match self.call(call, vote, put, limit).await?.response {
             PeerResponse::Rare(given) => rare::decode(&given).map_err(nonsense),
             other => Err(nonsense(format!(
                 "unexpected answer to {call:?}: {other:?}"

@@ -40,7 +40,7 @@ use quorate_storage::{Vote, now};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::core::{Member, Options, ReportedProblems, SnapshotOptions, Types};
+use crate::core::{Member, Options, ReportedProblems, SnapshotOptions, Types, times};
 use crate::health::{PeerContext, PeerHealth};
 use crate::network::connect::{Connect, Lane, Tcp};
 use crate::network::link::Link;
@@ -68,6 +68,7 @@ pub struct Network<C = Tcp> {
 pub struct Shared<C> {
     dir: Arc<DataDir>,
     heartbeat: Duration,
+    vote_limit: Duration,
     snapshots: SnapshotOptions,
     connect: C,
     reach: Reach,
@@ -100,6 +101,7 @@ impl<C: Connect> Network<C> {
             shared: Arc::new(Shared {
                 dir,
                 heartbeat: options.heartbeat,
+                vote_limit: times::vote(options),
                 snapshots: options.snapshots,
                 connect,
                 reach: Reach::new(options.heartbeat),

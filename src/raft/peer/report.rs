@@ -1,14 +1,16 @@
 //! Answers the question whether this node can lead, and exchanges health reports with the leader.
 
-use quorate_storage::now;
+use futures_util::future::{OptionFuture, join};
+use openraft::async_runtime::WatchReceiver;
+use quorate_storage::{millis, now};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::core::times;
-use crate::health::PeerContext;
 use crate::health::condition::FromLeader;
+use crate::health::{PeerContext, forwarding};
 use crate::peer::fence::Refusal;
-use crate::wire::{Candidacy, Cursor, LeaderReport, MemberReport, PeerResponse};
+use crate::wire::{Candidacy, Cursor, LeaderReport, MemberReport, PeerResponse, padding};
 
 /// Answers the request of node `from`, whose body is in `cursor`.
 pub async fn exchange(
@@ -17,6 +19,7 @@ pub async fn exchange(
     mut cursor: Cursor,
 ) -> Result<PeerResponse, Refusal> {
     let report = match LeaderReport::decode(&cursor.take_rest())? {
+        Some(trial) if trial.trial_padding.is_some() => Some(assist(context, from).await),
         Some(of_leader) => Some(respond(context, from, of_leader).await),
         None => None,
     };
@@ -26,20 +29,37 @@ pub async fn exchange(
 }
 
 async fn respond(context: &PeerContext, leader: u64, report: LeaderReport) -> MemberReport {
-    let fails_test = report.wants_disk_test && !passes_disk_test(context).await;
-    let condition = &context.health.condition;
-    let mut facts = condition.lock();
+    let PeerContext {
+        health, options, ..
+    } = context;
+    let trial = health.trial.get().filter(|_| report.wants_trial);
+    let (support, has_passed) = join(
+        OptionFuture::from(trial.map(|trial| trial(leader))),
+        async { !report.wants_disk_test || passes_disk_test(context).await },
+    )
+    .await;
+    // The test is still running. All that is known is that the disk worked when it last finished a write.
+    let unfinished = (!has_passed).then(|| context.log.since_last_write());
+    let mut facts = health.condition.lock();
     facts.chosen_for = facts.chosen_for.max(report.chosen_for);
+    if let Some(count) = report.failed_leaders {
+        facts.failed_leaders = Some((count, now()));
+    }
     facts.of_leader = Some(FromLeader {
         leader,
         received: now(),
         report,
     });
     MemberReport {
-        causes: facts.own_causes(Some(leader)).into_iter().collect(),
-        is_slow: facts.is_slow() || fails_test,
+        causes: Vec::from_iter(facts.own_causes(Some(leader), options)),
+        is_slow: facts.is_slow(options) || !has_passed,
         is_resting: facts.is_resting(),
-        profile: condition.own_profile(),
+        profile: health.condition.own_profile(),
+        delay_ms: Some(millis(facts.delay().max(unfinished.unwrap_or_default()))),
+        disk_delay_ms: millis(facts.disk_delay.get()),
+        apply_lag_ms: millis(facts.apply_lag),
+        support,
+        ..MemberReport::default()
     }
 }
 
@@ -53,4 +73,31 @@ async fn passes_disk_test(context: &PeerContext) -> bool {
         .probe(Box::new(move |result| drop(done.send(result))));
     let limit = times::flush_hang(&context.options) / 4;
     matches!(timeout(limit, finished).await, Ok(Ok(Ok(()))))
+}
+
+/// Plays the part of a follower in the [trial](crate::members::trial) of voter `id`.
+async fn assist(context: &PeerContext, id: u64) -> MemberReport {
+    let PeerContext {
+        health, options, ..
+    } = context;
+    let member = context.raft.get().and_then(|raft| {
+        let server = raft.server_metrics();
+        let members = &server.borrow_watched().membership_config;
+        members.get_node(&id).cloned()
+    });
+    // A probe that fails must leave time for the response.
+    let (began, limit) = (now(), times::trial(options) / 2);
+    let probed = match member {
+        Some(member) => health.forwarding.check(id, &member, limit).await,
+        None => Ok(()),
+    };
+    let mut facts = health.condition.lock();
+    let cannot_forward = probed.is_err();
+    forwarding::record(&mut facts, (id, began), probed, options);
+    MemberReport {
+        causes: facts.causes.iter().copied().collect(),
+        cannot_forward,
+        trial_padding: Some(padding()),
+        ..MemberReport::default()
+    }
 }

@@ -4,8 +4,8 @@
 //! The core reads the requests from [`Inbound`], and this task writes the responses.
 //!
 //! The stream ends with the first append that this node refuses or that the core does not accept. If the core does not accept it,
-//! the response tells the sender how to continue. The stream also ends when a newer stream of the same peer replaces it, or when
-//! the sender's removal from the cluster is committed. The last response always contains the reason.
+//! the response tells the sender how to continue. The stream also ends when a newer stream of the same peer replaces it, when the
+//! sender resigns, or when its removal from the cluster is committed. The last response always contains the reason.
 
 use std::collections::VecDeque;
 use std::io;
@@ -168,6 +168,7 @@ async fn respond(
             () = &mut check => {
                 check.as_mut().reset(next_pulse(heartbeat).into());
                 let checked = server.metrics().and_then(|now| check_member(&now, header));
+                let checked = checked.and_then(|()| check_not_resigned(&server.context, header));
                 checked.map_err(|refusal| (last_seq, refusal))?;
                 continue;
             }
@@ -194,6 +195,17 @@ async fn respond(
         }
         server.reported.recovered(header.from, "stream");
     }
+}
+
+/// Fails if the sender has given up its leadership. Each append renews its lease, and those in the buffers of a slow network would
+/// keep the others from electing.
+fn check_not_resigned(context: &PeerContext, header: &Header) -> Result<(), Refusal> {
+    let facts = context.health.condition.lock();
+    let report = facts.report_of_leader(header.from, &context.options);
+    if report.is_some_and(|report| report.resigned_term == Some(header.vote.term)) {
+        return Err(Refusal::new("resigned", "this leader has resigned"));
+    }
+    Ok(())
 }
 
 impl Inbound {

@@ -8,7 +8,7 @@ use quorate_machine::{
 };
 use quorate_storage::now;
 
-use crate::core::{ReadError, ReadLevel, WriteError, Written};
+use crate::core::{MemberChange, MemberError, ReadError, ReadLevel, WriteError, Written};
 use crate::handle::RaftHandle;
 use crate::sim::state::MemoryState;
 
@@ -42,8 +42,10 @@ pub enum Ask {
         /// Condition of the write.
         expect: Expect,
     },
-    /// Transfers leadership to another node.
-    HandOver,
+    /// Transfers leadership to this node, or else to any other.
+    HandOver(Option<u64>),
+    /// Changes the members.
+    Change(MemberChange),
 }
 
 /// Answer to a request.
@@ -65,8 +67,8 @@ pub enum Said {
         /// Index of the written value, if the write was done.
         done: Option<ModIndex>,
     },
-    /// The transfer of leadership is over. Leadership may have stayed at the same node.
-    HandedOver,
+    /// The leader or the members are as requested.
+    Arranged,
     /// The request certainly had no effect.
     NotDone {
         /// Reason for the failure.
@@ -122,9 +124,18 @@ pub(crate) async fn answer(handle: &RaftHandle<MemoryState>, ask: Ask, patience:
             let written = handle.write(&Command::Keyed(once), deadline).await;
             told(written)
         }
-        Ask::HandOver => match handle.transfer(None, deadline).await {
-            Ok(_) => Said::HandedOver,
-            Err(error) => Said::Unknown(error.to_string()),
+        Ask::HandOver(to) => arranged(handle.transfer(to, deadline).await),
+        Ask::Change(change) => arranged(handle.change_members(change, deadline).await),
+    }
+}
+
+fn arranged<T>(result: Result<T, MemberError>) -> Said {
+    match result {
+        Ok(_) => Said::Arranged,
+        Err(MemberError::Unknown(why)) => Said::Unknown(why),
+        Err(refusal) => Said::NotDone {
+            why: refusal.to_string(),
+            leader: None,
         },
     }
 }

@@ -8,12 +8,13 @@
 //!   (Other votes that the node gave shortly before it ended may never have been seen here.)
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use quorate_storage::{LogEntry, LogId};
 
-use crate::core::convert;
+use crate::core::{RaftLogId, RaftStoredMembership, convert};
 use crate::sim::node::Running;
 use crate::sim::trace::Trace;
 
@@ -21,7 +22,7 @@ use crate::sim::trace::Trace;
 #[derive(Default)]
 pub(crate) struct Invariants {
     /// Committed entry at each index, with a hash of its body.
-    committed: Vec<(LogId, blake3::Hash)>,
+    committed: BTreeMap<u64, (LogId, blake3::Hash)>,
     /// Digest after each index.
     digests: BTreeMap<u64, [u8; 32]>,
     nodes: BTreeMap<u64, Seen>,
@@ -29,6 +30,8 @@ pub(crate) struct Invariants {
     led: BTreeMap<u64, u64>,
     /// Newest leader: its term, then its node.
     pub(crate) leader: Option<(u64, u64)>,
+    /// The newest committed membership, and the later ones, which may still be committed.
+    pub(crate) memberships: BTreeMap<Option<RaftLogId>, Arc<RaftStoredMembership>>,
 }
 
 /// Last reported status of a process.
@@ -40,6 +43,7 @@ struct Seen {
     leads: bool,
     /// Number of entries committed.
     committed: u64,
+    membership: Option<RaftLogId>,
     applied: Option<LogId>,
 }
 
@@ -77,13 +81,39 @@ impl Invariants {
             };
             return Err(what);
         }
-        if now.committed > before.committed {
-            self.commits(id, node, before.committed, now.committed)?;
+        self.note_memberships(node);
+        // An incoming snapshot counts as committed while it is installed. The digests show whether it was right.
+        let from = before.committed.max(in_snapshot(node));
+        let is_installing = node.handle.node.snapshots.transfers().receiving().is_some();
+        if now.committed > from && !is_installing {
+            self.commits(id, node, from, now.committed)?;
         }
         if now.leads && !(before.leads && before.term == now.term) {
             self.leads(id, node, now.term)?;
         }
         Ok(())
+    }
+
+    /// Returns the number of committed entries.
+    pub(crate) fn committed(&self) -> u64 {
+        self.committed
+            .last_key_value()
+            .map_or(0, |(index, _)| index + 1)
+    }
+
+    fn note_memberships(&mut self, node: &Running) {
+        let metrics = node.handle.node.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let (last, committed) = (
+            &metrics.membership_config,
+            &metrics.committed_membership_config,
+        );
+        let oldest = self.memberships.keys().next().copied().flatten();
+        for membership in [last, committed] {
+            self.memberships
+                .insert(*membership.log_id(), membership.clone());
+        }
+        self.memberships = self.memberships.split_off(&oldest.max(*committed.log_id()));
     }
 
     fn digests_of(&mut self, id: u64, node: &Running) -> Result<(), String> {
@@ -100,9 +130,8 @@ impl Invariants {
     fn commits(&mut self, id: u64, node: &Running, from: u64, to: u64) -> Result<(), String> {
         let entries = read(id, node, from, to)?;
         for (index, entry) in (from..).zip(entries) {
-            let at = usize::try_from(index).expect("few entries");
             let told = (entry.id, blake3::hash(&entry.body));
-            match self.committed.get(at) {
+            match self.committed.get(&index) {
                 Some(before) if *before != told => {
                     return Err(format!(
                         "node {id} has committed log entry {index} of term {}, where entry {index} of term {} was committed before",
@@ -110,7 +139,7 @@ impl Invariants {
                     ));
                 }
                 Some(_) => {}
-                None => self.committed.push(told),
+                None => drop(self.committed.insert(index, told)),
             }
         }
         Ok(())
@@ -120,9 +149,12 @@ impl Invariants {
         self.leader = self.leader.max(Some((term, id)));
         self.led.insert(id, term);
         let older = |(entry, _): &&(LogId, blake3::Hash)| (entry.term, entry.node) <= (term, id);
-        let Some((last, _)) = self.committed.iter().rev().find(older) else {
+        let Some((last, _)) = self.committed.values().rev().find(older) else {
             return Ok(());
         };
+        if last.index < in_snapshot(node) {
+            return Ok(());
+        }
         let held = read(id, node, last.index, last.index + 1);
         match held.as_deref() {
             Ok([entry]) if entry.id == *last => Ok(()),
@@ -144,8 +176,15 @@ fn seen(node: &Running) -> Seen {
         votes_for: vote.node,
         leads: metrics.state == ServerState::Leader,
         committed: committed.map_or(0, |id| id.index + 1),
+        membership: *metrics.membership_config.log_id(),
         applied: metrics.last_applied.map(convert::log_id),
     }
+}
+
+/// Returns the number of entries in the snapshot of a node. Its log need not have them.
+fn in_snapshot(node: &Running) -> u64 {
+    let last = node.handle.node.snapshots.last();
+    last.map_or(0, |last| last.index + 1)
 }
 
 /// Returns the entries from index `from` to before `to`.

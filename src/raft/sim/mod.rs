@@ -25,30 +25,34 @@ pub(crate) mod watched;
 
 pub use self::ask::{Ask, Said, Slot, Value};
 pub(crate) use self::dice::is_simulated;
-pub use self::net::{Io, Listener};
+pub use self::disk::Speed;
+pub use self::net::{Io, Listener, Way};
 pub use self::runtime::Runtime;
+pub use self::state::SNAPSHOT_BYTES;
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use quorate_storage::log::LogOptions;
 
-use crate::core::{Options, Role};
+use crate::core::{Health, Member, Options, Role, Status};
 use crate::handle::RaftHandle;
 use crate::peer::Peer;
 use crate::sim::dice::Dice;
 use crate::sim::invariants::Invariants;
+use crate::sim::net::clients::Fate;
 use crate::sim::net::{Door, Net};
 use crate::sim::node::{Node, Surroundings, member};
-use crate::sim::state::MemoryState;
+use crate::sim::state::{Checkpoints, MemoryState};
 use crate::sim::trace::Trace;
 use crate::store::StateStore;
 
-/// Length of a tick in nanoseconds.
-pub const TICK_NS: u64 = 1_000_000;
+/// Nanoseconds in a millisecond.
+pub const MS: u64 = 1_000_000;
 /// Time limit for forming a cluster.
 const FORMED_WITHIN_MS: u64 = 60_000;
 
@@ -63,16 +67,43 @@ pub struct Setup {
     /// Clocks of each node, from node 1: the rate of its monotonic clock, in thousandths of the true rate, and the number of
     /// milliseconds by which its wall clock is ahead.
     pub clocks: Vec<(u64, i64)>,
+    /// The priority of each node, from node 1. The others have none.
+    pub priorities: Vec<u64>,
+    /// Number of nodes at the end that are left out when the cluster is formed.
+    pub spares: usize,
+    /// Settings of the logs.
+    pub log: LogOptions,
     /// Settings of the nodes.
     pub options: Options,
     /// File to which every event is written.
     pub trace: Option<PathBuf>,
 }
 
+impl Setup {
+    /// Returns the settings for a cluster of all nodes that `clocks` has, with small segments, so that a run goes through many.
+    pub fn new(clocks: Vec<(u64, i64)>, options: Options) -> Setup {
+        Setup {
+            seed: 0,
+            clocks,
+            priorities: Vec::new(),
+            spares: 0,
+            log: LogOptions {
+                segment_bytes: 128 << 10,
+                cache_bytes: 64 << 10,
+                ..LogOptions::default()
+            },
+            options,
+            trace: None,
+        }
+    }
+}
+
 /// Simulated cluster.
 pub struct World {
     around: Surroundings,
     nodes: BTreeMap<u64, Node>,
+    spares: usize,
+    tick_ms: u64,
     dice: Dice,
     invariants: Invariants,
     trace: Trace,
@@ -84,20 +115,6 @@ impl std::fmt::Debug for World {
         f.debug_struct("World")
             .field("now_ms", &self.now_ms())
             .finish_non_exhaustive()
-    }
-}
-
-/// Waits for a short time now and then, like a request to a disk.
-pub(crate) async fn hesitate() {
-    let pause = dice::roll(|dice| {
-        if dice.percent(85) {
-            0
-        } else {
-            dice.between(1, 5)
-        }
-    });
-    if let Some(pause @ 1..) = pause {
-        tokio::time::sleep(Duration::from_millis(pause)).await;
     }
 }
 
@@ -115,8 +132,17 @@ impl World {
         dice::set(Some(dice.next()));
         let trace = Trace::new(setup.trace.as_deref()).map_err(|error| error.to_string())?;
         let dir = scratch();
+        let (checkpoints, mut priorities) = (Checkpoints::default(), setup.priorities.iter());
         let nodes = (1..).zip(&setup.clocks).map(|(id, (rate, ahead_ms))| {
-            let node = Node::new(id, dir.join(id.to_string()), *rate, ahead_ms * 1_000_000);
+            let state = MemoryState::new(id, checkpoints.clone());
+            let mut node = Node::new(
+                id,
+                dir.join(id.to_string()),
+                *rate,
+                ahead_ms * 1_000_000,
+                state,
+            );
+            node.priority = priorities.next().copied().unwrap_or(0);
             (id, node)
         });
         let mut world = World {
@@ -124,9 +150,12 @@ impl World {
                 net: Net::new(Dice::new(dice.next()), trace.clone()),
                 now_ns: Arc::default(),
                 options: setup.options.clone(),
+                log: setup.log,
                 serve,
             },
             nodes: nodes.collect(),
+            spares: setup.spares,
+            tick_ms: 1,
             dice,
             invariants: Invariants::default(),
             trace,
@@ -138,12 +167,13 @@ impl World {
         Ok(world)
     }
 
-    /// Has node 1 form a cluster of all nodes.
+    /// Has node 1 form a cluster of all nodes but the spare ones.
     ///
     /// # Errors
     /// If that fails, or an invariant is violated.
     pub fn form(&mut self) -> Result<(), String> {
-        let members = self.nodes.keys().map(|id| (*id, member(*id))).collect();
+        let founders = self.nodes.keys().take(self.nodes.len() - self.spares);
+        let members = founders.map(|id| (*id, member(*id))).collect();
         let done: Arc<Mutex<Option<Result<(), String>>>> = Arc::default();
         let (handle, tell) = (self.handle(1).ok_or("node 1 is down")?, done.clone());
         let forming = async move {
@@ -162,13 +192,19 @@ impl World {
         Err("the cluster was not formed in time".to_owned())
     }
 
-    /// Lets a millisecond pass.
+    /// Sets the length of a tick, at first a millisecond. Long ticks are cheaper, but no message is faster than a tick.
+    pub fn set_tick_ms(&mut self, tick_ms: u64) {
+        self.tick_ms = tick_ms;
+    }
+
+    /// Lets a tick pass.
     ///
     /// # Errors
     /// If a node cannot go on, or an invariant is violated.
     pub fn tick(&mut self) -> Result<(), String> {
-        let now_ns = self.around.now_ns.fetch_add(TICK_NS, Ordering::Relaxed) + TICK_NS;
-        self.trace.note("tick", &[now_ns / TICK_NS]);
+        let tick_ns = self.tick_ms * MS;
+        let now_ns = self.around.now_ns.fetch_add(tick_ns, Ordering::Relaxed) + tick_ns;
+        self.trace.note("tick", &[now_ns / MS]);
         self.around.net.advance(now_ns);
         let mut order = self.ids();
         let first = usize::try_from(self.dice.below(order.len() as u64)).expect("few nodes");
@@ -177,7 +213,7 @@ impl World {
             let Some(node) = self.nodes.get_mut(&id) else {
                 continue;
             };
-            node.advance(TICK_NS);
+            tracing::error_span!("node", id, ms = now_ns / MS).in_scope(|| node.advance(tick_ns));
             match (node.fault(), &node.running) {
                 (Some(fault), _) => return Err(format!("node {id} stopped: {fault}")),
                 (None, Some(running)) => self.invariants.look(id, running, &self.trace)?,
@@ -189,12 +225,43 @@ impl World {
 
     /// Returns the true time since the simulation began.
     pub fn now_ms(&self) -> u64 {
-        self.around.now_ns.load(Ordering::Relaxed) / TICK_NS
+        self.around.now_ns.load(Ordering::Relaxed) / MS
     }
 
     /// Returns the ids of all nodes.
     pub fn ids(&self) -> Vec<u64> {
         self.nodes.keys().copied().collect()
+    }
+
+    /// Returns the ids of the nodes in the newest committed membership.
+    pub fn members(&self) -> Vec<u64> {
+        let committed = self.invariants.memberships.values().take(1);
+        committed
+            .flat_map(|of| of.nodes().map(|(id, _)| *id))
+            .collect()
+    }
+
+    /// Returns each set of voters of which a leader may need a majority, now or after the changes that have begun.
+    pub fn voter_sets(&self) -> Vec<BTreeSet<u64>> {
+        let memberships = self.invariants.memberships.values();
+        memberships
+            .flat_map(|of| of.get_joint_config().clone())
+            .collect()
+    }
+
+    /// Returns the addresses of a node.
+    pub fn addresses(id: u64) -> Member {
+        member(id)
+    }
+
+    /// Returns the number of committed entries.
+    pub fn committed(&self) -> u64 {
+        self.invariants.committed()
+    }
+
+    /// Returns the status of a running node, and its view of the health of the cluster.
+    pub fn view(&self, id: u64) -> Option<(Status, Health)> {
+        self.running(id).map(node::Running::view)
     }
 
     /// Returns whether a node runs.
@@ -251,11 +318,31 @@ impl World {
             .is_some_and(|node| node.cut_power(net, dice))
     }
 
-    /// Makes a node's disk slow, or normal again.
-    pub fn set_slow_disk(&self, id: u64, is_slow: bool) {
-        if let Some(running) = self.running(id) {
-            running.drive.set_slow(is_slow);
+    /// Sets the speed of the disk with a node's log, and of the one with its state and its snapshots.
+    pub fn set_speeds(&mut self, id: u64, log: Speed, state: Speed) {
+        if let Some(node) = self.nodes.get_mut(&id) {
+            (node.log_speed, node.state_speed) = (log, state);
         }
+    }
+
+    /// Closes or opens the client port of a node.
+    pub fn set_port_closed(&self, id: u64, is_closed: bool) {
+        self.around.net.set_port_closed(id, is_closed);
+    }
+
+    /// Returns whether a client can connect to a node.
+    pub fn accepts_clients(&self, id: u64) -> bool {
+        self.is_up(id) && !self.around.net.is_port_closed(id)
+    }
+
+    /// Returns whether a request that one node forwards to another arrives there.
+    pub fn can_forward(&self, from: u64, to: u64) -> bool {
+        matches!(self.around.net.request(from, to), Fate::AnsweredAfter(_))
+    }
+
+    /// Replaces all properties of the path from one node to another.
+    pub fn set_way(&self, from: u64, to: u64, way: Way) {
+        self.around.net.change(from, to, |old| *old = way);
     }
 
     /// Moves a node's wall clock to that many milliseconds ahead of the true time.
@@ -327,10 +414,16 @@ impl Drop for World {
     }
 }
 
-/// Returns a path for the files that even a simulated node needs: an empty directory for snapshots.
+/// Returns a path for the files that even a simulated node needs: its snapshots. Their syncs cost least in memory.
 fn scratch() -> PathBuf {
+    const IN_MEMORY: &str = "/dev/shm";
     static NEXT: AtomicU64 = AtomicU64::new(0);
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
     let process = std::process::id();
-    std::env::temp_dir().join(format!("quorate-simulation-{process}-{number}"))
+    let name = format!("quorate-simulation-{process}-{number}");
+    let dir = Path::new(IN_MEMORY).join(&name);
+    match std::fs::create_dir(&dir) {
+        Ok(()) => dir,
+        Err(_) => std::env::temp_dir().join(name),
+    }
 }

@@ -5,11 +5,12 @@
 //! sends them again. The other end does not learn in the meantime that a connection was closed. A killed process closes its
 //! connections. A machine without power sends nothing until it is back.
 
+pub(crate) mod clients;
 pub(crate) mod io;
 
 pub use self::io::{Io, Listener};
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
@@ -25,6 +26,8 @@ const CAPACITY: usize = 256 << 10;
 /// Arrival time of held bytes.
 const HELD: u64 = u64::MAX;
 const US: u64 = 1_000;
+/// A longer piece needs a large packet.
+const PACKET_BYTES: usize = 1_400;
 
 /// Network of a simulation. Clones share it.
 #[derive(Clone)]
@@ -33,19 +36,32 @@ pub(crate) struct Net {
 }
 
 /// Path from one node to another.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Way {
-    pub(crate) is_partitioned: bool,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Way {
+    /// Nothing passes.
+    pub is_partitioned: bool,
+    /// A large piece does not pass, and holds up the rest of its connection.
+    pub loses_large_packets: bool,
     /// Shortest and longest latency, in microseconds.
-    pub(crate) latency_us: (u64, u64),
+    pub latency_us: (u64, u64),
+    /// The limit of each connection, in bytes per second.
+    pub rate: Option<u64>,
 }
 
 impl Default for Way {
     fn default() -> Way {
         Way {
             is_partitioned: false,
+            loses_large_packets: false,
             latency_us: (50, 900),
+            rate: None,
         }
+    }
+}
+
+impl Way {
+    fn holds(self, len: usize) -> bool {
+        self.is_partitioned || (self.loses_large_packets && len > PACKET_BYTES)
     }
 }
 
@@ -67,6 +83,8 @@ struct Inner {
     trace: Trace,
     ways: BTreeMap<(u64, u64), Way>,
     doors: BTreeMap<u64, (Door, VecDeque<Io>, Option<Waker>)>,
+    /// The nodes whose client ports refuse connections.
+    closed_ports: BTreeSet<u64>,
     pipes: BTreeMap<u64, Pipe>,
     next_pipe: u64,
     /// Tasks that are connecting, woken to check again.
@@ -102,6 +120,7 @@ impl Net {
             trace,
             ways: BTreeMap::new(),
             doors: BTreeMap::new(),
+            closed_ports: BTreeSet::new(),
             pipes: BTreeMap::new(),
             next_pipe: 0,
             dialing: Vec::new(),
@@ -133,20 +152,18 @@ impl Net {
         wake.into_iter().for_each(Waker::wake);
     }
 
-    /// Changes the path from `from` to `to`. Returns whether the path was partitioned before.
-    pub(crate) fn change(&self, from: u64, to: u64, change: impl FnOnce(&mut Way)) -> bool {
+    /// Changes the path from `from` to `to`.
+    pub(crate) fn change(&self, from: u64, to: u64, change: impl FnOnce(&mut Way)) {
         let mut inner = self.lock();
         let way = inner.ways.entry((from, to)).or_default();
-        let before = way.is_partitioned;
+        let before = *way;
         change(way);
-        let is_partitioned = way.is_partitioned;
-        inner
-            .trace
-            .note("way", &[from, to, u64::from(is_partitioned)]);
-        if before != is_partitioned {
-            inner.hold_or_release(from, to, is_partitioned);
+        let way = *way;
+        if way != before {
+            let numbers = [from, to, u64::from(way.is_partitioned)];
+            inner.trace.note("way", &numbers);
+            inner.hold_or_release(from, to);
         }
-        before
     }
 
     /// Breaks every connection between two nodes. Both learn it at once.
@@ -278,19 +295,25 @@ impl Inner {
             return;
         };
         let (from, to, lag_us, last_ns) = (pipe.from, pipe.to, pipe.lag_us, pipe.last_ns);
-        let at = self.arrival(from, to, lag_us).max(last_ns);
+        let (way, len) = (self.way(from, to), bytes.len() as u64);
+        let at = if way.holds(bytes.len()) {
+            HELD
+        } else {
+            let sending_ns = way.rate.map_or(0, |rate| len * 1_000_000 * US / rate);
+            self.arrival(from, to, lag_us).max(last_ns) + sending_ns
+        };
         let pipe = self.pipes.get_mut(&id).expect("it is there");
         if at != HELD {
             pipe.last_ns = at;
         }
         pipe.bytes += bytes.len();
         pipe.pieces.push_back((at, Bytes::copy_from_slice(bytes)));
-        let len = bytes.len() as u64;
         self.trace.note("send", &[id, at, len]);
     }
 
-    /// Holds the bytes under way on a path that was partitioned, or sends them on in order after the partition was healed.
-    fn hold_or_release(&mut self, from: u64, to: u64, is_partitioned: bool) {
+    /// Holds the bytes under way on a path that has become worse, or sends them on in order after it was healed.
+    fn hold_or_release(&mut self, from: u64, to: u64) {
+        let way = self.way(from, to);
         let ids: Vec<u64> = self.pipes.keys().copied().collect();
         for id in ids {
             let pipe = &self.pipes[&id];
@@ -304,18 +327,20 @@ impl Inner {
             let (now_ns, lag_us) = (self.now_ns, pipe.lag_us);
             let next = self.arrival(from, to, lag_us);
             let pipe = self.pipes.get_mut(&id).expect("it is there");
-            let moved = |at: u64| match is_partitioned {
+            let moved = |at: u64, len: usize| match way.holds(len) {
                 true if at > now_ns => HELD,
-                false if at == HELD => next,
+                false if at == HELD || way == Way::default() => at.min(next),
                 _ => at,
             };
             if is_there {
-                pipe.pieces.iter_mut().for_each(|(at, _)| *at = moved(*at));
-                pipe.closed = pipe.closed.map(moved);
+                for (at, bytes) in &mut pipe.pieces {
+                    *at = moved(*at, bytes.len());
+                }
+                pipe.closed = pipe.closed.map(|at| moved(at, 0));
                 let arriving = pipe.pieces.iter().rev().find(|(at, _)| *at != HELD);
                 pipe.last_ns = arriving.map_or(now_ns, |(at, _)| *at);
             } else {
-                pipe.reset = pipe.reset.map(moved);
+                pipe.reset = pipe.reset.map(|at| moved(at, 0));
             }
         }
     }

@@ -1,27 +1,27 @@
 //! One node of a simulation: its disk and state, its running process, and its crashes.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_storage::identity::{Boot, DataDir, Identity};
-use quorate_storage::log;
-use quorate_storage::log::Log;
 use quorate_storage::log::model::ModelDisk;
+use quorate_storage::log::{Log, LogOptions};
 use tokio::runtime;
 use tokio::time::Instant;
 
-use crate::core::{Member, Options};
+use crate::core::{Health, Member, Options, Profile, Status};
 use crate::handle::RaftHandle;
 use crate::health::{BootHistory, Clocks, PeerHealth, Space};
 use crate::network::{Network, unary_calls};
 use crate::peer::Peer;
 use crate::sim::Serve;
 use crate::sim::dice::Dice;
-use crate::sim::disk::Drive;
+use crate::sim::disk::{Drive, STATE_SPEED, Speed};
 use crate::sim::net::io::Listener;
-use crate::sim::net::{Dialer, Door, Net, addr_of};
+use crate::sim::net::{Dialer, Door, Net, addr_of, clients};
 use crate::sim::state::MemoryState;
 use crate::start::{Guards, Parts};
 
@@ -36,6 +36,7 @@ pub(crate) struct Surroundings {
     /// True time in nanoseconds since the simulation began.
     pub(crate) now_ns: Arc<AtomicU64>,
     pub(crate) options: Options,
+    pub(crate) log: LogOptions,
     pub(crate) serve: Serve,
 }
 
@@ -47,6 +48,9 @@ pub(crate) struct Node {
     rate: u64,
     /// Lead of its wall clock in nanoseconds.
     pub(crate) ahead_ns: Arc<AtomicI64>,
+    pub(crate) priority: u64,
+    pub(crate) log_speed: Speed,
+    pub(crate) state_speed: Speed,
     disk: ModelDisk,
     state: MemoryState,
     identity: Identity,
@@ -64,18 +68,9 @@ pub(crate) struct Running {
     elapsed_ns: u64,
     pub(crate) handle: RaftHandle<MemoryState>,
     pub(crate) state: MemoryState,
-    pub(crate) drive: Arc<Drive>,
+    drive: Drive,
     dir: Arc<DataDir>,
     faults: Arc<Mutex<Vec<String>>>,
-}
-
-/// Returns log options with small segments, so that a run goes through many.
-fn log_options() -> log::LogOptions {
-    log::LogOptions {
-        segment_bytes: 128 << 10,
-        cache_bytes: 64 << 10,
-        witness_sync: Duration::from_millis(50),
-    }
 }
 
 /// Returns the member record of node `id`.
@@ -88,14 +83,17 @@ pub(crate) fn member(id: u64) -> Member {
 }
 
 impl Node {
-    pub(crate) fn new(id: u64, dir: PathBuf, rate: u64, ahead_ns: i64) -> Node {
+    pub(crate) fn new(id: u64, dir: PathBuf, rate: u64, ahead_ns: i64, state: MemoryState) -> Node {
         Node {
             id,
             dir,
             rate,
             ahead_ns: Arc::new(ahead_ns.into()),
+            priority: 0,
+            log_speed: Speed::Normal,
+            state_speed: Speed::Normal,
             disk: ModelDisk::new(),
-            state: MemoryState::default(),
+            state,
             identity: Identity {
                 cluster_id: None,
                 node_id: id,
@@ -119,7 +117,7 @@ impl Node {
             .map_err(|error| error.to_string())?;
         around.net.set_door(self.id, Door::Open);
         self.starts += 1;
-        let (parts, drive, faults) = {
+        let (parts, mut drive, faults) = {
             let _entered = runtime.enter();
             self.parts(around)?
         };
@@ -135,16 +133,25 @@ impl Node {
             node: self.id,
         };
         let serve = around.serve.clone();
-        let driving = drive.clone();
-        let started = runtime.block_on(async move {
-            tokio::spawn(driving.run());
+        // Faults of the disks begin after the start, because no tick could end them before.
+        STATE_SPEED.set(Speed::Normal);
+        let started = runtime.block_on(async {
             let began = Instant::now();
-            let (handle, context) =
-                crate::start::assemble(parts, |context| network.knowing(&context)).await?;
+            let assembling = crate::start::assemble(parts, |context| network.knowing(&context));
+            let (handle, context) = tokio::select! {
+                biased;
+                assembled = assembling => assembled?,
+                never = keep_writing(&mut drive) => match never {},
+            };
             tokio::spawn(serve(Peer::new(context), listener));
             anyhow::Ok((began, handle))
         });
         let (began, handle) = started.map_err(|error| format!("{error:#}"))?;
+        handle.set_client_probe(clients::probe(around.net.clone(), self.id));
+        handle.set_profile(Profile {
+            priority: self.priority,
+            ..Profile::default()
+        });
         self.running = Some(Running {
             runtime,
             began,
@@ -162,10 +169,10 @@ impl Node {
     fn parts(
         &self,
         around: &Surroundings,
-    ) -> Result<(Parts<MemoryState>, Arc<Drive>, Arc<Mutex<Vec<String>>>), String> {
+    ) -> Result<(Parts<MemoryState>, Drive, Arc<Mutex<Vec<String>>>), String> {
         let started = Instant::now();
         let uuid = &self.identity.node_uuid;
-        let opened = Log::with_writer(self.disk.clone(), uuid, log_options());
+        let opened = Log::with_writer(self.disk.clone(), uuid, around.log);
         let (log, writer) = opened.map_err(|error| error.to_string())?;
         let faults = Arc::new(Mutex::new(Vec::new()));
         let seen = faults.clone();
@@ -216,7 +223,9 @@ impl Node {
         running.elapsed_ns += ns * rate / 1000;
         // Timers have a resolution of a millisecond.
         let until = running.began + Duration::from_millis(running.elapsed_ns / 1_000_000);
+        STATE_SPEED.set(self.state_speed);
         running.runtime.block_on(async {
+            running.drive.step(self.log_speed);
             if Instant::now() < until {
                 tokio::time::sleep_until(until).await;
             }
@@ -240,19 +249,33 @@ impl Node {
         self.end(net, Door::Dark, |drive| drive.after_power_cut(dice))
     }
 
-    fn end(&mut self, net: &Net, door: Door, left: impl FnOnce(&Drive) -> ModelDisk) -> bool {
-        let Some(running) = self.running.take() else {
+    fn end(&mut self, net: &Net, door: Door, left: impl FnOnce(&mut Drive) -> ModelDisk) -> bool {
+        let Some(mut running) = self.running.take() else {
             return false;
         };
         net.set_door(self.id, door);
-        self.disk = left(&running.drive);
+        self.disk = left(&mut running.drive);
         self.state = running.state.after_crash();
         self.identity = running.dir.identity();
         true
     }
 }
 
+/// Steps the log of a node that is starting.
+async fn keep_writing(drive: &mut Drive) -> Infallible {
+    loop {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        drive.step(Speed::Normal);
+    }
+}
+
 impl Running {
+    /// Returns the status of the node and its view of the cluster, by its own clock.
+    pub(crate) fn view(&self) -> (Status, Health) {
+        let _entered = self.runtime.enter();
+        (self.handle.status(), self.handle.health())
+    }
+
     /// Runs a task in the process, beside all others.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.runtime.spawn(task);

@@ -1,5 +1,7 @@
 //! State of a simulated node: [`Memory`] in place of the database.
 
+use std::collections::BTreeMap;
+use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -13,10 +15,25 @@ use crate::sim::ask::Value;
 use crate::sim::dice;
 use crate::store::StateStore;
 
+/// Size of every snapshot, so that the rate of a transfer decides how long it takes.
+pub const SNAPSHOT_BYTES: usize = 48 << 10;
+
 /// State in memory. A crash loses everything that was not flushed. Clones share it.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(crate) struct MemoryState {
+    node: u64,
     inner: Arc<Mutex<Inner>>,
+    checkpoints: Checkpoints,
+}
+
+/// The states of all snapshots by their last log index, which is all that their files contain. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Checkpoints(Arc<Mutex<BTreeMap<u64, Held>>>);
+
+impl Checkpoints {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Held>> {
+        self.0.lock().expect("nobody panics holding it")
+    }
 }
 
 #[derive(Default)]
@@ -47,6 +64,14 @@ impl Default for Held {
 }
 
 impl MemoryState {
+    pub(crate) fn new(node: u64, checkpoints: Checkpoints) -> MemoryState {
+        MemoryState {
+            node,
+            inner: Arc::default(),
+            checkpoints,
+        }
+    }
+
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().expect("nobody panics holding it")
     }
@@ -61,6 +86,7 @@ impl MemoryState {
         };
         MemoryState {
             inner: Arc::new(Mutex::new(inner)),
+            ..self.clone()
         }
     }
 
@@ -166,12 +192,27 @@ impl StateStore for MemoryState {
         Ok(inner.flushed.applied.log_id)
     }
 
-    fn checkpoint(&self, _dir: &Path) -> Result<Applied, Fault> {
-        Err(Fault::new("no snapshots are simulated"))
+    fn checkpoint(&self, dir: &Path) -> Result<Applied, Fault> {
+        let index = self.flush()?.map_or(0, |id| id.index);
+        let held = self.lock().now.clone();
+        let applied = held.applied.clone();
+        self.checkpoints.lock().insert(index, held);
+        // As with a database, the files of two nodes differ, so a new leader begins a transfer again.
+        let mut bytes = format!("{index} of node {}", self.node).into_bytes();
+        bytes.resize(SNAPSHOT_BYTES, b' ');
+        let written =
+            fs::create_dir(dir).and_then(|()| fs::write(dir.join(sim::STATE_FILE), bytes));
+        written.map_err(|error| Fault::new(error.to_string()))?;
+        Ok(applied)
     }
 
-    fn install(&self, _dir: &Path) -> Result<(), Fault> {
-        Err(Fault::new("no snapshots are simulated"))
+    fn install(&self, dir: &Path) -> Result<(), Fault> {
+        let read = fs::read_to_string(dir.join(sim::STATE_FILE));
+        let text = read.map_err(|error| Fault::new(error.to_string()))?;
+        let index = text.split(' ').next().and_then(|index| index.parse().ok());
+        let held = index.and_then(|index| self.checkpoints.lock().get(&index).cloned());
+        self.lock().now = held.ok_or_else(|| Fault::new("no node has made this snapshot"))?;
+        self.flush().map(drop)
     }
 
     fn scrub(

@@ -19,7 +19,6 @@ mod safety;
 mod snapshots;
 mod staleness;
 mod storage;
-mod succession;
 mod time;
 mod transfer;
 mod upgrades;

@@ -21,7 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_util::codec::FramedRead;
 use tokio_util::sync::CancellationToken;
 
-use crate::core::{Member, RaftEntry, RaftVote, Types, convert, is_removed};
+use crate::core::{Member, RaftVote, Types, convert, is_removed};
 use crate::health::{Ack, PeerContext};
 use crate::network::snapshot::send as send_snapshot;
 use crate::network::unary::{CallError, UnaryCall};
@@ -52,8 +52,6 @@ struct Wires {
     stops_once_asked: Option<u64>,
     /// Nodes of the first release, which does not know the question whether they can lead.
     old: BTreeSet<u64>,
-    /// Nodes whose appends with large entries are lost, in both directions.
-    narrow: BTreeSet<u64>,
 }
 
 /// The network; clones are the same.
@@ -167,17 +165,6 @@ impl TestNet {
         wires.partitions.clear();
         wires.rejected.clear();
         wires.suspended.clear();
-        wires.narrow.clear();
-    }
-
-    /// Appends with an entry of more than a packet no longer reach or leave node `id`.
-    pub(crate) fn lose_large_packets(&self, id: u64) {
-        self.wires.lock().unwrap().narrow.insert(id);
-    }
-
-    fn is_narrow(&self, a: u64, b: u64) -> bool {
-        let narrow = &self.wires.lock().unwrap().narrow;
-        narrow.contains(&a) || narrow.contains(&b)
     }
 
     /// Node `id` begins its stop right after it has said that it can lead.
@@ -402,10 +389,6 @@ impl RaftNetworkV2<Types> for Connection {
         let here = self.net.reach(self.from, self.from).map_err(lost)?;
         if here.health.silence.is_on() {
             return Err(lost("this leader has lost its majority"));
-        }
-        let is_large = |entry: &RaftEntry| convert::entry(entry.clone()).body.len() > 1400;
-        if self.net.is_narrow(self.from, self.to) && request.entries.iter().any(is_large) {
-            return Err(lost("a large packet is lost"));
         }
         let (raft, there) = self.there()?;
         let sent = Instant::now();

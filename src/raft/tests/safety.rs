@@ -7,7 +7,9 @@ use openraft::raft::VoteRequest;
 
 use crate::core::{Options, RaftVote, ReadError, ReadLevel, times};
 use crate::start::Guards;
-use crate::tests::cluster::{Cluster, TestNode, eventually, fast, put, put_by_any, soon, until};
+use crate::tests::cluster::{
+    Cluster, PATIENCE, TestNode, eventually, fast, put, put_by_any, soon, until,
+};
 
 /// Node 1 leads, writes `b` which its own disk never gets, and loses its power; it is back at once. Then `c` is written
 /// through whoever leads. Gives what the three nodes hold for `b` and `c`.
@@ -197,8 +199,13 @@ async fn only_the_leader_itself_gets_a_vote_within_its_lease() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gated_node_does_not_stand_for_election() {
     let mut cluster = Cluster::formed_with(3, long_lease(), Guards::ALL).await;
-    cluster.nodes[&2].raft().runtime_config().elect(false);
     cluster.converge().await;
+    {
+        // Node 2 abstains for the whole test.
+        let mut facts = cluster.nodes[&2].context.health.condition.lock();
+        facts.rests_until = Some(soon() + PATIENCE);
+        facts.vacant_since = facts.rests_until;
+    }
     cluster.crash(3).await;
     cluster.crash(1).await;
     let lease = cluster.options.election_max;

@@ -1,12 +1,10 @@
 //! Snapshots of nodes that run: the log stays short, and who is too far behind for it gets the state.
 
-use std::time::Duration;
-
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use quorate_storage::snapshot;
 
-use crate::core::{Cause, Options, Problem};
+use crate::core::Options;
 use crate::handle::RaftHandle;
 use crate::start::Guards;
 use crate::store::Snapshots;
@@ -87,33 +85,6 @@ async fn wait_installed(cluster: &Cluster) {
         cluster.nodes[&3].snapshots().counters().installed.get() > 0
     })
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_commit_that_waits_for_a_snapshot_in_transit_is_no_stall() {
-    // A stall takes 2 s, and the snapshot at least twice as long.
-    let mut options = Options {
-        election_min: Duration::from_millis(500),
-        ..short_log()
-    };
-    options.snapshots.rate = 2 * MIB;
-    let mut cluster = Cluster::formed_with(3, options, Guards::ALL).await;
-    leave_node_3_behind(&mut cluster).await;
-    cluster.start(3).await;
-    let received = || cluster.nodes[&3].received_bytes();
-    eventually("the snapshot has begun", || received() > 0).await;
-    cluster.net.isolate(2);
-    let waiting = tokio::spawn(put(cluster.handle(1), "waits", "v", soon()));
-    eventually("node 3 has received 8 MiB", || {
-        let stall = Problem {
-            node: 1,
-            cause: Cause::CommitStalls,
-        };
-        assert!(!cluster.handle(1).health().problems.contains(&stall));
-        received() > 8 * MIB
-    })
-    .await;
-    waiting.await.unwrap().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -105,23 +105,11 @@ async fn nothing_more_is_proposed_while_too_much_waits_for_the_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disk_hangs_refuses_writes_and_hands_over() {
+async fn a_leader_whose_disk_hangs_hands_over_and_invents_no_outcome() {
     let cluster = Cluster::formed().await;
     let hung = cluster.nodes[&1].disk.hang();
     let stuck = tokio::spawn(put(cluster.handle(1), "stuck", "1", soon()));
     let leader = cluster.new_leader().await;
-    let node = &cluster.handle(1).node;
-    // One task closes the queue, and another one hands over.
-    eventually("the queue is closed", || {
-        matches!(node.queue.check(64, soon()), Err(WriteError::NotReady(_)))
-    })
-    .await;
-    let refused = node
-        .queue
-        .submit(vec![0; 64], soon())
-        .map(drop)
-        .unwrap_err();
-    assert!(matches!(refused, WriteError::NotReady(_)), "{refused:?}");
     cluster.put_until_done(leader, "on", "1").await;
     drop(hung);
     // It was committed by the others before the disk answered: told so, or told that it is not known.
@@ -131,10 +119,6 @@ async fn a_leader_whose_disk_hangs_refuses_writes_and_hands_over() {
     }
     cluster.converge().await;
     assert!(cluster.faults().is_empty());
-    eventually("it takes writes again", || {
-        node.queue.submit(vec![0; 64], soon()).is_ok()
-    })
-    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -233,10 +217,10 @@ async fn a_state_that_applies_no_committed_entry_is_a_problem() {
     let progress = second_watch(&cluster, &options, log, &faults);
     let condition = progress.context.health.condition.clone();
     let watching = tokio::spawn(progress.run());
-    // The node counts as slow for only 80 ms after each measurement.
+    // The node counts as slow for only 80 ms after a delay.
     eventually("the stall is found, and the node is slow", || {
         let facts = condition.lock();
-        facts.causes.contains(&Cause::ApplyStalls) && facts.is_slow()
+        facts.causes.contains(&Cause::ApplyStalls) && facts.is_slow(&options)
     })
     .await;
     watching.abort();

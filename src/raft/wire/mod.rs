@@ -21,7 +21,7 @@ pub use rare::{
     HelloResponse, PROTOCOL, ReadIndexAsked, ReadIndexGiven, Readiness, SnapshotMessage,
     SnapshotReply, TransferAsked, TransferGiven, VoteAsked, VoteGiven,
 };
-pub use report::{Candidacy, LeaderReport, MemberReport};
+pub use report::{Candidacy, LeaderReport, MemberReport, Support, padding};
 
 use std::collections::VecDeque;
 use std::io::IoSlice;

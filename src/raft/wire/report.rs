@@ -3,7 +3,10 @@
 //! They travel with [`Call::CanLead`](crate::wire::Call::CanLead). Older releases ignore the body of
 //! that request, and answer only with a [`Readiness`]. A later node appends its report if the request
 //! has one. Reports are JSON, so that any version can add a field. They must stay far smaller than a
-//! packet, because they must also pass a network that loses large packets.
+//! packet, because they must also pass a network that loses large packets. Only those of a
+//! [trial](crate::members::trial) are large, in order to find such a network.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -23,6 +26,31 @@ pub struct LeaderReport {
     pub wants_disk_test: bool,
     /// The term for which an operator has chosen the member as the leader.
     pub chosen_for: Option<u64>,
+    /// The longest recent wait for the disk or the state of the leader.
+    pub delay_ms: u64,
+    /// Set if the member must make a trial before it answers.
+    pub wants_trial: bool,
+    /// Set if the leader makes way: the number of leaders in a row that have done so.
+    pub failed_leaders: Option<u32>,
+    /// Set while the leader is silent, because it has given up this term.
+    pub resigned_term: Option<u64>,
+    /// Set if the sender is no leader, but a voter on trial.
+    pub trial_padding: Option<String>,
+}
+
+/// Returns a text that needs more than one packet.
+pub fn padding() -> String {
+    "-".repeat(2000)
+}
+
+/// The result of a [trial](crate::members::trial). Both sets contain the voter on trial.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Support {
+    /// The voters that could elect it.
+    pub voters: BTreeSet<u64>,
+    /// The voters that could forward requests to it.
+    pub forwarders: BTreeSet<u64>,
 }
 
 /// Report of a member to its leader.
@@ -36,6 +64,18 @@ pub struct MemberReport {
     /// Set if it has lately failed as the leader.
     pub is_resting: bool,
     pub profile: Profile,
+    /// The longest recent wait for its disk or its state. Older releases report only `is_slow`.
+    pub delay_ms: Option<u64>,
+    /// The same for its disk alone.
+    pub disk_delay_ms: u64,
+    /// How long the oldest committed entry has waited to be applied.
+    pub apply_lag_ms: u64,
+    /// The result of the trial that the leader has asked for.
+    pub support: Option<Support>,
+    /// For a voter on trial: set if this member cannot reach its client URL.
+    pub cannot_forward: bool,
+    /// Set for a voter on trial.
+    pub trial_padding: Option<String>,
 }
 
 /// Response to the question whether a member can lead.

@@ -105,7 +105,6 @@ struct Inner {
     callers: usize,
     /// Error for new commands. `None` while the queue is open.
     closed: Option<WriteError>,
-    for_good: bool,
 }
 
 /// Number and total size of the commands that are waiting.
@@ -312,28 +311,16 @@ impl Queue {
         let _ = waiting.answer.send(answer);
     }
 
-    /// Refuses all waiting and all new commands with [`WriteError::NotReady`]. Commands that are already proposed continue.
-    pub fn close(&self, why: &str) {
-        let error = WriteError::NotReady(why.to_owned());
-        self.inner.lock().closed = Some(error.clone());
+    /// Refuses the commands that have not been proposed yet.
+    pub fn refuse_waiting(&self, why: &str) {
         for waiting in self.take(usize::MAX, usize::MAX) {
-            self.finish(waiting, Err(error.clone()));
+            self.finish(waiting, Err(WriteError::NotReady(why.to_owned())));
         }
     }
 
-    /// Refuses new commands from now on, even if the queue is opened later. Waiting commands are still proposed.
-    pub fn close_for_good(&self, why: &str) {
-        let mut inner = self.inner.lock();
-        inner.closed = Some(WriteError::NotReady(why.to_owned()));
-        inner.for_good = true;
-    }
-
-    /// Accepts commands again, unless the queue was closed for good.
-    pub fn open(&self) {
-        let mut inner = self.inner.lock();
-        if !inner.for_good {
-            inner.closed = None;
-        }
+    /// Refuses new commands from now on. Waiting commands are still proposed.
+    pub fn close(&self, why: &str) {
+        self.inner.lock().closed = Some(WriteError::NotReady(why.to_owned()));
     }
 
     /// Returns whether any caller still waits for an answer. Callers that gave up do not count, because a command that was handed

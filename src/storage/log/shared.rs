@@ -51,6 +51,8 @@ pub struct Inner {
     submitted: u64,
     /// Number of the last written operation.
     written: u64,
+    /// Time when the disk last finished a write or a sync.
+    disk_finished: Instant,
     /// The latest value for the watch channel `flushed`.
     flushed: Option<LogId>,
     /// Id of the last entry in an installed snapshot. This entry counts as durable even if the log does not contain it.
@@ -124,6 +126,7 @@ impl Shared {
             in_flight: Queue::default(),
             submitted: 0,
             written: 0,
+            disk_finished: now(),
             flushed: recovered.shape.state.last,
             snapshot: None,
             failed: None,
@@ -289,6 +292,7 @@ impl Shared {
         inner.files = inner.files.split_off(&written.first_segment);
         inner.in_flight = Queue::default();
         inner.written = batch.upto;
+        inner.disk_finished = now();
         inner.cache.evict(self.options.cache_bytes, batch.upto);
         // If entries of this batch were truncated during the write, they do not count as durable, even if new entries have the
         // same indexes.
@@ -299,6 +303,11 @@ impl Shared {
         inner.flushed = durable.max(inner.snapshot);
         drop(inner);
         self.publish_flushed();
+    }
+
+    /// Records that the disk has finished a sync that belongs to no operation.
+    pub fn note_sync(&self) {
+        self.lock().disk_finished = now();
     }
 
     /// Marks the log as failed, which makes all queued and later operations fail. The callers in `waiting` and those that wait for
@@ -453,6 +462,12 @@ impl Log {
         let inner = self.shared().lock();
         let since = inner.in_flight.since.or(inner.queue.since);
         since.map_or(Duration::ZERO, |since| now() - since)
+    }
+
+    /// Returns the time since the disk last finished a write.
+    #[doc(hidden)]
+    pub fn since_last_write(&self) -> Duration {
+        now().saturating_duration_since(self.shared().lock().disk_finished)
     }
 
     /// Returns a receiver that reports a failure of the log. Its value is `None` until the log fails, and the reason for the

@@ -102,6 +102,7 @@ impl<D: Disk> LogWriter<D> {
     pub fn sync_witness(&mut self) -> io::Result<()> {
         self.mark_synced = now();
         let result = self.wal.persist_mark();
+        self.shared.note_sync();
         self.checked(result)
     }
 

@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 use crate::api;
 
 /// The prefix of operations before the history.
-pub(crate) const SETUP: &str = "setup-";
+pub const SETUP: &str = "setup-";
 
 /// A line of the export.
 #[derive(Deserialize)]

@@ -39,9 +39,12 @@ pub struct Options {
     /// A binary that was built with mutants.
     #[arg(long, value_name = "FILE")]
     binary: PathBuf,
-    /// This harness, built with mutants and the simulation: what harms files and simulates runs in it.
+    /// This harness, built with mutants: it harms files.
     #[arg(long, value_name = "FILE")]
     harness: PathBuf,
+    /// The simulation, built with mutants.
+    #[arg(long, value_name = "FILE")]
+    simulation: PathBuf,
     /// The unit tests of a crate, built with mutants; repeat it for each crate.
     #[arg(long, value_name = "FILE", required = true)]
     units: Vec<PathBuf>,
@@ -269,7 +272,8 @@ fn run(
             let is_red = fails(&options.units, test, name)?;
             return Ok(Vec::from_iter(is_red.then(|| FAILED.to_owned())));
         }
-        By::Corruption(_) | By::Sim(..) => Command::new(&options.harness),
+        By::Corruption(_) => Command::new(&options.harness),
+        By::Sim(..) => Command::new(&options.simulation),
         _ => on_processes(&options.binary),
     };
     command.args(arguments(by, seed, left));
@@ -358,7 +362,8 @@ fn arguments(by: &By, seed: u64, left: u64) -> Vec<String> {
             if let Some(scenario) = scenario {
                 words.extend(["--scenario", scenario]);
             }
-            "sim"
+            // The simulation is a program of its own, without commands.
+            return words.into_iter().map(str::to_owned).collect();
         }
         By::Test(_) => unreachable!("it has arguments of its own"),
     };
@@ -425,7 +430,8 @@ fn broken(by: &By, dir: &Path) -> anyhow::Result<Vec<String>> {
 /// invariant or from a check inside a node.
 fn kind_of(what: &str) -> &str {
     let named = what.split_once(": ").map_or("", |(name, _)| name);
-    match checkers::ALL.iter().any(|checker| checker.name == named) {
+    let is_of_progress = ["available", "stable", "truthful"].contains(&named);
+    match is_of_progress || checkers::ALL.iter().any(|checker| checker.name == named) {
         true => named,
         false if what.contains("no progress") => "(no progress)",
         false => INVARIANT,

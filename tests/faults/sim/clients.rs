@@ -239,7 +239,7 @@ impl Client {
         };
         let is_write = planned.call.is_write();
         let why = match said {
-            Said::Value { .. } | Said::Put { .. } | Said::HandedOver => {
+            Said::Value { .. } | Said::Put { .. } | Said::Arranged => {
                 let event = self.ok(&planned, said);
                 stage.record(event);
                 return self.end(stage, true);

@@ -4,17 +4,20 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_checkers::history::applied::NodeLog;
 use quorate_checkers::history::{Happening, History};
 use quorate_checkers::run::{Evidence, FinalState, Plan};
+use quorate_raft::sim::{Ask, Setup, Speed};
 use quorate_test_support::random::Random;
 
 use super::Played;
 use super::clients::Client;
+use super::faults::{Fault, Link, target};
 use super::nemesis::Nemesis;
-use super::stage::Stage;
+use super::stage::{Stage, options};
 
 /// How long faults come and go, in simulated milliseconds.
 const FAULTS_MS: u64 = 8_000;
@@ -34,8 +37,10 @@ pub(crate) fn play(seed: u64) -> Played {
         ),
         false => (1_000, 0),
     });
-    let clocks = clocks.collect();
-    let mut stage = match Stage::new(seed, random, clocks) {
+    let mut setup = Setup::new(clocks.collect(), options());
+    // Crashes then meet the sync mark in all its states.
+    setup.log.witness_sync = Duration::from_millis(50);
+    let mut stage = match Stage::new(seed, random, setup) {
         Ok(stage) => stage,
         Err(why) => return Played::nothing(why),
     };
@@ -56,12 +61,51 @@ fn perform(stage: &mut Stage) -> Result<(), String> {
     let mut nemesis = Nemesis::new(stage);
     let until = stage.now_ms() + FAULTS_MS;
     while stage.now_ms() < until {
-        nemesis.look(stage)?;
+        nemesis.look(stage, draw)?;
         stage.tick()?;
     }
     nemesis.end(stage)?;
     stage.heal()?;
     stage.finish()
+}
+
+/// Draws a fault and its duration. Instantaneous faults take effect here.
+fn draw(stage: &mut Stage, _in_force: usize) -> Option<(Fault, u64)> {
+    let ids = stage.world.ids();
+    let (target, other) = target(stage, &ids);
+    let lasts_ms = stage.random.between(50, 3_000);
+    let fault = match stage.random.below(100) {
+        0..22 => return Some((Fault::Kill(target), down_ms(stage))),
+        22..34 => return Some((Fault::Power(vec![target]), down_ms(stage))),
+        34..42 => return Some((Fault::Power(ids), down_ms(stage))),
+        42..54 => Fault::around(target, &ids, Link::Cut),
+        54..66 => Fault::around(target, &[other], Link::Cut),
+        66..76 => Fault::Links(vec![(target, other)], Link::Cut),
+        76..82 => Fault::around(target, &ids, Link::Late(150)),
+        82..88 => Fault::Log(vec![target], Speed::Slow(20, 700)),
+        88..94 => {
+            stage.world.reset(target, other);
+            return None;
+        }
+        _ => {
+            let patience = options().election_max * 2;
+            drop(
+                stage
+                    .world
+                    .ask(stage.leader()?, Ask::HandOver(None), patience),
+            );
+            return None;
+        }
+    };
+    Some((fault, lasts_ms))
+}
+
+/// How long a node is down: not at all, within the lease, or beyond it.
+fn down_ms(stage: &mut Stage) -> u64 {
+    let (low, high) = *stage
+        .random
+        .pick(&[(1, 5), (5, 60), (60, 900), (900, 2_500)]);
+    stage.random.between(low, high)
 }
 
 /// The files of a run directory, before they are written.
@@ -77,6 +121,8 @@ pub(crate) struct Files {
     pub(crate) finals: Vec<FinalState>,
     /// `logs/nN.log`
     pub(crate) output: BTreeMap<String, String>,
+    /// `sights.txt`: what the observers have seen
+    pub(crate) sights: String,
 }
 
 impl Files {
@@ -116,6 +162,7 @@ impl Files {
             &(serde_json::to_string_pretty(&self.finals)? + "\n"),
         )?;
         write("history.jsonl", &self.history)?;
+        write("sights.txt", &self.sights)?;
         for (node, text) in &self.logs {
             write(&format!("logs/n{node}.applied.jsonl"), text)?;
         }

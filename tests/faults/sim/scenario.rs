@@ -2,12 +2,12 @@
 
 use quorate_checkers::history::{Call, Level};
 use quorate_raft::Options;
-use quorate_raft::sim::Ask;
+use quorate_raft::sim::{Ask, Setup};
 use quorate_test_support::random::Random;
 
-use crate::sim::clients::{Client, Planned};
-use crate::sim::stage::{Stage, options};
-use crate::sim::{Play, Played};
+use crate::clients::{Client, Planned};
+use crate::stage::{Stage, options};
+use crate::{Play, Played, succession};
 
 /// Every scenario: its name, its steps and its function.
 pub(super) const ALL: &[(&str, &str, Play)] = &[
@@ -31,6 +31,51 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         "clocks of a minority are a day ahead, their nodes stop or are cut off, then other clocks are wrong by the same amount; \
          a write is sent again",
         clocks_in_turn,
+    ),
+    (
+        "lossy-leader",
+        "the leader loses large packets, and lets the others elect",
+        succession::lossy_leader,
+    ),
+    (
+        "no-better-voter",
+        "the same while a follower is dead: the leader stays, and says why it commits nothing",
+        succession::no_better_voter,
+    ),
+    (
+        "lossy-follower",
+        "a follower loses large packets: it is named, and does not take over",
+        succession::lossy_follower,
+    ),
+    (
+        "idle-hung-disk",
+        "an idle leader finds that its disk hangs, and hands over",
+        succession::idle_hung_disk,
+    ),
+    (
+        "slow-disks",
+        "all disks are slow, and then hang: the leader stays, and a load balancer keeps its nodes",
+        succession::slow_disks,
+    ),
+    (
+        "closed-ports",
+        "all client ports are closed, and the leader hands over to the first voter that opens its own",
+        succession::closed_ports,
+    ),
+    (
+        "preferred-voter",
+        "the preferred voter leads, unless an operator has chosen another",
+        succession::preferred_voter,
+    ),
+    (
+        "resting-voter",
+        "a voter that has failed as the leader stands if no other one can win",
+        succession::resting_voter,
+    ),
+    (
+        "every-leader-fails",
+        "the disk of each leader becomes slow, and each waits longer before it hands over",
+        succession::every_leader_fails,
     ),
 ];
 
@@ -77,7 +122,7 @@ fn late_answers(seed: u64) -> Played {
         election_min: options().election_max.mul_f64(0.99),
         ..options()
     };
-    played_with(seed, clocks, options, |stage, is_set| {
+    played_with(seed, Setup::new(clocks, options), |stage, is_set| {
         let (leader, wants, late) = bridge(stage)?;
         let lease_ms = lease_ms();
         stage.install("slow", &[leader]);
@@ -140,17 +185,16 @@ type Perform = fn(&mut Stage, &mut bool) -> Result<(), String>;
 
 /// Plays the steps on three nodes with correct clocks.
 pub(super) fn played(seed: u64, perform: Perform) -> Played {
-    played_with(seed, vec![(1_000, 0); 3], options(), perform)
+    played_with(seed, Setup::new(vec![(1_000, 0); 3], options()), perform)
 }
 
-/// Plays the steps on nodes with these clocks and settings.
+/// Plays the steps on other nodes.
 pub(super) fn played_with(
     seed: u64,
-    clocks: Vec<(u64, i64)>,
-    options: Options,
-    perform: Perform,
+    setup: Setup,
+    perform: impl FnOnce(&mut Stage, &mut bool) -> Result<(), String>,
 ) -> Played {
-    let mut stage = match Stage::with(seed, Random::new(seed), clocks, options) {
+    let mut stage = match Stage::new(seed, Random::new(seed), setup) {
         Ok(stage) => stage,
         Err(why) => return Played::nothing(why),
     };
@@ -237,7 +281,7 @@ fn deaf_transfer(seed: u64) -> Played {
         write(stage, leader)?;
         stage.pass(100)?;
         let patience = options().election_max * 2;
-        drop(stage.world.ask(leader, Ask::HandOver, patience));
+        drop(stage.world.ask(leader, Ask::HandOver(None), patience));
         let hears_ms = stage.random.between(1, 12);
         stage.pass(hears_ms)?;
         *is_set = stage.world.leads(leader);
@@ -260,7 +304,8 @@ const AHEAD_MS: i64 = 25 * 3_600_000;
 /// Fewer clocks than a majority are wrong at any time, so a write that is sent again must not be executed again.
 fn clocks_in_turn(seed: u64) -> Played {
     let nodes = if seed.is_multiple_of(2) { 5 } else { 3 };
-    played_with(seed, vec![(1_000, 0); nodes], options(), |stage, is_set| {
+    let setup = Setup::new(vec![(1_000, 0); nodes], options());
+    played_with(seed, setup, |stage, is_set| {
         let leader = leader(stage)?;
         let ids = stage.world.ids();
         let minority = ids.len() / 2;

@@ -12,12 +12,13 @@ use quorate_checkers::history::nemesis::{Done, Step};
 use quorate_checkers::history::{Call, Event, Happening, Level};
 use quorate_checkers::run::{Expect, FinalState, Plan};
 use quorate_fault_harness::applied;
-use quorate_raft::sim::{Io, Listener, Serve, Setup, TICK_NS, World};
+use quorate_raft::sim::{Io, Listener, MS, Serve, Setup, Speed, Way, World};
 use quorate_raft::{Options, ReadLevel, ScrubOptions};
 use quorate_test_support::random::Random;
 
 use super::Played;
 use super::clients::{Client, Planned};
+use super::observers::Observers;
 use super::run::Files;
 
 /// Names a file to write every event of a simulation to, for one seed.
@@ -30,6 +31,9 @@ pub(crate) struct Stage {
     pub(crate) world: World,
     pub(crate) random: Random,
     pub(crate) clients: Vec<Client>,
+    pub(crate) observers: Observers,
+    /// The number of leaders so far.
+    pub(crate) leaders: u64,
     /// Keys that were used.
     pub(crate) keys: BTreeSet<String>,
     /// The next value: none is written twice.
@@ -72,13 +76,22 @@ fn serve() -> Serve {
     })
 }
 
-/// The same code with shorter times.
+/// The settings of the runs that look for stale reads. Their lease is long.
 pub(crate) fn options() -> Options {
     Options {
         heartbeat: Duration::from_millis(60),
         election_min: Duration::from_millis(500),
         election_max: Duration::from_millis(1000),
         quorum_loss_probe: Duration::from_millis(2000),
+        ..default_options()
+    }
+}
+
+/// The default times, for which the manual makes its promises.
+pub(crate) fn default_options() -> Options {
+    Options {
+        // A node that stays is harder to bear than one that ends.
+        flush_abort: Duration::from_secs(3600),
         // It reads at a rate of the real clock, and a simulated state has no files.
         scrub: ScrubOptions {
             rate: 0,
@@ -89,32 +102,23 @@ pub(crate) fn options() -> Options {
 }
 
 impl Stage {
-    /// A formed cluster of as many nodes as there are `clocks`, and no clients.
-    pub(crate) fn new(seed: u64, random: Random, clocks: Vec<(u64, i64)>) -> Result<Stage, String> {
-        Stage::with(seed, random, clocks, options())
-    }
-
-    /// The same with other settings.
-    pub(crate) fn with(
-        seed: u64,
-        mut random: Random,
-        clocks: Vec<(u64, i64)>,
-        options: Options,
-    ) -> Result<Stage, String> {
+    /// A formed cluster without clients.
+    pub(crate) fn new(seed: u64, mut random: Random, setup: Setup) -> Result<Stage, String> {
         let setup = Setup {
             seed: random.next_u64(),
-            clocks,
-            options,
             trace: std::env::var_os(TRACE).map(Into::into),
+            ..setup
         };
         let mut world = World::new(&setup, serve())?;
         world.form()?;
-        let now_ns = Arc::new(AtomicU64::new(world.now_ms() * TICK_NS));
+        let now_ns = Arc::new(AtomicU64::new(world.now_ms() * MS));
         let clock = now_ns.clone();
         let mut stage = Stage {
             world,
             random,
             clients: Vec::new(),
+            observers: Observers::default(),
+            leaders: 0,
             keys: BTreeSet::new(),
             next_value: 1,
             next_process: 0,
@@ -136,6 +140,12 @@ impl Stage {
 
     pub(crate) fn now_ms(&self) -> u64 {
         self.world.now_ms()
+    }
+
+    /// The newest leader, if it still claims to lead.
+    pub(crate) fn leader(&self) -> Option<u64> {
+        let (id, _) = self.world.leader()?;
+        self.world.leads(id).then_some(id)
     }
 
     /// Writes an event down.
@@ -181,13 +191,13 @@ impl Stage {
         }
     }
 
-    /// Lets a millisecond pass, and lets the clients work.
+    /// Lets a tick pass, and lets the clients work.
     pub(crate) fn tick(&mut self) -> Result<(), String> {
         self.world.tick()?;
-        self.now_ns
-            .store(self.now_ms() * TICK_NS, Ordering::Relaxed);
+        self.now_ns.store(self.now_ms() * MS, Ordering::Relaxed);
         if self.world.leader() != self.led {
             self.led = self.world.leader();
+            self.leaders += 1;
             if let Some((node, term)) = self.led {
                 self.say(&Happening::Leader { node, term });
             }
@@ -195,12 +205,13 @@ impl Stage {
         let mut clients = std::mem::take(&mut self.clients);
         clients.iter_mut().for_each(|client| client.look(self));
         self.clients = clients;
+        self.observers.look(&self.world);
         Ok(())
     }
 
     /// Advances the simulation by `ms` milliseconds.
     pub(crate) fn pass(&mut self, ms: u64) -> Result<(), String> {
-        (0..ms).try_for_each(|_| self.tick())
+        self.until(ms, |_| false).map(drop)
     }
 
     /// Ticks until `holds` is true. Returns false after `ms`.
@@ -209,7 +220,8 @@ impl Stage {
         ms: u64,
         holds: impl Fn(&Stage) -> bool,
     ) -> Result<bool, String> {
-        for _ in 0..ms {
+        let end_ms = self.now_ms() + ms;
+        while self.now_ms() < end_ms {
             if holds(self) {
                 return Ok(true);
             }
@@ -230,23 +242,24 @@ impl Stage {
         let ids = self.world.ids();
         for a in &ids {
             for b in ids.iter().filter(|b| *b != a) {
-                self.world.set_cut(*a, *b, false);
-                self.world.set_latency(*a, *b, (50, 900));
+                self.world.set_way(*a, *b, Way::default());
             }
         }
         for id in ids {
             if !self.world.is_up(id) {
                 self.world.start(id)?;
             }
-            self.world.set_slow_disk(id, false);
+            self.world.set_speeds(id, Speed::Normal, Speed::Normal);
+            self.world.set_port_closed(id, false);
         }
         Ok(())
     }
 
-    /// The final phase: clients stop, every key is written and read at every level, and all nodes
+    /// The final phase: clients stop, every key is written and read at every level, and all members
     /// must agree.
     pub(crate) fn finish(&mut self) -> Result<(), String> {
         self.clients.iter_mut().for_each(Client::stop);
+        self.observers.stop();
         let late = || format!("no progress {HEALED_WITHIN_MS} ms after all was healed");
         if !self.until(HEALED_WITHIN_MS, |stage| {
             stage.clients.iter().all(Client::is_idle)
@@ -267,7 +280,7 @@ impl Stage {
             }
         }
         let agree = |stage: &Stage| {
-            let ids = stage.world.ids();
+            let ids = stage.world.members();
             let all: BTreeSet<_> = ids.iter().map(|id| stage.world.applied(*id)).collect();
             all.len() == 1
         };
@@ -306,7 +319,7 @@ impl Stage {
         let simulated_ms = self.now_ms();
         let trace = self.world.trace();
         let (mut logs, mut finals) = (BTreeMap::new(), Vec::new());
-        let ids = self.world.ids();
+        let ids = self.world.members();
         // An unfinished run has no further results.
         let ended = if red.is_empty() { &ids[..] } else { &[] };
         for id in ended {
@@ -341,6 +354,7 @@ impl Stage {
             logs,
             finals,
             output: BTreeMap::new(),
+            sights: self.observers.sights,
         };
         if red.is_empty() {
             red = judge(&files);

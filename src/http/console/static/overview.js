@@ -52,9 +52,10 @@ function tolerance() {
   if (voters.length < cluster.quorum) {
     return ['0', 'bad', `Node ${replication.leader} accepts no writes, because it reaches no majority${leaderOfOthers(replication.leader)}`];
   }
-  // A node that receives a snapshot cannot store writes yet.
-  const left = voters.filter(({ id }) => stateOf(id) !== 'snapshot').length - cluster.quorum;
-  if (left <= 0) return ['0', 'warn', 'Writes stop if one more node fails'];
+  if (!replication.tolerance) return ['–', '', 'nodes can fail: unknown, because the leader runs an older version'];
+  const left = replication.tolerance.spare_voters;
+  if (left === null) return ['0', 'bad', 'The healthy nodes are no majority'];
+  if (left === 0) return ['0', 'warn', 'Writes stop if one more node fails'];
   return [left, 'good', `more ${left === 1 ? 'node' : 'nodes'} can fail`];
 }
 
@@ -85,7 +86,8 @@ function alarms() {
   if (seen.cluster.backup?.warning) list.push(`Node ${seen.cluster.node}: ${seen.cluster.backup.warning}`);
   const problems = (seen.cluster.problems ?? []).filter(({ cause }) => !(cause in ALARMS));
   for (const { detail } of problems) list.push(`${detail[0].toUpperCase()}${detail.slice(1)}.`);
-  if (seen.cluster.writes_refused) list.push(`Writes are refused: ${seen.cluster.writes_refused}`);
+  const refused = seen.cluster.writes_refused;
+  if (refused && !problems.some(({ detail }) => detail === refused)) list.push(`Writes are refused: ${refused}`);
   return list;
 }
 

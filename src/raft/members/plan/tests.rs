@@ -5,10 +5,9 @@ use std::sync::Arc;
 use openraft::Instant as _;
 use quorate_storage::testing::log_id;
 
-use crate::core::{RaftMembership, convert};
+use crate::core::{Cause, RaftMembership, convert};
 use crate::members::plan::*;
 
-const LEASE: Duration = Duration::from_secs(60);
 const LAST: u64 = 5000;
 
 fn member(id: u64) -> Member {
@@ -65,9 +64,12 @@ fn with_members(change: impl Fn(u64, &mut Member)) -> Metrics {
     now
 }
 
-/// Plans a change while no disk is full.
+/// Plans a change while every member that answers is healthy.
 fn planned(now: &Metrics, change: &MemberChange) -> Result<Plan, MemberError> {
-    plan(now, change, LEASE, |_| false)
+    plan(now, change, |id| match contact::last_response(now, id) {
+        None if id != now.id => Fitness::Silent,
+        _ => Fitness::Current,
+    })
 }
 
 fn proposed(now: &Metrics, change: &MemberChange) -> (Changes, bool) {
@@ -236,7 +238,7 @@ fn a_change_that_leaves_no_majority_that_answers_is_refused_unless_forced() {
     proposed(&degraded, &replace(3, 4));
     let why = refused(&degraded, &remove(2, false)).to_string();
     assert!(
-        why.contains("only 1 answer and have disk space, but 2 are needed"),
+        why.contains("only 1 are healthy, but 2 are needed"),
         "{why}"
     );
     let alone = leader(&[&[1]], &[2], &[2]);
@@ -249,25 +251,38 @@ fn a_change_that_leaves_no_majority_that_answers_is_refused_unless_forced() {
 }
 
 #[test]
-fn a_node_with_a_full_disk_is_not_relied_on_though_it_answers() {
-    let refused = |change: &MemberChange, full: &'static [u64]| {
-        let planned = plan(&healthy(), change, LEASE, |id| full.contains(&id));
-        planned.map(drop).unwrap_err()
-    };
-    // A majority needs both of nodes 1 and 3, or three of nodes 1 to 4.
-    let why = refused(&remove(2, false), &[3]);
-    assert!(matches!(why, MemberError::QuorumLost(_)), "{why}");
-    assert!(why.to_string().contains("3 (disk full)"), "{why}");
-    let why = refused(&promote(4), &[2, 3]);
-    assert!(matches!(why, MemberError::QuorumLost(_)), "{why}");
-    for change in [promote(4), replace(2, 4)] {
-        let why = refused(&change, &[4]);
-        assert!(matches!(why, MemberError::NotCaughtUp(_)), "{why}");
+fn a_node_that_answers_is_not_relied_on_unless_it_is_healthy() {
+    let impaired = [Cause::DiskFull, Cause::ReplicationStalls].map(Fitness::Impaired);
+    for unfit in impaired.into_iter().chain([Fitness::CatchesUp]) {
+        let planned = |change: &MemberChange, ids: &[u64]| {
+            let fitness = |id| {
+                if ids.contains(&id) {
+                    unfit
+                } else {
+                    Fitness::Follows
+                }
+            };
+            plan(&healthy(), change, fitness).map(drop)
+        };
+        // A majority needs both of nodes 1 and 3, or three of nodes 1 to 4.
+        let why = planned(&remove(2, false), &[3]).unwrap_err();
+        assert!(matches!(why, MemberError::QuorumLost(_)), "{why}");
+        assert!(why.to_string().ends_with(&unfit.describe(3)), "{why}");
+        let why = planned(&promote(4), &[2, 3]).unwrap_err();
+        assert!(matches!(why, MemberError::QuorumLost(_)), "{why}");
+        for change in [promote(4), replace(2, 4)] {
+            let why = planned(&change, &[4]).unwrap_err();
+            assert!(matches!(why, MemberError::NotCaughtUp(_)), "{why}");
+        }
+        planned(&remove(3, false), &[3]).unwrap();
+        planned(&remove(2, true), &[3]).unwrap();
+        let lenient = MemberChange::Promote {
+            id: 4,
+            lag_max: Some(LAST),
+            force: false,
+        };
+        assert_eq!(planned(&lenient, &[3, 4]).is_ok(), unfit.advances());
     }
-    let change = remove(3, false);
-    assert!(plan(&healthy(), &change, LEASE, |id| id == 3).is_ok());
-    let change = remove(2, true);
-    assert!(plan(&healthy(), &change, LEASE, |id| id == 3).is_ok());
 }
 
 #[test]

@@ -123,20 +123,17 @@ fn a_batch_is_never_more_than_an_entry_may_have() {
 }
 
 #[test]
-fn a_closed_queue_refuses_waiting_and_new_commands_until_it_opens() {
+fn waiting_and_new_commands_are_refused_separately() {
     let queue = queue(10, 100);
     let mut ticket = queue.enter(vec![], 1, later()).unwrap();
-    queue.close("the disk hangs");
+    queue.refuse_waiting("the disk hangs");
     let not_ready = |refused: WriteError| matches!(refused, WriteError::NotReady(_));
     assert!(ticket.answer.try_recv().unwrap().is_err_and(not_ready));
     assert_eq!(queue.pending(), 0);
+    let _waiting = queue.enter(vec![], 1, later()).unwrap();
+    queue.close("this node stops");
+    assert_eq!(queue.pending(), 1);
     assert!(queue.enter(vec![], 1, later()).is_err_and(not_ready));
-    queue.open();
-    drop(queue.enter(vec![], 1, later()).unwrap());
-    // A disk that recovers does not reopen the queue of a stopping node.
-    queue.close_for_good("this node stops");
-    queue.open();
-    assert!(queue.enter(vec![], 1, later()).is_err());
 }
 
 #[test]

@@ -55,6 +55,7 @@ pub(super) const INVARIANT: &str = "invariant";
 /// Released names of bugs that cannot be injected, because openraft has no such behavior.
 pub(super) const IMPOSSIBLE: &[Mutant] = &[Mutant::LeaderRestored];
 
+const RECOVERY: By = By::Sim(Some("recovery"), 2000);
 const MARKET: By = By::Run("market", "kill", 8);
 const MARKET_MODEL: By = By::Test("machine::payments::deals_have_the_effects_of_the_model");
 
@@ -384,10 +385,23 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         Mutant::IdleDiskTrusted,
-        By::Test(
-            "raft::tests::succession::an_idle_leader_finds_that_its_disk_hangs_and_hands_over",
-        ),
-        &[FAILED],
+        By::Sim(Some("idle-hung-disk"), 5),
+        &[INVARIANT],
+    ),
+    case(Mutant::SnapshotIsStall, RECOVERY, &["available"]),
+    case(Mutant::StalledVoterCounts, RECOVERY, &["available"]),
+    case(Mutant::LagIgnored, RECOVERY, &["truthful", "stable"]),
+    case(
+        Mutant::DeadFollowersCount,
+        RECOVERY,
+        &["available", "truthful"],
+    ),
+    case(Mutant::FixedDiskLimit, RECOVERY, &["available"]),
+    case(Mutant::NoTrial, RECOVERY, &["available"]),
+    case(
+        Mutant::NoBackoff,
+        By::Sim(Some("every-leader-fails"), 5),
+        &["stable"],
     ),
 ];
 

@@ -1,39 +1,48 @@
 //! The simulation: a cluster on one thread in virtual time, so that a seed determines a run
 //! ([`quorate_raft::sim`]).
 //!
-//! A [`stage`] is a cluster with the history of its clients. A [`run`] injects random faults, and a
-//! [`scenario`] takes fixed steps. Both produce the same evidence as a run on real processes, for
+//! A [`stage`] is a cluster with the history of its clients. A [`run`] injects random faults and heals
+//! all, a [`recovery`] heals only a majority, and a [`scenario`] takes fixed steps. All produce the same evidence as a run on real processes, for
 //! the same checkers. The simulation also checks the invariants of consensus at every tick, and
 //! that a healed cluster makes progress in bounded time.
 //!
 //! | to add | touch |
 //! |---|---|
-//! | a fault | its variant in `nemesis::Fault` and its arms there |
+//! | a fault | its variant in `faults::Fault`, and a line in `run::draw` or `recovery::KINDS` |
 //! | a scenario | its function in [`scenario`], its line in `scenario::ALL` |
 //! | a seed that was red | its line in `regressions.txt` |
 
 mod clients;
+mod faults;
 mod nemesis;
+mod observers;
+mod promises;
+mod recovery;
 mod run;
 mod scenario;
 mod stage;
+mod succession;
 
 use std::fs;
+use std::io::Write as _;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
 use anyhow::Context as _;
+use clap::Parser;
 use quorate_fault_harness::options::listed;
 use serde_json::json;
 
 use self::run::Files;
 
-/// Which seeds are played.
-#[derive(clap::Args, Clone, Debug)]
-pub(crate) struct Options {
+/// Plays seeds in the simulation. The exit code is 1 for a red run, and 2 for an error of the program itself.
+#[derive(Parser, Clone, Debug)]
+#[command(name = "sim", bin_name = "scripts/faults.sh sim")]
+struct Options {
     /// How many seeds. With 20 or more, a lease must have served a read, and a fault must have hit a leader.
     #[arg(long, default_value_t = 50)]
     seeds: u64,
@@ -45,7 +54,7 @@ pub(crate) struct Options {
         long,
         long_help = listed(
             "Steps taken on purpose instead of faults drawn by chance",
-            scenario::ALL.iter().map(|(name, steps, _)| (*name, *steps)),
+            scenario::ALL.iter().map(|(name, steps, _)| (*name, *steps)).chain([RECOVERY]),
         )
     )]
     scenario: Option<String>,
@@ -61,6 +70,9 @@ pub(crate) struct Options {
     /// Seeds played side by side; as many as there are cores if not given.
     #[arg(long)]
     threads: Option<usize>,
+    /// Print the log lines of the nodes, such as `info,openraft=off`.
+    #[arg(long, value_name = "FILTER", requires = "seed")]
+    log: Option<String>,
     /// Where a red run is left.
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
@@ -108,6 +120,12 @@ impl Played {
 /// From this number of seeds on, a missing kind of event makes the result red.
 const BATCH: u64 = 20;
 
+/// The name and the description of the runs that check progress.
+const RECOVERY: (&str, &str) = (
+    "recovery",
+    "after faults drawn by chance, only a majority is healed: writes must resume, the leader must settle, and the probes must be true",
+);
+
 /// Plays the seed that it is given.
 type Play = fn(u64) -> Played;
 
@@ -115,6 +133,7 @@ type Play = fn(u64) -> Played;
 fn play_of(scenario: Option<&str>) -> anyhow::Result<Play> {
     match scenario {
         None => Ok(run::play),
+        Some(name) if name == RECOVERY.0 => Ok(recovery::play),
         Some(name) => scenario::named(name).with_context(|| format!("no scenario {name}")),
     }
 }
@@ -133,15 +152,37 @@ struct Total {
     stop: AtomicBool,
 }
 
+fn main() -> ExitCode {
+    let options = Options::parse();
+    if let Some(filter) = &options.log {
+        // Each line has the simulated time instead.
+        let output = tracing_subscriber::fmt().without_time().with_ansi(false);
+        output.with_env_filter(filter).init();
+    }
+    match play(&options) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            say(&format!("sim: {error:#}"));
+            ExitCode::from(2)
+        }
+    }
+}
+
+/// Prints a line. A closed pipe, as with `head`, is not an error.
+fn say(text: &str) {
+    let _ = writeln!(std::io::stdout(), "{text}");
+}
+
 /// Runs the seeds. Returns true if all were green.
-pub(crate) fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
+fn play(options: &Options) -> anyhow::Result<bool> {
     let named = std::env::var(quorate_machine::mutants::VARIABLE).ok();
     let notice = quorate_machine::mutants::choose(named.as_deref()).map_err(anyhow::Error::msg)?;
     if let Some(notice) = notice.filter(|_| mutant().is_some()) {
         say(&notice);
     }
     if !options.regressions {
-        return play_seeds(options, say);
+        return play_seeds(options);
     }
     let mut is_green = true;
     for (seed, scenario) in regressions()? {
@@ -151,7 +192,7 @@ pub(crate) fn play(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
             scenario,
             ..options.clone()
         };
-        is_green &= play_seeds(&options, say)?;
+        is_green &= play_seeds(&options)?;
     }
     Ok(is_green)
 }
@@ -178,7 +219,7 @@ fn regressions() -> anyhow::Result<Vec<(u64, Option<String>)>> {
 }
 
 /// Plays as many seeds as the options say. Returns whether all were green and enough of them met a fault.
-fn play_seeds(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
+fn play_seeds(options: &Options) -> anyhow::Result<bool> {
     let play = play_of(options.scenario.as_deref())?;
     let first = options.seed.unwrap_or(1);
     let total = Total::default();
@@ -189,7 +230,7 @@ fn play_seeds(options: &Options, say: fn(&str)) -> anyhow::Result<bool> {
     thread::scope(|scope| {
         for _ in 0..options.threads.unwrap_or(cores) {
             scope.spawn(|| {
-                let done = farm(options, play, &next, &total, say);
+                let done = farm(options, play, &next, &total);
                 if let Err(error) = done {
                     total.stop.store(true, Ordering::Relaxed);
                     *failed.lock().expect("nobody panics holding it") = Some(error);
@@ -237,13 +278,7 @@ fn missing(total: &Total, is_scenario: bool) -> Vec<String> {
 }
 
 /// Plays seeds until there are no more, or one is red.
-fn farm(
-    options: &Options,
-    play: Play,
-    next: &AtomicU64,
-    total: &Total,
-    say: fn(&str),
-) -> anyhow::Result<()> {
+fn farm(options: &Options, play: Play, next: &AtomicU64, total: &Total) -> anyhow::Result<()> {
     let first = options.seed.unwrap_or(1);
     loop {
         let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -274,24 +309,15 @@ fn farm(
             .simulated_ms
             .fetch_add(played.simulated_ms, Ordering::Relaxed);
         if !played.red.is_empty() {
-            red(options, seed, &played, total, say)?;
+            red(options, seed, &played, total)?;
         }
     }
 }
 
-fn red(
-    options: &Options,
-    seed: u64,
-    played: &Played,
-    total: &Total,
-    say: fn(&str),
-) -> anyhow::Result<()> {
+fn red(options: &Options, seed: u64, played: &Played, total: &Total) -> anyhow::Result<()> {
     total.red.fetch_add(1, Ordering::Relaxed);
     let mut first = total.first_red.lock().expect("nobody panics holding it");
-    if first.is_some() {
-        return Ok(());
-    }
-    *first = Some((seed, played.red.clone()));
+    first.get_or_insert_with(|| (seed, played.red.clone()));
     total.stop.store(!options.count, Ordering::Relaxed);
     say(&format!("RED: seed {seed}"));
     for what in played.red.iter().take(3) {

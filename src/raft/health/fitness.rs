@@ -1,0 +1,147 @@
+//! The one judgement of a member: whether it can lead now, counts for a majority, or catches up.
+//!
+//! The choice of a successor, priorities, membership changes, zones, the status and the metrics all use it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use quorate_machine::mutants::{self, Mutant};
+
+use crate::core::{Cause, Options, Problem, times};
+
+/// What a leader knows about one member.
+#[derive(Clone, Debug, Default)]
+pub struct Observation {
+    /// The time since its last response. `None` if it has not answered this leader.
+    pub silence: Option<Duration>,
+    pub causes: BTreeSet<Cause>,
+    /// The age of the first entry that it lacks. `None` until the leader has found the end of its log.
+    pub log_lag: Option<Duration>,
+    /// How long ago that entry was committed. If all members are equally slow, this stays short.
+    pub commit_lag: Duration,
+    /// How long its oldest committed entry has waited to be applied.
+    pub apply_lag: Duration,
+    pub receives_snapshot: bool,
+}
+
+/// The judgement of a member, from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fitness {
+    /// It does not answer.
+    Silent,
+    /// It answers, but does not store or apply entries.
+    Impaired(Cause),
+    /// It makes progress, but a commit would have to wait for it.
+    CatchesUp,
+    /// It counts for a majority, but would need too long to take over.
+    Follows,
+    /// It can lead now.
+    Current,
+}
+
+impl Observation {
+    pub fn judge(&self, options: &Options) -> Fitness {
+        if self.silence.is_none_or(|ago| ago >= times::lease(options)) {
+            return Fitness::Silent;
+        }
+        if let Some(cause) = self.causes.iter().find(|cause| impairs(**cause)) {
+            return Fitness::Impaired(*cause);
+        }
+        if mutants::on(Mutant::LagIgnored) {
+            return Fitness::Current;
+        }
+        let stall = times::stall(options);
+        if self.receives_snapshot || self.commit_lag.max(self.apply_lag) > stall {
+            return Fitness::CatchesUp;
+        }
+        let lag_max = times::successor_lag(options);
+        // A new leader serves no write before it has applied all earlier ones.
+        if self.log_lag.is_some_and(|lag| lag <= lag_max) && self.apply_lag <= stall / 2 {
+            Fitness::Current
+        } else {
+            Fitness::Follows
+        }
+    }
+}
+
+/// Returns whether a node with this problem is of no use to a majority. The other problems concern
+/// only its clients, or the whole cluster.
+pub fn impairs(cause: Cause) -> bool {
+    matches!(
+        cause,
+        Cause::DiskHangs | Cause::DiskFull | Cause::ApplyStalls | Cause::ReplicationStalls
+    )
+}
+
+/// Returns whether a node that waits for `delay` is clearly faster than one that waits for `other`.
+/// The factor covers the differences between nodes on the same kind of disk.
+pub fn is_clearly_faster(delay: Duration, other: Duration) -> bool {
+    delay.saturating_mul(2) < other
+}
+
+impl Fitness {
+    /// Returns whether a majority can rely on the member now.
+    pub fn counts(self) -> bool {
+        self >= Fitness::Follows
+    }
+
+    /// Returns whether the member counts, or will do so by itself.
+    pub fn advances(self) -> bool {
+        self >= Fitness::CatchesUp
+    }
+
+    /// Describes member `node`.
+    pub fn describe(self, node: u64) -> String {
+        match self {
+            Fitness::Silent => format!("node {node} has not answered recently"),
+            Fitness::Impaired(cause) => Problem { node, cause }.to_string(),
+            Fitness::CatchesUp => format!("node {node} is still catching up"),
+            Fitness::Follows => format!("node {node} lacks the newest log entries"),
+            Fitness::Current => format!("node {node} is up to date"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ms(number: u64) -> Duration {
+        Duration::from_millis(number)
+    }
+
+    fn judged(change: impl FnOnce(&mut Observation)) -> Fitness {
+        let mut member = Observation {
+            silence: Some(ms(699)),
+            log_lag: Some(ms(250)),
+            ..Observation::default()
+        };
+        change(&mut member);
+        member.judge(&Options::default())
+    }
+
+    #[test]
+    fn a_lag_in_time_decides_whether_a_member_can_lead_and_counts() {
+        use Fitness::{CatchesUp, Current, Follows, Silent};
+        assert_eq!(judged(|_| {}), Current);
+        assert_eq!(judged(|of| of.log_lag = Some(ms(251))), Follows);
+        assert_eq!(judged(|of| of.log_lag = None), Follows);
+        assert_eq!(judged(|of| of.apply_lag = ms(1001)), Follows);
+        assert_eq!(judged(|of| of.apply_lag = ms(2001)), CatchesUp);
+        assert_eq!(judged(|of| of.commit_lag = ms(2001)), CatchesUp);
+        assert_eq!(judged(|of| of.receives_snapshot = true), CatchesUp);
+        assert_eq!(judged(|of| of.silence = Some(ms(700))), Silent);
+        assert_eq!(judged(|of| of.silence = None), Silent);
+    }
+
+    #[test]
+    fn only_a_problem_with_entries_takes_a_member_out_of_the_majority() {
+        let counts = |cause: &&Cause| judged(|of| of.causes = [**cause].into()).counts();
+        let impairing = Cause::ALL.iter().filter(|cause| !counts(cause));
+        let names: Vec<&str> = impairing.map(|cause| cause.name()).collect();
+        assert_eq!(
+            names.join(" "),
+            "disk_hangs disk_full apply_stalls replication_stalls"
+        );
+    }
+}

@@ -1,0 +1,217 @@
+//! The promises of `docs/operations.md` for a cluster with a healthy majority.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use quorate_checkers::availability::LEADER_CHANGES_MAX;
+use quorate_raft::{Health, Role, Status};
+
+use super::observers::Probes;
+use super::stage::Stage;
+
+/// The names with which the findings of a broken promise begin.
+const AVAILABLE: &str = "available";
+const STABLE: &str = "stable";
+const TRUTHFUL: &str = "truthful";
+
+/// Writes resume within this time, and no probe is wrong for longer.
+pub(crate) const PROMISED_MS: u64 = 5_000;
+/// How long a snapshot takes. That is much longer than a stall.
+pub(crate) const SNAPSHOT_SECONDS: u64 = 6;
+/// The time in which the majority must get its snapshots. A transfer may begin again once, under the leader that stays.
+const CATCHING_UP_MS: u64 = PROMISED_MS + 2_000 * SNAPSHOT_SECONDS;
+/// The time between two rounds of probes.
+const PROBED_EVERY_MS: u64 = 500;
+
+type Views = BTreeMap<u64, (Status, Health)>;
+
+/// Watches a cluster from the moment at which a majority is healthy.
+pub(crate) struct Promises {
+    majority: BTreeSet<u64>,
+    voter_sets: Vec<BTreeSet<u64>>,
+    healed_ms: u64,
+    /// The last time at which a node of the majority has received a snapshot, or else `healed_ms`.
+    has_entries_ms: u64,
+    /// The number of leaders until the first write.
+    leaders: Option<u64>,
+    probed_ms: u64,
+    /// The number of committed entries at each round of probes within the promised time.
+    committed: VecDeque<(u64, u64)>,
+    /// Since when each of these statements has been true, though it should not be.
+    wrong_since: BTreeMap<String, u64>,
+    /// For each node that is ready, since when.
+    ready_since: BTreeMap<u64, u64>,
+    described: BTreeMap<u64, String>,
+}
+
+impl Promises {
+    pub(crate) fn new(stage: &Stage, majority: BTreeSet<u64>) -> Promises {
+        Promises {
+            majority,
+            voter_sets: stage.world.voter_sets(),
+            healed_ms: stage.now_ms(),
+            has_entries_ms: stage.now_ms(),
+            leaders: None,
+            probed_ms: 0,
+            committed: VecDeque::new(),
+            wrong_since: BTreeMap::new(),
+            ready_since: BTreeMap::new(),
+            described: BTreeMap::new(),
+        }
+    }
+
+    /// Limits the changes of the leader from now on.
+    pub(crate) fn count_leaders(&mut self, stage: &mut Stage) {
+        self.leaders = Some(stage.leaders);
+        let now_ms = stage.now_ms();
+        stage.observers.note(now_ms, format_args!("writes resume"));
+    }
+
+    /// Lets `ms` pass, and at least one tick. Fails as soon as a promise is broken.
+    pub(crate) fn watch(&mut self, stage: &mut Stage, ms: u64) -> Result<(), String> {
+        let end_ms = stage.now_ms() + ms;
+        loop {
+            stage.tick()?;
+            if stage.now_ms() >= self.probed_ms + PROBED_EVERY_MS {
+                self.probed_ms = stage.now_ms();
+                self.probe(stage)?;
+            }
+            self.check_progress(stage)?;
+            if stage.now_ms() >= end_ms {
+                return Ok(());
+            }
+        }
+    }
+
+    fn check_progress(&self, stage: &Stage) -> Result<(), String> {
+        let (now_ms, written_ms) = (stage.now_ms(), stage.observers.last_acknowledged_ms());
+        let waited_ms = now_ms - written_ms.unwrap_or(self.healed_ms);
+        if waited_ms > PROMISED_MS && now_ms - self.has_entries_ms > PROMISED_MS {
+            return Err(format!("{AVAILABLE}: no write for {waited_ms} ms"));
+        }
+        if waited_ms > CATCHING_UP_MS {
+            return Err(format!("{AVAILABLE}: the snapshots take {waited_ms} ms"));
+        }
+        let changes = self.leaders.map_or(0, |before| stage.leaders - before);
+        if changes > LEADER_CHANGES_MAX as u64 {
+            return Err(format!("{STABLE}: the leader has changed {changes} times"));
+        }
+        Ok(())
+    }
+
+    fn probe(&mut self, stage: &mut Stage) -> Result<(), String> {
+        let (now_ms, members) = (stage.now_ms(), stage.world.members().into_iter());
+        let views: Views = members
+            .filter_map(|id| Some((id, stage.world.view(id)?)))
+            .collect();
+        self.describe(stage, &views);
+        let mut of_majority = self.majority.iter().filter_map(|id| views.get(id));
+        if of_majority.any(|(status, _)| status.receiving.is_some()) {
+            self.has_entries_ms = now_ms;
+            self.wrong_since.clear();
+        }
+        self.check_readiness(stage, &views)?;
+        self.check_judgement(stage, &views)?;
+        let wrong = self.needless_alarms(stage, &views);
+        self.wrong_since.retain(|what, _| wrong.contains(what));
+        for what in wrong {
+            if now_ms - *self.wrong_since.entry(what.clone()).or_insert(now_ms) > PROMISED_MS {
+                return Err(format!("{TRUTHFUL}: {what}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a node that is ready serves writes, unless they wait for a snapshot.
+    fn check_readiness(&mut self, stage: &Stage, views: &Views) -> Result<(), String> {
+        let now_ms = stage.now_ms();
+        for (&id, (status, health)) in views {
+            if !Probes::of(status, health).is_ready || !stage.world.accepts_clients(id) {
+                self.ready_since.remove(&id);
+                continue;
+            }
+            let ready_ms = *self.ready_since.entry(id).or_insert(now_ms);
+            let written_ms = stage.observers.acknowledged_ms.get(&id).copied();
+            let since_ms = ready_ms.max(written_ms.unwrap_or(0));
+            if now_ms - since_ms.max(self.has_entries_ms) > PROMISED_MS {
+                return Err(format!(
+                    "{TRUTHFUL}: node {id} is ready, but serves no write"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a member that the leader calls healthy has the entries which were committed the promised time ago.
+    fn check_judgement(&mut self, stage: &Stage, views: &Views) -> Result<(), String> {
+        let now_ms = stage.now_ms();
+        self.committed.push_back((now_ms, stage.world.committed()));
+        let (at_ms, committed) = self.committed[0];
+        if now_ms - at_ms < PROMISED_MS {
+            return Ok(());
+        }
+        self.committed.pop_front();
+        let of_leader = stage.leader().and_then(|leader| views.get(&leader));
+        let Some((leader, health)) = of_leader else {
+            return Ok(());
+        };
+        // A new leader, and one with a new member, does not know all logs yet.
+        let known = leader.members.iter().filter(|of| of.matched.is_some());
+        for id in known
+            .map(|of| of.id)
+            .filter(|id| health.healthy.contains(id))
+        {
+            let last = views.get(&id).and_then(|(status, _)| status.last_log_index);
+            if last.is_some_and(|last| last + 1 < committed) {
+                return Err(format!("{TRUTHFUL}: node {id} counts as healthy, but lags"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Describes the probes that fail although they should pass.
+    fn needless_alarms(&self, stage: &Stage, views: &Views) -> Vec<String> {
+        let probes = |id: &u64| {
+            views
+                .get(id)
+                .map(|(status, health)| Probes::of(status, health))
+        };
+        let mut wrong = Vec::new();
+        if !views.keys().filter_map(probes).any(|of| of.is_in_balancer) {
+            wrong.push("a load balancer has no node".to_owned());
+        }
+        let is_led_well = stage.leader().is_some_and(|leader| {
+            self.majority.contains(&leader) && stage.world.accepts_clients(leader)
+        });
+        if is_led_well && stage.world.voter_sets() == self.voter_sets {
+            let unready = self
+                .majority
+                .iter()
+                .filter(|id| probes(id).is_some_and(|of| !of.is_ready));
+            wrong.extend(unready.map(|id| format!("node {id} is healthy, but not ready")));
+        }
+        wrong
+    }
+
+    /// Notes each change in the view of a node.
+    fn describe(&mut self, stage: &mut Stage, views: &Views) {
+        let now_ms = stage.now_ms();
+        for (&id, (status, health)) in views {
+            let (role, term, probes) = (status.role, status.term, Probes::of(status, health));
+            let problems = health.problems.iter().map(|of| (of.node, of.cause));
+            let mut text = format!("{role:?} in term {term}, ready: {}", probes.is_ready);
+            if status.receiving.is_some() {
+                text += ", receives a snapshot";
+            }
+            if role == Role::Leader {
+                text += &format!(", healthy: {:?}", health.healthy);
+            }
+            text += &format!(", {:?}", Vec::from_iter(problems));
+            if self.described.get(&id) != Some(&text) {
+                stage
+                    .observers
+                    .note(now_ms, format_args!("node {id}: {text}"));
+                self.described.insert(id, text);
+            }
+        }
+    }
+}
