@@ -473,7 +473,9 @@ class Kills:
                 except Failure as failure:
                     if failure.error in ("Unknown", "Unavailable"):
                         timeout = min(2 * timeout, PATIENCE // 2)
-                        client = self.connect(*cluster.urls, timeout=timeout, consistency="follower", session=client.session())
+                        # A client that has had no response has no session yet.
+                        known = {"session": session} if (session := client.session()) else {}
+                        client = self.connect(*cluster.urls, timeout=timeout, consistency="follower", **known)
                     raise
 
             self.q.create_account(account, self.name)
