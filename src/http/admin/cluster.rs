@@ -353,8 +353,8 @@ fn member_routes() -> Routes {
             one(
                 "promoteMember",
                 "Give a member a vote",
-                "The member must answer and must lack at most `max_lag_entries` entries of the log (default 1024). Enough voters \
-                 must answer after the change. If `force` is true, these conditions are not checked.",
+                "The member must be healthy and must lack at most `max_lag_entries` entries of the log (default 1024). Enough voters \
+                 must be healthy after the change. If `force` is true, these conditions are not checked.",
             )
             .takes(describe(|fields| read_promotion(0, fields)), json!({})),
         )

@@ -290,21 +290,21 @@ pub enum MemberChange {
         id: u64,
         /// Maximum number of log entries that the learner may lack; `None` for the default.
         lag_max: Option<u64>,
-        /// Skips the checks that the learner has caught up and that a majority of the new voters answers.
+        /// Skips the checks that the learner has caught up and that a majority of the new voters is healthy.
         force: bool,
     },
     /// Makes a voter a learner.
     Demote {
         /// Node id of the voter.
         id: u64,
-        /// Skips the check that a majority of the remaining voters answers.
+        /// Skips the check that a majority of the remaining voters is healthy.
         force: bool,
     },
     /// Removes a member from the cluster for good.
     Remove {
         /// Node id of the member.
         id: u64,
-        /// Skips the check that a majority of the remaining voters answers.
+        /// Skips the check that a majority of the remaining voters is healthy.
         force: bool,
     },
     /// Makes a learner a voter and removes an old voter from the cluster, in a single change.
@@ -315,7 +315,7 @@ pub enum MemberChange {
         new: u64,
         /// Maximum number of log entries that the learner may lack; `None` for the default.
         lag_max: Option<u64>,
-        /// Skips the checks that the learner has caught up and that a majority of the new voters answers.
+        /// Skips the checks that the learner has caught up and that a majority of the new voters is healthy.
         force: bool,
     },
 }

@@ -62,7 +62,7 @@ pub struct Facts {
     pub answered_promptly: BTreeMap<u64, Instant>,
     /// On the leader: the members that acknowledge no entries.
     pub lacking: BTreeSet<u64>,
-    /// On the leader: how long its entries have waited without any commit.
+    /// On the leader: how long it has been unable to commit new entries.
     pub uncommitted: Duration,
 }
 

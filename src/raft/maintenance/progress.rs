@@ -37,6 +37,7 @@ pub struct ProgressWatch {
 struct Stalls {
     apply: Stall<Option<u64>>,
     commit: Stall<Option<u64>>,
+    lease: Stall<()>,
     /// The received bytes of an incoming snapshot.
     snapshot: Stall<u64>,
     /// On the leader, for each member. The second number counts the bytes of a snapshot in transit.
@@ -115,15 +116,31 @@ impl ProgressWatch {
         } else if unreceived >= stall {
             causes.insert(Cause::ReplicationStalls);
         }
-        let is_committing = seen.state == ServerState::Leader && seen.last_log_index > committed;
+        let uncommitted = self.measure_commit(stalls, seen);
         let (mut facts, now) = (health.condition.lock(), now());
-        facts.uncommitted = stalls.commit.observe(committed, is_committing, passed);
+        facts.uncommitted = uncommitted;
         facts.disk_delay.note(disk_delay, now, stall);
         facts.apply_delay.note(unapplied, now, stall);
         facts.appended.note(seen.last_log_index, now, stall);
         facts.committed.note(committed, now, stall);
         facts.apply_lag = facts.committed.lag(applied, now);
         causes
+    }
+
+    /// Returns how long this leader has committed no entry, or has had no lease for new ones. Behind a congested link, old
+    /// entries are still committed while their acknowledgements come too late for a lease.
+    fn measure_commit(&self, stalls: &mut Stalls, seen: &RaftMetrics) -> Duration {
+        let (health, options) = (&self.context.health, &self.context.options);
+        // The silence of a leader that has resigned is no reason to resign again.
+        let leads =
+            seen.state == ServerState::Leader && !health.silence.has_resigned(seen.current_term);
+        let committed = seen.local_committed.map(|id| id.index);
+        let is_committing = leads && seen.last_log_index > committed;
+        let lacks_lease =
+            leads && contact::quorum_ack_age(seen).is_some_and(|age| age > times::lease(options));
+        let passed = options.heartbeat;
+        let uncommitted = stalls.commit.observe(committed, is_committing, passed);
+        uncommitted.max(stalls.lease.observe((), lacks_lease, passed))
     }
 
     /// Finds the members that answer this leader, but acknowledge no entries.

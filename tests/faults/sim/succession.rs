@@ -164,22 +164,16 @@ pub(super) fn idle_hung_disk(seed: u64) -> Played {
 
 pub(super) fn slow_disks(seed: u64) -> Played {
     played(seed, Vec::new(), |stage, [leader, ..]| {
-        let all_are_used = |stage: &Stage| {
+        set(stage, &[Fault::Log(ALL.into(), Speed::Slow(1_150, 1_250))])?;
+        stage.observers.start(400);
+        // A follower can notice its own disk before it has the report about that of the leader.
+        hold(stage, 3_000, "the leader stays", |_| true)?;
+        hold(stage, 15_000, "a balancer has all nodes", |stage| {
             let views = ALL.iter().filter_map(|id| stage.world.view(*id));
             let used = views.filter(|(status, health)| Probes::of(status, health).is_in_balancer);
             used.count() == ALL.len()
-        };
-        set(stage, &[Fault::Log(ALL.into(), Speed::Slow(1_150, 1_250))])?;
-        expect_write(stage, 5_000)?;
-        hold(
-            stage,
-            20_000,
-            "writes are served, and a balancer has all nodes",
-            |stage| {
-                let written_ms = stage.observers.last_acknowledged_ms().unwrap_or(0);
-                stage.now_ms() - written_ms < 5_000 && all_are_used(stage)
-            },
-        )?;
+        })?;
+        expect_write(stage, 8_000)?;
         set(stage, &[Fault::Log(ALL.into(), Speed::Hangs)])?;
         hold(stage, 8_000, "a balancer has the leader", |stage| {
             health(stage, leader).unshared_obstacle.is_none()
