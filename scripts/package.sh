@@ -23,7 +23,7 @@ help_if_asked "$@"
 
 TARGET=${CARGO_TARGET_DIR:-$ROOT/target}
 PARTS=$ROOT/scripts/package
-# The domain `invalid` is reserved, so the default reaches nobody.
+# The default address receives no mail, because the domain `invalid` is reserved.
 MAINTAINER="${DEBFULLNAME:-Quorate maintainers} <${DEBEMAIL:-maintainers@quorate.invalid}>"
 # The files must not depend on the permissions that this user gives to new files.
 umask 022

@@ -121,7 +121,7 @@ pub struct PeerHealth {
     pub condition: Condition,
     /// Tests whether this node reaches the client listener of another one.
     pub forwarding: Forwarding,
-    /// It is set at the start.
+    /// Makes a trial for the leader. The function is set at the start.
     pub trial: Arc<OnceLock<TrialOnRequest>>,
     /// Latest report of each other node about its progress.
     pub reports: Arc<Mutex<BTreeMap<u64, Report>>>,

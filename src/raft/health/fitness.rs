@@ -9,7 +9,7 @@ use quorate_machine::mutants::{self, Mutant};
 
 use crate::core::{Cause, Options, Problem, times};
 
-/// What a leader knows about one member.
+/// The facts by which a leader judges one member.
 #[derive(Clone, Debug, Default)]
 pub struct Observation {
     /// The time since its last response. `None` if it has not answered this leader.
@@ -27,15 +27,15 @@ pub struct Observation {
 /// The judgement of a member, from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fitness {
-    /// It does not answer.
+    /// The member does not answer.
     Silent,
-    /// It answers, but does not store or apply entries.
+    /// The member answers, but does not store or apply entries.
     Impaired(Cause),
-    /// It makes progress, but a commit would have to wait for it.
+    /// The member makes progress, but a commit would have to wait for it.
     CatchesUp,
-    /// It counts for a majority, but would need too long to take over.
+    /// The member counts for a majority, but would need too long to take over.
     Follows,
-    /// It can lead now.
+    /// The member can lead now.
     Current,
 }
 

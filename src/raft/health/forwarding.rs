@@ -32,7 +32,7 @@ pub enum ProbeError {
     WrongNode(String),
 }
 
-/// What has become of a forwarded request.
+/// The outcome of a forwarded request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Delivery {
@@ -48,7 +48,7 @@ pub struct Forwarding(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    /// It is set once the node serves clients.
+    /// The probe is set once the node serves clients.
     probe: OnceLock<ClientProbe>,
     /// Set if the latest forwarded request has failed since the last probe.
     has_request_failed: AtomicBool,

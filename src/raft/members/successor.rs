@@ -96,7 +96,7 @@ pub struct Leader {
     pub disk_delay_max: Duration,
 }
 
-/// What the leader knows about a voter that is ready.
+/// A voter that is ready, with the leader's facts about it.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<'a> {
     pub id: u64,

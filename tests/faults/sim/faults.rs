@@ -23,7 +23,7 @@ pub(crate) enum Fault {
     ClosedPort(u64),
 }
 
-/// What is wrong with a direction between two nodes.
+/// A fault of the path from one node to another.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Link {
     Cut,

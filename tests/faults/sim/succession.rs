@@ -1,5 +1,5 @@
-//! Scenarios with nodes that answer but make no progress: who leads, and what the nodes report. They
-//! have the default times, and three voters.
+//! Scenarios with nodes that answer but make no progress. Each scenario checks the choice of the leader and the
+//! reports of the nodes. The cluster has three voters and the default times.
 
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use tokio::time::sleep_until;
 use crate::health::forwarding::{ClientProbe, ProbeError};
 use crate::sim::net::{Door, Net, PACKET_BYTES};
 
-/// What becomes of a large request on a new connection.
+/// The outcome of a large request on a new connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
     AnsweredAfter(Duration),
