@@ -326,10 +326,10 @@ impl At<'_> {
         if voters.is_empty() {
             return Err(MemberError::LastVoter(id));
         }
-        match force {
-            true => Ok(()),
-            false => self.check_quorum(&voters, None),
+        if force {
+            return Ok(());
         }
+        self.check_quorum(&voters, None)
     }
 
     /// Checks that a majority of `voters` is healthy now. Otherwise, no writes would be possible after the change. The `new`

@@ -1,8 +1,9 @@
 //! Requests of clients to a simulated node, and the node's answers.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_machine::{
     Command, Expect, KeyedCommand, KvMeta, KvPut, ModIndex, Rejection, Reply, idempotency,
 };
@@ -81,7 +82,19 @@ pub enum Said {
 }
 
 /// Place for an answer that is still to come.
-pub type Slot = Arc<Mutex<Option<Said>>>;
+#[derive(Clone, Debug, Default)]
+pub struct Slot(Arc<Mutex<Option<Said>>>);
+
+impl Slot {
+    pub(crate) fn put(&self, said: Said) {
+        *self.0.lock() = Some(said);
+    }
+
+    /// Removes the answer, if it has arrived.
+    pub fn take(&self) -> Option<Said> {
+        self.0.lock().take()
+    }
+}
 
 /// Sends a request and gives up after `patience`.
 pub(crate) async fn answer(handle: &RaftHandle<MemoryState>, ask: Ask, patience: Duration) -> Said {

@@ -377,7 +377,7 @@ impl World {
         let (handle, told) = (running.handle.clone(), slot.clone());
         running.spawn(async move {
             let said = ask::answer(&handle, ask, patience).await;
-            *told.lock().expect("nobody panics holding it") = Some(said);
+            told.put(said);
         });
         Some(slot)
     }

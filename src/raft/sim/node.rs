@@ -70,7 +70,17 @@ pub(crate) struct Running {
     pub(crate) state: MemoryState,
     drive: Drive,
     dir: Arc<DataDir>,
-    faults: Arc<Mutex<Vec<String>>>,
+    faults: ReportedFaults,
+}
+
+/// The reasons for which a process has asked to stop.
+type ReportedFaults = Arc<Mutex<Vec<String>>>;
+
+/// The parts of a process before its start.
+struct Unstarted {
+    parts: Parts<MemoryState>,
+    drive: Drive,
+    faults: ReportedFaults,
 }
 
 /// Returns the member record of node `id`.
@@ -117,7 +127,11 @@ impl Node {
             .map_err(|error| error.to_string())?;
         around.net.set_door(self.id, Door::Open);
         self.starts += 1;
-        let (parts, mut drive, faults) = {
+        let Unstarted {
+            parts,
+            mut drive,
+            faults,
+        } = {
             let _entered = runtime.enter();
             self.parts(around)?
         };
@@ -165,11 +179,7 @@ impl Node {
         Ok(())
     }
 
-    #[expect(clippy::type_complexity, reason = "it is taken apart at once")]
-    fn parts(
-        &self,
-        around: &Surroundings,
-    ) -> Result<(Parts<MemoryState>, Drive, Arc<Mutex<Vec<String>>>), String> {
+    fn parts(&self, around: &Surroundings) -> Result<Unstarted, String> {
         let started = Instant::now();
         let uuid = &self.identity.node_uuid;
         let opened = Log::with_writer(self.disk.clone(), uuid, around.log);
@@ -211,7 +221,12 @@ impl Node {
             started,
             guards: Guards::ALL,
         };
-        Ok((parts, Drive::new(self.disk.clone(), writer), faults))
+        let drive = Drive::new(self.disk.clone(), writer);
+        Ok(Unstarted {
+            parts,
+            drive,
+            faults,
+        })
     }
 
     /// Lets `ns` nanoseconds of true time pass.

@@ -28,13 +28,7 @@ pub(crate) struct MemoryState {
 
 /// The states of all snapshots by their last log index, which is all that their files contain. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct Checkpoints(Arc<Mutex<BTreeMap<u64, Held>>>);
-
-impl Checkpoints {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Held>> {
-        self.0.lock().expect("nobody panics holding it")
-    }
-}
+pub(crate) struct Checkpoints(Arc<parking_lot::Mutex<BTreeMap<u64, Held>>>);
 
 #[derive(Default)]
 struct Inner {
@@ -196,7 +190,7 @@ impl StateStore for MemoryState {
         let index = self.flush()?.map_or(0, |id| id.index);
         let held = self.lock().now.clone();
         let applied = held.applied.clone();
-        self.checkpoints.lock().insert(index, held);
+        self.checkpoints.0.lock().insert(index, held);
         // As with a database, the files of two nodes differ, so a new leader begins a transfer again.
         let mut bytes = format!("{index} of node {}", self.node).into_bytes();
         bytes.resize(SNAPSHOT_BYTES, b' ');
@@ -210,7 +204,7 @@ impl StateStore for MemoryState {
         let read = fs::read_to_string(dir.join(sim::STATE_FILE));
         let text = read.map_err(|error| Fault::new(error.to_string()))?;
         let index = text.split(' ').next().and_then(|index| index.parse().ok());
-        let held = index.and_then(|index| self.checkpoints.lock().get(&index).cloned());
+        let held = index.and_then(|index| self.checkpoints.0.lock().get(&index).cloned());
         self.lock().now = held.ok_or_else(|| Fault::new("no node has made this snapshot"))?;
         self.flush().map(drop)
     }

@@ -181,7 +181,7 @@ impl Client {
             At::Sent(at) if now_ms < at => self.at = At::Sent(at),
             At::Sent(_) => self.ask(stage),
             At::Asked(slot) => {
-                let said = slot.lock().expect("nobody panics holding it").take();
+                let said = slot.take();
                 match said {
                     // Now and then an answer is lost on its way.
                     Some(_) if stage.random.below(200) == 0 => self.at = At::Asked(slot),

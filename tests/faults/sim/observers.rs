@@ -71,7 +71,7 @@ impl Observers {
             self.send(world);
         }
         self.waiting.retain_mut(|write| {
-            let said = write.slot.lock().expect("nobody panics holding it").take();
+            let said = write.slot.take();
             match said {
                 None => now_ms < write.until_ms,
                 Some(Said::Put { .. }) => {

@@ -95,7 +95,7 @@ fn transfer(stage: &mut Stage, from: u64, to: u64) -> Result<Option<Said>, Strin
         .world
         .ask(from, Ask::HandOver(Some(to)), Duration::from_secs(2));
     stage.pass(2_100)?;
-    Ok(slot.and_then(|slot| slot.lock().expect("nobody panics holding it").take()))
+    Ok(slot.and_then(|slot| slot.take()))
 }
 
 pub(super) fn lossy_leader(seed: u64) -> Played {
@@ -214,7 +214,7 @@ pub(super) fn resting_voter(seed: u64) -> Played {
         expect(stage, 3_500, "another node leads", |stage| {
             stage.leader().is_some_and(|new| new != first)
         })?;
-        let second = stage.leader().ok_or("nobody leads")?;
+        let second = stage.leader().ok_or("the cluster has no leader")?;
         let third = ALL.iter().sum::<u64>() - first - second;
         // Only the resting voter gets the last write, so no other can win.
         set(stage, &[Fault::around(second, &[third], Link::Cut)])?;
