@@ -163,18 +163,31 @@ fn with_last_readable(error: Error, repository: &Repository<'_>, catalog: &Catal
     let Error::WrongKey { object, why } = &error else {
         return error;
     };
-    let has_key = |path: &str| repository.has_unknown_key(path) == Ok(false);
-    let mut fulls = catalog.fulls.iter();
-    let Some(&full) = fulls.rfind(|full| has_key(&full.manifest_path())) else {
+    // After a failed read, the state could be too early, so none is named.
+    let Ok(Some(last)) = last_readable(repository, catalog) else {
         return error;
     };
-    let segments = catalog.chain(full).segments;
-    let readable = segments.iter().take_while(|name| has_key(&name.path()));
-    let end = readable.filter_map(|name| name.proven_end()).last();
     Error::WrongKey {
         object: object.clone(),
-        why: ends_at(end.unwrap_or(full), why).to_string(),
+        why: ends_at(last, why).to_string(),
     }
+}
+
+fn last_readable(repository: &Repository<'_>, catalog: &Catalog) -> Result<Option<Point>> {
+    for &full in catalog.fulls.iter().rev() {
+        if repository.has_unknown_key(&full.manifest_path())? {
+            continue;
+        }
+        let mut last = full;
+        for name in catalog.chain(full).segments {
+            if repository.has_unknown_key(&name.path())? {
+                break;
+            }
+            last = name.proven_end().unwrap_or(last);
+        }
+        return Ok(Some(last));
+    }
+    Ok(None)
 }
 
 /// Returns the state `proven` with the latest time that a readable object gives it. A name alone
