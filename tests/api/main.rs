@@ -45,6 +45,7 @@ mod reasons;
 mod reposting;
 mod revision;
 mod search;
+mod sessions;
 mod steps;
 mod stopping;
 mod support_lists;

@@ -2,6 +2,7 @@
 
 use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::Response as HttpResponse;
+use quorate_client::answer::parsed;
 use quorate_raft::Standing;
 use serde_json::{Value, json};
 
@@ -40,18 +41,25 @@ impl ClientService {
         self.app.meter.count(place, response.status(), took);
         call.add_stages(&mut timing, took);
         headers.set(SERVER_TIMING, timing.value());
+        // The answer can show a higher log index than `applied`. In this case, the node has applied at least the index in the
+        // answer.
+        let is_of_leader = response.headers().contains_key(SERVED_BY);
+        let applied = applied.max(index.unwrap_or(0));
         if let Some(lineage) = standing.history {
-            let seen = index.unwrap_or(applied).max(call.session_index);
+            // A later page or a repeated write can show values from after its index, so the session covers all that the
+            // serving node has applied.
+            let served = if is_of_leader {
+                parsed(response.headers(), APPLIED)
+            } else {
+                None
+            };
+            let seen = served.unwrap_or(applied).max(call.session_index);
             headers.set(SESSION, session_token(lineage, seen));
         }
         if let Some(is_on_all) = call.is_on_all_voters.get() {
             let by = if *is_on_all { "all" } else { "majority" };
             headers.set(ACKNOWLEDGED_BY, HeaderValue::from_static(by));
         }
-        // The answer can show a higher log index than `applied`. In this case, the node has applied at least the index in the
-        // answer.
-        let is_of_leader = response.headers().contains_key(SERVED_BY);
-        let applied = applied.max(index.unwrap_or(0));
         add_standing(&mut headers, &standing, applied, is_of_leader);
         headers.set(
             REQUEST_ID,

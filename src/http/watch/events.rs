@@ -247,6 +247,8 @@ async fn follow(
             },
         )
         .await?;
+    // The node can have applied further entries while the changes were read.
+    let index = index.max(last);
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
             events,
