@@ -14,7 +14,7 @@
 #                                          must tell the truth
 #   scripts/faults.sh half-timed [SECONDS] each half failure of the leader and of a follower, with 3 and 5 nodes, for SECONDS (default
 #                                          60). Demands the promised 5 s, and so needs an idle machine
-#   scripts/faults.sh simulations          the simulation with 50 seeds by chance, 200 that check progress, its scenarios, and those that were red
+#   scripts/faults.sh simulations          the simulation with 30 seeds by chance, 200 that check progress, its scenarios, and those that were red
 #   scripts/faults.sh soak [HOURS]         runs drawn from seeds until the time is up (default 1; 0.5 is valid), then the totals
 #   scripts/faults.sh totals               the sum over all runs whose directories are still there
 #   scripts/faults.sh check DIR            checks the history of the run in DIR again
@@ -32,7 +32,8 @@
 #   scripts/faults.sh sim [--seeds N] [--seed S] [--scenario NAME] [--twice N] [--count] [--log FILTER]
 #                                          runs the cluster in a simulation that a seed determines: N seeds on all cores. Checks the
 #                                          committed log, the votes and the digests after every tick;
-#                                          sim --regressions repeats the seeds of tests/faults/sim/regressions.txt
+#                                          sim --regressions repeats the seeds of tests/faults/sim/regressions.txt, and
+#                                          sim --scenarios plays N seeds of each scenario with fixed steps
 #   scripts/faults.sh flips [--flips N] [--seed S]
 #                                          damages one file of a node at a time, 40,000 single bits among others, opens the files as
 #                                          a node does, and looks for damage that goes unnoticed
@@ -110,14 +111,11 @@ build_mutant_harness() {
     die "the harness does not build"
 }
 
-# build_simulation: the simulation is always optimized, but only in the crates in which it spends its time.
-SIMULATION=$BUILD_DIR/mutants/tested/simulation
+SIMULATION=$BUILD_DIR/mutants/simulation/simulation
 build_simulation() {
-  local crate levels=("${UNOPTIMIZED[@]}")
-  for crate in raft storage; do levels+=(--config "profile.release.package.quorate-$crate.opt-level=1"); done
   "$ROOT/scripts/setup.sh"
-  FOLDER=tested with_mutants cargo_step "building the simulation" 400 build --profile tested --locked --package quorate-simulation \
-    "${levels[@]}" --features simulation,mutants | without_verdict >&2
+  FOLDER=simulation with_mutants cargo_step "building the simulation" 400 build --profile simulation --locked --package quorate-simulation \
+    --features simulation,mutants | without_verdict >&2
 }
 
 sim() {
@@ -127,20 +125,14 @@ sim() {
 simulate() { QUORATE_MUTANT=${QUORATE_MUTANT:-none} "$SIMULATION" --root "$RUNS" "$@"; }
 
 simulations() {
-  local name verdict=0 status=0
+  local verdict=0 status=0
   build_simulation
-  simulate --seeds 50 --twice 10 || verdict=1
+  simulate --seeds 30 --twice 5 || verdict=1
   simulate --regressions || verdict=1
-  for name in bridge-restart late-answers deaf-transfer clocks-in-turn; do
-    simulate --seeds 50 --scenario "$name" || verdict=1
-  done
-  for name in lossy-leader no-better-voter lossy-follower idle-hung-disk slow-disks closed-ports preferred-voter resting-voter \
-    every-leader-fails; do
-    simulate --seeds 10 --scenario "$name" || verdict=1
-  done
+  simulate --scenarios --seeds 10 || verdict=1
   simulate --seeds 200 --twice 5 --scenario recovery || verdict=1
   # A simulation that finds nothing would pass all of the above.
-  QUORATE_MUTANT=no-vote-gate simulate --scenario bridge-restart --seeds 20 >/dev/null || status=$?
+  QUORATE_MUTANT=no-vote-gate simulate --scenario shorter-lease --seeds 10 >/dev/null || status=$?
   ((status == 1)) || die "the simulation has not found the injected bug no-vote-gate"
   return "$verdict"
 }

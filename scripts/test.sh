@@ -127,6 +127,8 @@ area_steps() {
     'tests/clients/grpc.sh'
   program_step description 1 '' "the responses to generated requests match the description of the API" \
     'tests/compat/schemathesis.sh'
+  takes 10 computing_step simulation setup "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
+    'scripts/faults.sh simulations'
   computing_step scripts setup "mistakes in shell scripts" \
     'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
   step other-lints 1 setup "the lints and the types of Python, JavaScript and TypeScript" \
@@ -150,8 +152,6 @@ release_steps() {
     'tests/cluster/upgrade.sh'
   takes 8 optimized_step clusters 2 optimized-tests "clusters of real processes" \
     "cargo test $OPTIMIZED --quiet --test cluster -- --test-threads 3"
-  takes 10 computing_step simulation optimized-build "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
-    'scripts/faults.sh simulations'
   takes 10 step crashes 1 build "the state crashes at every point, instead of at every fifth" \
     "QUORATE_ALL_CRASHES=1 $CARGO_TEST --lib state::tests::crashes::"
   optimized_step limits 1 '' "some of the most expensive requests neither end nor stall a node" \

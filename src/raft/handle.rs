@@ -272,11 +272,28 @@ impl<S: StateStore + Clone> RaftHandle<S> {
 
     /// Returns this node's view of itself and of the cluster.
     pub fn status(&self) -> Status {
+        self.status_by(&self.core_metrics())
+    }
+
+    /// Returns the status and the health for the same role, term and members.
+    #[doc(hidden)]
+    pub fn status_and_health(&self) -> (Status, Health) {
+        let seen = self.core_metrics();
+        (
+            self.status_by(&seen),
+            overview::health(&self.node.context, &seen),
+        )
+    }
+
+    /// Clones the metrics, because the core has to wait while they are borrowed.
+    fn core_metrics(&self) -> RaftMetrics {
+        self.node.raft.metrics().borrow_watched().clone()
+    }
+
+    fn status_by(&self, metrics: &RaftMetrics) -> Status {
         let node = &self.node;
-        // The metrics are cloned immediately, because the core has to wait while they are borrowed.
-        let metrics = node.raft.metrics().borrow_watched().clone();
         let identity = node.dir.identity();
-        let role = role(&metrics);
+        let role = role(metrics);
         let leads = role == Role::Leader;
         let applied = node.state.applied().log_id.map(|applied| applied.index);
         Status {
@@ -284,13 +301,13 @@ impl<S: StateStore + Clone> RaftHandle<S> {
             cluster_id: identity.cluster_id,
             epoch: epoch(&metrics.membership_config),
             role,
-            leader: leader(&metrics),
+            leader: leader(metrics),
             term: metrics.current_term,
             last_log_index: metrics.last_log_index,
             committed_index: metrics.local_committed.as_ref().map(|id| id.index),
             applied_index: applied,
             purged_index: metrics.purged.as_ref().map(|id| id.index),
-            quorum_ack_age: quorum_ack_age(&metrics).filter(|_| leads),
+            quorum_ack_age: quorum_ack_age(metrics).filter(|_| leads),
             leading: leads.then(|| {
                 let seen = node.contact.leading(metrics.current_term);
                 seen.unwrap_or_default()
@@ -301,7 +318,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
                 node.contact.get()
             },
             recovered: *node.recovered.borrow(),
-            members: node.members_in(&metrics),
+            members: node.members_in(metrics),
             clock_disputes: node.health.clocks.disputes(),
             receiving: node.snapshots.transfers().receiving(),
             changing: metrics.membership_config.get_joint_config().len() > 1,
@@ -328,8 +345,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     /// Returns the problems that this node knows of, by recent progress.
     #[doc(hidden)]
     pub fn health(&self) -> Health {
-        let seen = self.node.raft.metrics().borrow_watched().clone();
-        overview::health(&self.node.context, &seen)
+        overview::health(&self.node.context, &self.core_metrics())
     }
 
     /// Sets what this node tells its leader about its settings. Only the first call has an effect.
@@ -559,6 +575,10 @@ impl<S: StateStore + Clone> Node<S> {
         self.check_runs().map_err(WriteError::NotReady)?;
         let server = self.server.borrow_watched();
         if server.state == ServerState::Leader {
+            // The entry would reach no follower, and its outcome would be unknown.
+            if self.health.silence.has_resigned(server.vote.leader_id.term) {
+                return Err(WriteError::NotLeader(None));
+            }
             return Ok(());
         }
         if server.membership_config.log_id().is_none() {

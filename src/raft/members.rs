@@ -30,6 +30,7 @@ pub mod reports;
 pub mod succession;
 mod successor;
 pub mod trial;
+mod vetting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -52,7 +53,7 @@ use crate::core::{
     RaftStoredMembership, Types, blocking, is_removed, times,
 };
 use crate::health::forwarding::ProbeError;
-use crate::health::{LastContact, PeerContext, contact, overview, quorum_ack_age};
+use crate::health::{LastContact, PeerContext, contact, quorum_ack_age};
 use crate::members::bootstrap::{adopt, check_free, identify};
 use crate::members::leadership_transfer::{HandOver, Reason};
 use crate::members::plan::{Plan, Proposal};
@@ -145,8 +146,13 @@ impl Members {
         let mut metrics = self.raft.metrics();
         loop {
             let seen = metrics.borrow_and_update().clone();
-            let fitness = |id| overview::fitness(&self.context, &seen, id);
-            let planned = plan::plan(&seen, change, fitness);
+            let planning = vetting::plan(&self.context, &self.call, &seen, change);
+            let planned = timeout_at(deadline.into(), planning)
+                .await
+                .unwrap_or_else(|_| {
+                    let why = "the members have not answered the test of their links in time";
+                    Err(MemberError::NotReady(why.to_owned()))
+                });
             match planned {
                 Err(
                     MemberError::QuorumLost(_)
@@ -155,10 +161,13 @@ impl Members {
                 ) => {}
                 decided => return decided,
             }
-            if !matches!(
-                timeout_at(patience.into(), metrics.changed()).await,
-                Ok(Ok(()))
-            ) {
+            // The metrics of a busy leader have always changed during the tests.
+            if now() >= patience
+                || !matches!(
+                    timeout_at(patience.into(), metrics.changed()).await,
+                    Ok(Ok(()))
+                )
+            {
                 return planned;
             }
         }

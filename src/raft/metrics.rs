@@ -35,7 +35,7 @@ impl RaftHandle {
         certificate_left: Option<Duration>,
     ) -> Result<Metrics, Fault> {
         let mut page = Metrics::default();
-        let (status, seen) = (self.status(), self.consistency());
+        let ((status, health), seen) = (self.status_and_health(), self.consistency());
         of_node(&mut page, &status, silence_max);
         let log_bytes_after = |index| self.log_bytes_after(index);
         of_replication(&mut page, &status, silence_max, log_bytes_after);
@@ -49,7 +49,6 @@ impl RaftHandle {
             backups.show(&mut page);
         }
         let unbalanced = self.of_state(&mut page)?;
-        let health = self.health();
         of_health(&mut page, &health, &status);
         let leads = status.role == Role::Leader;
         let alarms = Alarms {

@@ -164,9 +164,9 @@ impl Peer {
     pub(crate) fn refuse(&self, from: u64, lane: &'static str, refusal: Refusal) -> PeerError {
         let Refusal { problem, reason } = refusal;
         match problem {
-            // These refusals are normal. The first two occur after a start of this node, and the last two after the peer has
-            // given up the connection.
-            "gate" | "starting" | "superseded" | "write" => {
+            // These refusals are normal. The first two occur after a start of this node, and the others after the peer has
+            // given up its term or the connection.
+            "gate" | "starting" | "resigned" | "superseded" | "write" => {
                 tracing::debug!(peer = from, "{lane} refused: {reason}")
             }
             // The core of a stopping node ends before its listener does, so such refusals are normal, too.
@@ -243,6 +243,7 @@ impl Peer {
     }
 
     async fn append(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
+        stream::check_not_resigned(&self.context, header)?;
         let append = Append::decode(header, cursor)?;
         check_room(&self.context.health.space, &append)?;
         let request = translate::raft_append(header.vote, append)

@@ -126,7 +126,6 @@ pub async fn start_with(
         call,
         on_fault: faults::abort(),
         started,
-        guards: Guards::ALL,
     };
     let (handle, context) = assemble(parts, |context| net.knowing(&context)).await?;
     tend_database(&handle, options);
@@ -191,24 +190,6 @@ pub struct Parts<S = State> {
     pub on_fault: FaultAction,
     /// Time when the process started, or a later time. The waiting time of the vote gate begins then.
     pub started: Instant,
-    pub guards: Guards,
-}
-
-/// Protections against harmful behavior of openraft, and against the effects of a crash. All of them are enabled, except in tests
-/// that show why they are needed.
-#[derive(Clone, Copy, Debug)]
-pub struct Guards {
-    /// A restarted voter grants no votes for some time. See [`crate::health::vote_gate`].
-    pub vote_gate: bool,
-    /// An entry is applied only once it is on the local disk. See [`crate::store::flush_gate`].
-    pub flush_gate: bool,
-}
-
-impl Guards {
-    pub const ALL: Guards = Guards {
-        vote_gate: true,
-        flush_gate: true,
-    };
 }
 
 /// Assembles a node and starts its core. `network` creates the network that connects the node to its peers.
@@ -473,13 +454,7 @@ fn machine<S: StateStore + Clone>(
     snapshots: Snapshots,
     marks: Marks,
 ) -> StateMachine {
-    let flushed = match parts.guards.flush_gate {
-        true => FlushGate::of(&parts.log),
-        #[cfg(test)]
-        false => FlushGate::off(),
-        #[cfg(not(test))]
-        false => unreachable!("guards are only ever off in tests"),
-    };
+    let flushed = FlushGate::of(&parts.log);
     StateMachine::new(parts.state.clone(), flushed, snapshots, marks)
 }
 
@@ -491,8 +466,7 @@ async fn gate<S>(
     mut log_store: LogStore,
     mut machine: StateMachine,
 ) -> anyhow::Result<Gate> {
-    let is_unguarded = !parts.guards.vote_gate || mutants::on(Mutant::NoVoteGate);
-    if parts.log.state().vote.is_none() || is_unguarded {
+    if parts.log.state().vote.is_none() || mutants::on(Mutant::NoVoteGate) {
         return Ok(Gate::open());
     }
     let membership = StorageHelper::new(&mut log_store, &mut machine)

@@ -266,7 +266,13 @@ fn the_areas_of_the_project_select_their_steps() {
     for page in ["README.md", "docs/tour.md", "docs/clients.md"] {
         assert_eq!(due_after(page), "No step is due.\n", "{page}");
     }
-    let consensus = ["scenarios", "half-failures", "slow-units", "zones"];
+    let consensus = [
+        "scenarios",
+        "half-failures",
+        "slow-units",
+        "zones",
+        "simulation",
+    ];
     assert_eq!(listed(&due_after("src/raft/handle.rs")), consensus);
     assert_eq!(listed(&due_after("Cargo.lock")), steps);
 }

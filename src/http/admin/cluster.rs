@@ -152,10 +152,9 @@ fn view(member: MemberStatus, last: Option<u64>) -> cluster::Member {
 
 /// Converts the status of this node to the type that the API returns.
 fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
-    let status = app.raft.status();
+    let (status, health) = app.raft.status_and_health();
     let voters = status.members.iter().filter(|member| member.voter).count();
     let last = status.last_log_index;
-    let health = app.raft.health();
     ClusterBody {
         cluster_id: status.cluster_id,
         epoch: Some(status.epoch).filter(|epoch| *epoch > 0),

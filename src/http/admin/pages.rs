@@ -10,7 +10,7 @@ use bytes::Bytes;
 use quorate_client::api::schema;
 use quorate_machine::{Fault, entry};
 use quorate_net::tls::NodeTls;
-use quorate_raft::Status;
+use quorate_raft::{Problem, Status};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::path::{HttpMethod, PathItem, PathsBuilder};
@@ -203,17 +203,16 @@ async fn readyz(app: &Shared, call: &ClientRequest) -> Result {
     if excluded.iter().any(|name| name == "leader") {
         excluded.push("progress".to_owned());
     }
-    let status = app.raft.status();
+    let (status, health) = app.raft.status_and_health();
     let counts = |name: &&str| !excluded.iter().any(|excluded| excluded == name);
+    let obstacle = if counts(&SHARED) {
+        health.obstacle
+    } else {
+        health.unshared_obstacle
+    };
     let mut checks = vec![("core", status.fault.clone())];
     for name in OPTIONAL.into_iter().filter(counts) {
-        let why = if name == "progress" && !counts(&SHARED) {
-            let problem = app.raft.health().unshared_obstacle;
-            problem.map(|problem| problem.to_string())
-        } else {
-            unready(name, app, &status)
-        };
-        checks.push((name, why));
+        checks.push((name, unready(name, app, &status, obstacle)));
     }
     Ok(lines(&checks))
 }
@@ -237,7 +236,7 @@ fn excluded(params: &mut Params<'_>) -> Vec<String> {
 }
 
 /// Runs one of the [`OPTIONAL`] checks. Returns the reason if the check fails.
-fn unready(check: &str, app: &App, status: &Status) -> Option<String> {
+fn unready(check: &str, app: &App, status: &Status, obstacle: Option<Problem>) -> Option<String> {
     let (fails, why) = match check {
         "serving" => (app.phase() > Phase::Serving, "this node is stopping"),
         "member" => return not_a_member(app, status),
@@ -246,7 +245,7 @@ fn unready(check: &str, app: &App, status: &Status) -> Option<String> {
             "this node has not yet applied all entries that were committed before its start",
         ),
         "leader" => return status.leader_missing(app.silence_max),
-        "progress" => return app.obstacle(),
+        "progress" => return obstacle.map(|problem| problem.to_string()),
         _ => unreachable!("only listed checks are requested"),
     };
     fails.then(|| why.to_owned())

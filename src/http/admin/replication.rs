@@ -56,14 +56,14 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
     let mut params = call.params(&["timeout"]);
     call.timeout(&mut params);
     params.problems.finish()?;
-    let status = app.raft.status();
+    let (status, health) = app.raft.status_and_health();
     if status.role != Role::Leader {
         return Err(ApiError::not_leader(status.leader));
     }
     let (raft, silence_max) = (app.raft.clone(), app.silence_max);
     // `log_bytes_after` reads the sizes of log files, so it may wait for the disk.
     blocking(move || {
-        let (index, health) = (raft.view().index(), raft.health());
+        let index = raft.view().index();
         let members = status.members.iter().map(|member| {
             let bytes = raft.log_bytes_after(member.matched);
             member_lag((&status, &health), member, bytes, silence_max)

@@ -14,6 +14,7 @@
 //! | [`forming_max`] | 10 leases and 1 s | the first election of a cluster |
 //! | [`trial`] | 0.5 leases | a voter tests its connections to the others |
 //! | [`abstention`] | 3 leases | a node with a problem lets the others stand first |
+//! | [`resignation`] | 5 leases | a leader that cannot hand over lets the others elect |
 //!
 //! The times that judge progress are multiples of the shortest election timeout. By default, each of
 //! them leaves enough time to replace the leader within 5 s.
@@ -27,7 +28,7 @@
 //! | [`vote`] | 4 | a voter saves its vote and answers |
 //! | [`probe_every`] | 4 | an idle node tests its disk |
 //! | [`stall`] | 4 | commits, replication or forwarding count as stalled, and a member as catching up |
-//! | [`apply_stall`] | 6 | the state counts as stalled |
+//! | [`apply_stall`] | 6 | the state counts as stalled; that of a new leader after half of this time |
 //! | [`probation`] | 20 | a preferred voter must be healthy before it leads again |
 //! | [`rest`] | 120 | a leader that has failed is the last choice |
 
@@ -140,6 +141,11 @@ pub fn apply_stall(options: &Options) -> Duration {
 /// after at most two leases.
 pub fn abstention(options: &Options) -> Duration {
     lease(options) * 3
+}
+
+/// Returns how long a leader is silent after it has resigned. The voter with the longest log may abstain at first.
+pub fn resignation(options: &Options) -> Duration {
+    abstention(options) + silence_max(options)
 }
 
 /// Returns the time limit of a request for a vote. The voter must write to its disk, which may be slow without hanging.

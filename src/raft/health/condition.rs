@@ -43,8 +43,10 @@ pub struct Facts {
 
     /// Until then, this node leaves the leadership to others, because it has failed as the leader.
     pub rests_until: Option<Instant>,
-    /// Set if this node has no leader, and has failed its last [trial](crate::members::trial).
+    /// Set if this node has no leader, and has just failed a [trial](crate::members::trial).
     pub has_failed_trial: bool,
+    /// When this node last knew a leader with a majority.
+    pub led_at: Option<Instant>,
     /// The last time when the other voters had no occasion to win an election: there was a leader, or no majority.
     pub vacant_since: Option<Instant>,
     /// The vote of this node while its election is open, and when it was given.
@@ -53,6 +55,8 @@ pub struct Facts {
     pub failed_leaders: Option<(u32, Instant)>,
     /// The term for which an operator has chosen this node as the leader.
     pub chosen_for: Option<u64>,
+    /// The newest leader that has resigned.
+    pub resigned: Option<Resigned>,
     /// The last report of a leader.
     pub of_leader: Option<FromLeader>,
 
@@ -70,6 +74,14 @@ pub struct FromLeader {
     pub leader: u64,
     pub received: Instant,
     pub report: LeaderReport,
+}
+
+/// A leader that is silent `until` that time. Reports can overtake each other, so the order tells which one is the newest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Resigned {
+    pub term: u64,
+    pub leader: u64,
+    pub until: Instant,
 }
 
 pub struct FromMember {
@@ -101,8 +113,39 @@ impl Facts {
             || self.apply_delay.get() > times::apply_stall(options) / 2
     }
 
+    /// Returns how long after the last leader the other voters get the first chance, if this node is a poor choice. A present
+    /// problem weighs more than an earlier one.
+    pub fn abstention(&self, options: &Options) -> Option<Duration> {
+        let (longest, lease) = (times::abstention(options), times::lease(options));
+        let is_stalled = self.causes.iter().any(|cause| cause.is_stall());
+        if is_stalled || self.has_failed_trial || self.is_slow(options) {
+            return Some(longest);
+        }
+        // After a leader has made way, the other voters do not wait for their election timeouts.
+        let is_early = self
+            .failed_leaders
+            .is_some_and(|(count, at)| count > 1 && now() - at < longest);
+        let relief = if is_early { lease * 3 / 2 } else { lease / 2 };
+        self.is_resting().then(|| longest - relief)
+    }
+
     pub fn is_resting(&self) -> bool {
         self.rests_until.is_some_and(|until| now() < until)
+    }
+
+    /// Returns whether the leader with this `vote` wants the others to elect.
+    pub fn has_resigned(&self, vote: Vote) -> bool {
+        self.resigned
+            .is_some_and(|of| (of.term, of.leader) == (vote.term, vote.node) && now() < of.until)
+    }
+
+    /// Returns whether member `id` has reported a later term than `term`.
+    pub fn is_beyond(&self, id: u64, term: u64) -> bool {
+        let report = self
+            .of_members
+            .get(&id)
+            .and_then(|of| of.candidacy.report.as_ref());
+        report.is_some_and(|report| report.term > term)
     }
 
     /// Returns whether the client listener of node `id` has failed for a while.

@@ -37,11 +37,12 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, ServerState};
 use parking_lot::Mutex;
-use quorate_storage::{now, pulse};
+use quorate_storage::{millis, now, pulse};
 
 use crate::core::{Member, Options, RaftMetrics, Role, is_quorum, times};
 use crate::health::condition::Condition;
 use crate::store::Raft;
+use crate::wire::Resignation;
 
 /// Time of the last contact with a leader, and time when this node itself became the leader. Clones share them.
 #[derive(Clone, Default)]
@@ -194,21 +195,31 @@ impl Silence {
 
     /// Silences this node as the leader of `term` for long enough that the others can elect another one.
     pub fn resign(&self, term: u64, options: &Options) {
-        // The voter with the longest log may abstain at first.
-        let until = now() + times::abstention(options) + times::silence_max(options);
+        let until = now() + times::resignation(options);
         *self.resigned.lock() = Some((term, until));
         self.is_on.store(true, Ordering::Relaxed);
     }
 
-    /// Returns the term whose leadership this node has given up, while it is silent for that reason.
-    pub fn resigned_term(&self) -> Option<u64> {
-        let resigned = *self.resigned.lock();
-        resigned.and_then(|(term, until)| (now() < until).then_some(term))
+    /// Returns the resignation of this node, while it is silent for that reason.
+    pub fn resignation(&self) -> Option<Resignation> {
+        let (term, until) = (*self.resigned.lock())?;
+        let remaining_ms = millis(until.checked_duration_since(now())?);
+        Some(Resignation { term, remaining_ms })
     }
 
     /// Returns whether this node is silent because it has given up the leadership of `term`.
     pub fn has_resigned(&self, term: u64) -> bool {
-        self.resigned_term() == Some(term)
+        // Each write asks, so a working leader takes no lock.
+        self.is_on() && self.resignation().is_some_and(|of| of.term == term)
+    }
+
+    /// Returns whether a resignation has just ended. The others have had their chance, so no further silence follows.
+    fn has_just_resumed(&self, options: &Options) -> bool {
+        let ago = self
+            .resigned
+            .lock()
+            .and_then(|(_, until)| now().checked_duration_since(until));
+        ago.is_some_and(|ago| ago < options.quorum_loss_probe)
     }
 
     /// Sets the value for the node with the core `raft`, for as long as the node runs. `contact` provides the time since the node
@@ -228,10 +239,13 @@ impl Silence {
             let is_prompt = |id| id == seen.id || condition.lock().is_prompt(id, &options);
             let is_silent = match phase {
                 Phase::Confirmed => false,
-                Phase::Silent => true,
-                Phase::Trying => !is_quorum(seen.membership_config.get_joint_config(), is_prompt),
+                Phase::Silent if !self.has_just_resumed(&options) => true,
+                Phase::Silent | Phase::Trying => {
+                    !is_quorum(seen.membership_config.get_joint_config(), is_prompt)
+                }
             };
-            let has_resigned = self.has_resigned(seen.vote.leader_id.term);
+            let resigned_term = self.resignation().map(|of| of.term);
+            let has_resigned = resigned_term == Some(seen.vote.leader_id.term);
             self.is_on
                 .store(is_silent || has_resigned, Ordering::Relaxed);
         }

@@ -1,7 +1,7 @@
 //! Data that the consensus core and the network code of one node share. It includes the health data (wall clock and disk level) that
 //! nodes exchange: each response to a peer contains the health data of the answering node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -18,8 +18,9 @@ use crate::health::{BootHistory, Clocks, Condition, Gate, QuorumAcks, Silence, S
 use crate::store::{Marks, Raft, Snapshots};
 use crate::wire::{Readiness, ResponseMeta, Support};
 
-/// Function that makes a [trial](crate::members::trial) for the leader with the given id.
-pub type TrialOnRequest = Box<dyn Fn(u64) -> BoxFuture<'static, Support> + Send + Sync>;
+/// Function that makes a [trial](crate::members::trial) for the leader with the given id and sets of voters.
+pub type TrialOnRequest =
+    Box<dyn Fn(u64, Vec<BTreeSet<u64>>) -> BoxFuture<'static, Support> + Send + Sync>;
 
 /// Data that the core, the handle, the outgoing network and the peer listener of one node share.
 pub struct PeerContext {
@@ -76,19 +77,21 @@ impl PeerContext {
     /// Returns whether this node must not stand for election now.
     pub fn abstains(&self) -> bool {
         let facts = self.health.condition.lock();
-        let is_poor_choice = facts.is_resting()
-            || facts.has_failed_trial
-            || facts.causes.contains(&Cause::ApplyStalls)
-            || self.stopping.load(Ordering::SeqCst);
-        let others_may_win = facts
+        let abstention = if self.stopping.load(Ordering::SeqCst) {
+            Some(times::abstention(&self.options))
+        } else {
+            facts.abstention(&self.options)
+        };
+        let others_go_first = facts
             .vacant_since
-            .is_some_and(|since| now() - since < times::abstention(&self.options));
+            .zip(abstention)
+            .is_some_and(|(since, length)| now() - since < length);
         // On slow disks, each election would otherwise be interrupted by the next.
         let is_voting = facts
             .open_vote
             .is_some_and(|(_, at)| now() - at < times::election(facts.disk_delay.get()));
         // A poor leader is better than none. A node whose disk hangs could not even save its own vote.
-        facts.causes.contains(&Cause::DiskHangs) || is_voting || (is_poor_choice && others_may_win)
+        facts.causes.contains(&Cause::DiskHangs) || is_voting || others_go_first
     }
 
     /// Checks whether this node may help to transfer leadership to node `target`, which can be this node.

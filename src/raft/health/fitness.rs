@@ -31,6 +31,8 @@ pub enum Fitness {
     Silent,
     /// The member answers, but does not store or apply entries.
     Impaired(Cause),
+    /// The member has failed the test of its link and its disk before a change of the members.
+    TooSlow,
     /// The member makes progress, but a commit would have to wait for it.
     CatchesUp,
     /// The member counts for a majority, but would need too long to take over.
@@ -90,11 +92,22 @@ impl Fitness {
         self >= Fitness::CatchesUp
     }
 
+    /// Returns whether the network carries the entries of the leader to the member.
+    pub fn is_linked(self) -> bool {
+        !matches!(
+            self,
+            Fitness::Silent | Fitness::Impaired(Cause::ReplicationStalls)
+        )
+    }
+
     /// Describes member `node`.
     pub fn describe(self, node: u64) -> String {
         match self {
             Fitness::Silent => format!("node {node} has not answered recently"),
             Fitness::Impaired(cause) => Problem { node, cause }.to_string(),
+            Fitness::TooSlow => {
+                format!("node {node} has a slow disk, or does not answer a large message in time")
+            }
             Fitness::CatchesUp => format!("node {node} is still catching up"),
             Fitness::Follows => format!("node {node} lacks the newest log entries"),
             Fitness::Current => format!("node {node} is up to date"),

@@ -100,10 +100,17 @@ impl ProgressWatch {
         let (stall, passed) = (times::stall(options), options.heartbeat);
         let mut causes: BTreeSet<Cause> = health.space.room().cause().into_iter().collect();
         let committed = seen.local_committed.map(|id| id.index);
-        let applied = self.applied.borrow().map(|id| id.index);
+        let last_applied = *self.applied.borrow();
+        let applied = last_applied.map(|id| id.index);
+        // The writes that wait for a new leader have already waited for its election.
+        let is_new_leader = seen.state == ServerState::Leader
+            && last_applied.is_none_or(|id| id.term < seen.current_term);
+        let apply_max = times::apply_stall(options) / if is_new_leader { 2 } else { 1 };
         let incoming = snapshots.transfers().receiving();
+        // An entry that is not yet in the log of this node waits for the disk, and not for the state.
+        let flushed = self.context.log.flushed().borrow().map(|id| id.index);
         // The installation of a snapshot has no steps that could be measured.
-        let is_applying = committed > applied && incoming.is_none();
+        let is_applying = committed.min(flushed) > applied && incoming.is_none();
         let unapplied = stalls.apply.observe(applied, is_applying, passed);
         // The sender counts the bytes in its buffers as sent, so only the receiver sees that the last ones are missing.
         let (done, total) = incoming.map_or((0, 0), |snapshot| (snapshot.done, snapshot.total));
@@ -111,15 +118,19 @@ impl ProgressWatch {
         // The state and a snapshot wait for the disk, so a disk that hangs explains all of them.
         if disk_delay > times::flush_hang(options) {
             causes.insert(Cause::DiskHangs);
-        } else if unapplied > times::apply_stall(options) {
+        } else if unapplied > apply_max {
             causes.insert(Cause::ApplyStalls);
         } else if unreceived >= stall {
             causes.insert(Cause::ReplicationStalls);
         }
         let uncommitted = self.measure_commit(stalls, seen);
+        let last_write = self.context.log.last_write_duration();
         let (mut facts, now) = (health.condition.lock(), now());
         facts.uncommitted = uncommitted;
-        facts.disk_delay.note(disk_delay, now, stall);
+        // A pause between two writes does not show that the disk has become faster. The last write raises no delay, because it
+        // may include a suspension of the process.
+        let unrefuted = last_write.min(facts.disk_delay.get());
+        facts.disk_delay.note(disk_delay.max(unrefuted), now, stall);
         facts.apply_delay.note(unapplied, now, stall);
         facts.appended.note(seen.last_log_index, now, stall);
         facts.committed.note(committed, now, stall);
@@ -199,13 +210,21 @@ impl ProgressWatch {
 
     fn is_commit_stalled(&self, seen: &RaftMetrics) -> bool {
         let (condition, options) = (&self.context.health.condition, &self.context.options);
+        // A leader that has resigned commits nothing, so no probe may pass.
+        if self.context.health.silence.has_resigned(seen.current_term) {
+            return true;
+        }
         let configs = seen.membership_config.get_joint_config();
         // Without any contact, the majority is missing, which has its own checks.
         let has_contact = |id| id == seen.id || condition.lock().of_member(id, options).is_some();
         // A commit can wait long for a voter that receives a snapshot. Another leader would begin that snapshot again.
         let advances = |id| {
             let fitness = overview::fitness(&self.context, seen, id);
-            fitness.counts() || (fitness.advances() && !mutants::on(Mutant::SnapshotIsStall))
+            if fitness.counts() {
+                // A heartbeat that gets through now and then is no progress.
+                return contact::matched(seen, id).is_some();
+            }
+            fitness.advances() && !mutants::on(Mutant::SnapshotIsStall)
         };
         let uncommitted = condition.lock().uncommitted;
         uncommitted >= times::stall(options)
@@ -250,6 +269,7 @@ impl ProgressWatch {
         let last_leader = self.last_leader(seen);
         let open_vote = self.context.log.state().vote.filter(|vote| !vote.committed);
         let mut facts = self.context.health.condition.lock();
+        facts.led_at = facts.led_at.max(last_leader);
         facts.vacant_since = facts.vacant_since.max(last_leader);
         if facts.open_vote.map(|(vote, _)| vote) != open_vote {
             facts.open_vote = open_vote.map(|vote| (vote, now()));

@@ -1,9 +1,10 @@
-//! Starts an election as soon as the lease has ended, if the leader refuses connections.
+//! Starts an election as soon as the lease has ended, if the leader refuses connections or has made way.
 //!
 //! The core waits for the lease and then for a random election timeout. Only the lease is needed
 //! for safety. The timeout gives a slow leader more time, and keeps the voters from standing at the
 //! same moment. The machine of a slow or suspended leader still accepts connections, but that of a
-//! dead process refuses them. In that case, the voters skip the timeout and stand in turns.
+//! dead process refuses them. In that case, the voters skip the timeout and stand in turns. They do
+//! the same if the leader has announced its failure.
 //!
 //! A refused connection proves nothing, because a firewall or a proxy can cause it, too. This task
 //! therefore only starts the pre-vote that the core would start later, under the same conditions.
@@ -17,7 +18,7 @@ use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
 use openraft::type_config::alias::InstantOf;
-use quorate_storage::pulse;
+use quorate_storage::{now, pulse};
 use tokio::time::{sleep, timeout};
 
 use crate::core::{Member, Options, Types, times};
@@ -99,7 +100,7 @@ impl EarlyElection {
         reading.await
     }
 
-    /// Waits for each turn of this node after `lease`, and stands if the leader seems dead. Returns
+    /// Waits for each turn of this node after `lease`, and stands if the leader seems gone. Returns
     /// early if the leader has renewed the lease, or if this node has voted since.
     async fn take_turns(&self, lease: &GrantedLease) -> Result<(), Fatal<Types>> {
         let me = self.context.dir.identity().node_id;
@@ -110,13 +111,13 @@ impl EarlyElection {
             }
             // While this node tries to connect, it may vote for a candidate. It must not compete
             // with that candidate, so the lease is compared again.
-            if self.seems_dead(lease).await
+            if (self.has_made_way(lease) || self.seems_dead(lease).await)
                 && self.may_stand().await?
                 && self.is_latest(lease).await?
             {
                 tracing::info!(
                     leader = lease.leader,
-                    "the leader refuses connections, so this node asks for votes"
+                    "the leader refuses connections or has made way, so this node asks for votes"
                 );
                 let with_pre_vote = true;
                 self.raft.trigger().elect(with_pre_vote).await?;
@@ -127,6 +128,13 @@ impl EarlyElection {
 
     async fn is_latest(&self, lease: &GrantedLease) -> Result<bool, Fatal<Types>> {
         Ok(self.lease().await?.as_ref() == Some(lease))
+    }
+
+    /// Returns whether the leader has announced its failure at about the time of its last message, or later.
+    fn has_made_way(&self, lease: &GrantedLease) -> bool {
+        let failed = self.context.health.condition.lock().failed_leaders;
+        let age_max = lease.renewed.elapsed() + times::lease(&self.context.options);
+        failed.is_some_and(|(_, at)| now() - at < age_max)
     }
 
     /// Returns whether a new connection to the leader fails at once. A proxy in front of a dead

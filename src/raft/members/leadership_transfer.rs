@@ -33,13 +33,15 @@ use crate::network::unary::{CallError, UnaryCall};
 use crate::store::Raft;
 use crate::wire::{Candidacy, LeaderReport, MemberReport, Readiness};
 
-/// How a leader with a problem has made way.
+/// The result of the attempt of a leader to make way.
 #[derive(Clone, Copy, Debug)]
 pub enum Escape {
     /// This node leads now.
     HandedOver(u64),
     /// No voter has the whole log, so the leader is silent until the others have elected one.
     Resigned,
+    /// The problem has ended while the voters were asked, so the leader stays.
+    Recovered,
 }
 
 /// Handle for leadership transfers. Clones share its state.
@@ -118,6 +120,9 @@ impl HandOver {
         let (health, options) = (&self.context.health, &self.context.options);
         let _running = self.take_turn(now() + times::abstention(options)).await?;
         let (poll, seen) = self.ask_voters(Reason::Failure(cause), None).await?;
+        if !self.still_has(cause) {
+            return Ok(Escape::Recovered);
+        }
         let lacks_space = matches!(cause, Cause::DiskLow | Cause::DiskFull);
         let target = match poll.choose(&seen, None, self.waits) {
             Ok(target) => Some(target),
@@ -143,6 +148,19 @@ impl HandOver {
         let deadline = now() + times::abstention(options);
         let moved = self.move_to(target, seen.current_term, deadline).await?;
         Ok(Escape::HandedOver(moved.leader))
+    }
+
+    fn still_has(&self, cause: Cause) -> bool {
+        let PeerContext {
+            health,
+            log,
+            options,
+            ..
+        } = &*self.context;
+        // A slow disk counts as hanging only towards the end of each write.
+        let is_disk_slow = log.last_write_duration() > times::flush_hang(options);
+        health.condition.lock().causes.contains(&cause)
+            || (cause == Cause::DiskHangs && is_disk_slow)
     }
 
     async fn take_turn(&self, deadline: Instant) -> Result<MutexGuard<'_, ()>, MemberError> {
@@ -321,18 +339,28 @@ impl HandOver {
     fn is_worth_asking(&self, seen: &Metrics, id: u64, reason: Reason) -> bool {
         let facts = self.context.health.condition.lock();
         let has_reported = facts.of_member(id, &self.context.options).is_some();
-        contact::last_response(seen, id).is_none_or(|ago| ago < self.waits.lease)
+        // A leader that has had the time to stall has also had the time to hear from each voter.
+        let may_be_new = !matches!(reason, Reason::Failure(cause) if cause.is_stall());
+        contact::last_response(seen, id).map_or(may_be_new, |ago| ago < self.waits.lease)
             || (has_reported && matches!(reason, Reason::Failure(_)))
     }
 
     async fn ask(&self, id: u64, member: &Member, reason: Reason) -> Voter {
+        let members = self
+            .raft
+            .metrics()
+            .borrow_watched()
+            .membership_config
+            .clone();
         let report = LeaderReport {
             wants_disk_test: reason == Reason::Failure(Cause::DiskHangs),
-            wants_trial: reason.needs_trial(),
+            trial_among: reason
+                .needs_trial()
+                .then(|| members.get_joint_config().clone()),
             ..self.reporter.report_for(id)
         };
         let mut limit = self.waits.lease / 2;
-        if report.wants_trial {
+        if reason.needs_trial() {
             limit += times::trial(&self.context.options);
         }
         let ability = match self.reporter.exchange((id, member), &report, limit).await {
@@ -352,6 +380,9 @@ impl HandOver {
         let (context, seen) = (&self.context, self.raft.metrics().borrow_watched().clone());
         let member = overview::observe(context, &seen, id);
         let configs = seen.membership_config.get_joint_config();
+        let voters = BTreeSet::from_iter(seen.membership_config.voter_ids());
+        let is_linked = |id: &&u64| overview::fitness(context, &seen, **id).is_linked();
+        let linked_voters = voters.iter().filter(is_linked).count();
         let has_room = context.health.space.room() == DiskLevel::Enough;
         let facts = context.health.condition.lock();
         let is_reached = match &report.support {
@@ -368,6 +399,7 @@ impl HandOver {
         let leader = Leader {
             reason,
             has_room,
+            linked_voters,
             delay: facts
                 .delay()
                 .max(facts.uncommitted / times::WRITES_PER_ENTRY),

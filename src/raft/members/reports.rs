@@ -34,7 +34,7 @@ impl Reporter {
             causes: facts.causes.iter().copied().collect(),
             lacks_entries: of_member.contains(&Cause::ReplicationStalls),
             delay_ms: millis(facts.delay()),
-            resigned_term: self.context.health.silence.resigned_term(),
+            resignation: self.context.health.silence.resignation(),
             ..LeaderReport::default()
         }
     }

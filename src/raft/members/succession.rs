@@ -20,6 +20,7 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{now, pulse};
 
 use crate::core::{Cause, RaftMetrics, times};
+use crate::health::fitness::is_clearly_faster;
 use crate::health::{PeerContext, overview};
 use crate::members::leadership_transfer::{Escape, HandOver, Reason};
 use crate::store::Raft;
@@ -159,6 +160,7 @@ impl Succession {
             Ok(Escape::Resigned) => {
                 tracing::warn!("this node {problem}, so it lets the others elect another leader");
             }
+            Ok(Escape::Recovered) => {}
             Err(why) => {
                 if trouble.logged.replace(cause) != Some(cause) {
                     tracing::warn!("cannot transfer leadership: {why}");
@@ -175,10 +177,14 @@ impl Succession {
         let facts = self.context.health.condition.lock();
         let heard = facts.of_member(id, options)?;
         let report = heard.report.as_ref()?;
+        let delay = Duration::from_millis(report.delay_ms.unwrap_or(0));
+        let is_slower =
+            delay > times::successor_disk(options) && is_clearly_faster(facts.delay(), delay);
         let is_flawless = member.judge(options).counts()
             && member.causes.is_empty()
             && heard.readiness == Readiness::Ready
             && !report.is_slow
+            && !is_slower
             && !report.is_resting;
         is_flawless.then_some(report.profile.priority)
     }

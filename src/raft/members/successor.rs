@@ -90,6 +90,8 @@ pub struct Leader {
     pub reason: Reason,
     /// Whether its disk has enough free space.
     pub has_room: bool,
+    /// The number of voters that its entries reach, itself included.
+    pub linked_voters: usize,
     /// How long one step of its disk, its state or its commit has lately taken.
     pub delay: Duration,
     /// See [`crate::core::times::successor_disk`].
@@ -122,14 +124,18 @@ pub fn judge(candidate: Candidate<'_>, leader: Leader) -> Ability {
         Fitness::Impaired(Cause::DiskHangs) => return Ability::Unable(fitness.describe(node)),
         // The leader itself can be the cause of this one.
         Fitness::Impaired(Cause::ReplicationStalls) => {}
-        Fitness::Impaired(_) => return Ability::Unfit(fitness.describe(node)),
+        Fitness::Impaired(_) | Fitness::TooSlow => return Ability::Unfit(fitness.describe(node)),
         Fitness::Silent | Fitness::CatchesUp | Fitness::Follows | Fitness::Current => {}
     }
+    let support = report.support.as_ref();
+    let reaches_more = support.is_some_and(|of| of.voters.len() > leader.linked_voters);
     // A successor with the problem of its leader would hand the leadership back.
     let (needs_room, must_be_reached) = match leader.reason {
         Reason::Leaving => (false, false),
         Reason::Request => (leader.has_room, false),
-        Reason::Priority | Reason::Failure(Cause::Unreachable) => (true, true),
+        Reason::Priority => (true, true),
+        // A voter that this leader cannot use may be the only one that clients reach.
+        Reason::Failure(Cause::Unreachable) => (true, !reaches_more),
         Reason::Failure(cause) => (cause == Cause::DiskLow, false),
     };
     let has_room = !causes.contains(&Cause::DiskLow);
@@ -142,6 +148,10 @@ pub fn judge(candidate: Candidate<'_>, leader: Leader) -> Ability {
     let is_stalled = matches!(leader.reason, Reason::Failure(cause) if cause.is_stall());
     if is_stalled && !is_faster(report, leader.delay) {
         return Ability::Unfit(format!("node {node} is slow, too"));
+    }
+    // Under a leader that works, this voter catches up. Without one, it would lose the election, and its snapshot.
+    if leader.reason == Reason::Failure(Cause::Unreachable) && fitness == Fitness::CatchesUp {
+        return Ability::Unfit(fitness.describe(node));
     }
     // A priority is not worth a transfer that may fail.
     let disk_delay = Duration::from_millis(report.disk_delay_ms);
@@ -236,11 +246,14 @@ impl Poll {
         })
     }
 
-    /// Returns whether a majority without the leader could elect a better one. That one may lack entries of this leader.
+    /// Returns whether a majority without the leader could elect and follow a better one. That one may lack entries of this leader.
     pub fn can_others_elect(&self, seen: &Metrics) -> bool {
         let configs = seen.membership_config.get_joint_config();
         self.voters.values().any(|voter| {
-            let supporters = self.supporters(voter, seen.id);
+            let mut supporters = self.supporters(voter, seen.id);
+            if let Some(support) = &voter.support {
+                supporters.retain(|id| !support.late.contains(id));
+            }
             matches!(voter.ability, Ability::Able(_) | Ability::Behind(_))
                 && is_quorum(configs, |id| id != seen.id && supporters.contains(&id))
         })

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use openraft::Instant as _;
@@ -38,11 +39,11 @@ impl Trial {
     /// so a strong reference would never release it.
     pub fn on_request(&self) -> TrialOnRequest {
         let (context, call) = (Arc::downgrade(&self.context), self.call.clone());
-        Box::new(move |leader| {
+        Box::new(move |leader, voter_sets| {
             let (context, call) = (context.upgrade(), call.clone());
             let making = async move {
                 match context {
-                    Some(context) => Trial { context, call }.make(Some(leader)).await,
+                    Some(context) => Trial { context, call }.make(Some(leader), voter_sets).await,
                     None => Support::default(),
                 }
             };
@@ -50,23 +51,51 @@ impl Trial {
         })
     }
 
-    /// Makes trials whenever this voter has no leader, for as long as the node runs.
+    /// Runs as long as the node. Neither task may wait for the timeouts of the other.
     pub async fn run(self, raft: Raft) {
+        join(self.repeat(&raft), self.watch_vacancy(&raft)).await;
+    }
+
+    /// Makes trials whenever this voter has no leader.
+    async fn repeat(&self, raft: &Raft) {
         let (condition, options) = (&self.context.health.condition, &self.context.options);
+        // A link at its limit passes a trial now and then, so a single pass does not make up for a failure.
+        let mut has_last_failed = false;
         loop {
             pulse(options.heartbeat).await;
-            if !self.may_be_needed(&raft) || mutants::on(Mutant::NoTrial) {
+            if !self.may_be_needed(raft) || mutants::on(Mutant::NoTrial) {
+                has_last_failed = false;
                 condition.lock().has_failed_trial = false;
                 continue;
             }
-            let (support, members) = (self.make(None).await, self.members());
-            let has_passed = suffices(&support, &members, None);
-            condition.lock().has_failed_trial = !has_passed;
-            // The time without a majority does not count, because no better voter could win then.
-            if !has_passed && !self.has_majority(&members).await {
-                let mut facts = condition.lock();
-                facts.vacant_since = facts.vacant_since.max(Some(now()));
+            let support = self.make(None, Vec::new()).await;
+            let has_failed = !suffices(&support, self.members().get_joint_config(), None);
+            let is_doubtful = has_failed || has_last_failed;
+            condition.lock().has_failed_trial = is_doubtful;
+            has_last_failed = has_failed;
+            // A voter can be cut off from its leader for long, and each trial costs the others a connection.
+            if !is_doubtful {
+                pulse(times::trial(options)).await;
             }
+        }
+    }
+
+    /// Prolongs the abstention of this voter while no majority is free to vote, because no better voter could win then.
+    async fn watch_vacancy(&self, raft: &Raft) {
+        let (condition, options) = (&self.context.health.condition, &self.context.options);
+        let mut was_blocked = false;
+        loop {
+            pulse(options.heartbeat).await;
+            let is_poor_choice = condition.lock().abstention(options).is_some();
+            let is_blocked =
+                is_poor_choice && self.may_be_needed(raft) && !self.is_majority_free().await;
+            if is_blocked || was_blocked {
+                // An abstention begins with the lease of the last leader, which a free majority has behind it.
+                let since = now().checked_sub(times::lease(options));
+                let mut facts = condition.lock();
+                facts.vacant_since = facts.vacant_since.max(since);
+            }
+            was_blocked = is_blocked;
         }
     }
 
@@ -81,25 +110,33 @@ impl Trial {
             && seen.membership_config.voter_ids().any(|id| id == seen.id)
     }
 
-    /// Makes one trial. It ends early once the support suffices without the `leader`, which may have to fall silent.
-    async fn make(&self, leader: Option<u64>) -> Support {
+    /// Makes one trial. It ends early once the support suffices without the `leader`, which may have to fall silent. It must
+    /// suffice for the voters that this node knows, and for the leader's `voter_sets`.
+    async fn make(&self, leader: Option<u64>, mut voter_sets: Vec<BTreeSet<u64>>) -> Support {
         let (me, members) = (self.context.dir.identity().node_id, self.members());
+        voter_sets.extend_from_slice(members.get_joint_config());
         let request = LeaderReport {
             trial_padding: Some(padding()),
             ..LeaderReport::default()
         };
         let (body, limit) = (request.encode(), times::trial(&self.context.options));
-        let mut responses = self.ask_voters(&members, &body, limit);
+        let mut responses = self.ask_voters(&members, &voter_sets, &body, limit);
         let mut support = Support {
             voters: BTreeSet::from([me]),
+            late: BTreeSet::new(),
             forwarders: BTreeSet::from([me]),
         };
-        while !suffices(&support, &members, leader)
+        let began = now();
+        while !suffices(&support, &voter_sets, leader)
             && let Some((id, response)) = responses.next().await
         {
             let Some(report) = response else { continue };
             if !report.causes.contains(&Cause::DiskHangs) {
                 support.voters.insert(id);
+            }
+            let round_trip = (now() - began).saturating_sub(Duration::from_millis(report.probe_ms));
+            if round_trip > self.context.options.heartbeat {
+                support.late.insert(id);
             }
             if !report.cannot_forward {
                 support.forwarders.insert(id);
@@ -109,12 +146,22 @@ impl Trial {
     }
 
     /// Returns whether a majority could vote for this node. The request is small, and has more time than a pre-vote.
-    async fn has_majority(&self, members: &RaftStoredMembership) -> bool {
-        let mut responses = self.ask_voters(members, &[], times::lease(&self.context.options));
+    async fn is_majority_free(&self) -> bool {
+        let request = LeaderReport {
+            seeks_leader: true,
+            ..LeaderReport::default()
+        };
+        let (members, body) = (self.members(), request.encode());
+        let (voter_sets, limit) = (
+            members.get_joint_config(),
+            times::lease(&self.context.options),
+        );
+        let mut responses = self.ask_voters(&members, voter_sets, &body, limit);
         let mut voters = BTreeSet::from([self.context.dir.identity().node_id]);
-        while !is_quorum(members.get_joint_config(), |id| voters.contains(&id)) {
+        while !is_quorum(voter_sets, |id| voters.contains(&id)) {
             match responses.next().await {
-                Some((id, response)) => voters.extend(response.map(|_| id)),
+                Some((id, Some(report))) if !report.has_leader => drop(voters.insert(id)),
+                Some(_) => {}
                 None => return false,
             }
         }
@@ -125,17 +172,15 @@ impl Trial {
     fn ask_voters(
         &self,
         members: &RaftStoredMembership,
+        voter_sets: &[BTreeSet<u64>],
         body: &[u8],
         limit: Duration,
     ) -> FuturesUnordered<impl Future<Output = (u64, Option<MemberReport>)>> {
         let dir = &self.context.dir;
-        let (me, voters) = (
-            dir.identity().node_id,
-            BTreeSet::from_iter(members.voter_ids()),
-        );
+        let me = dir.identity().node_id;
         let others = members
             .nodes()
-            .filter(|(id, _)| **id != me && voters.contains(id));
+            .filter(|(id, _)| **id != me && voter_sets.iter().any(|voters| voters.contains(id)));
         let asked = others.map(|(&id, member)| async move {
             let asking = call_member(dir, &self.call, Call::CanLead, id, member, body);
             let report = match timeout(limit, asking).await {
@@ -162,10 +207,10 @@ impl Trial {
 }
 
 /// Returns whether a majority gives both kinds of support, even `without` that voter.
-fn suffices(support: &Support, members: &RaftStoredMembership, without: Option<u64>) -> bool {
+fn suffices(support: &Support, voter_sets: &[BTreeSet<u64>], without: Option<u64>) -> bool {
     let is_majority = |ids: &BTreeSet<u64>| {
         let counts = |id| Some(id) != without && ids.contains(&id);
-        is_quorum(members.get_joint_config(), counts)
+        is_quorum(voter_sets, counts)
     };
     is_majority(&support.voters) && is_majority(&support.forwarders)
 }

@@ -164,13 +164,21 @@ impl<C: Connect> Link<C> {
         snapshot::send(halves, header, snapshot, options).await
     }
 
-    /// Returns an error if this node must send no appends to the peer now (see [`crate::health::contact`]). If the peer
-    /// accepts no connection, this node continues to try, because the return of the peer can restore the majority.
-    pub fn check_silence(&self) -> Result<(), RpcError> {
-        match !self.is_away && self.shared.health.silence.is_on() {
-            false => Ok(()),
-            true => Err(unreachable("this leader lets the others elect another one")),
+    /// Returns an error if this node must send no appends under `vote` to the peer now (see [`crate::health::contact`]).
+    pub fn check_silence(&self, vote: &RaftVote) -> Result<(), RpcError> {
+        let health = &self.shared.health;
+        // The return of a peer that accepts no connection can restore the majority. A peer in a later term renews no lease, and
+        // its refusal frees this node to stand again.
+        if !health.silence.is_on()
+            || self.is_away
+            || health
+                .condition
+                .lock()
+                .is_beyond(self.target, vote.leader_id.term)
+        {
+            return Ok(());
         }
+        Err(unreachable("this leader lets the others elect another one"))
     }
 
     /// Records whether a request on `lane` was answered, so that lasting problems with the peer are logged.
@@ -220,7 +228,7 @@ impl<C: Connect> Link<C> {
         request: AppendEntriesRequest<Types>,
         limit: Duration,
     ) -> Result<AppendResult<Types>, RpcError> {
-        self.check_silence()?;
+        self.check_silence(&request.vote)?;
         let (vote, append) = translate::append(request);
         // Only the first frame is sent. Openraft continues from the response, so the next request contains the remaining entries.
         let append = append.into_frames().map_err(unreachable)?.swap_remove(0);
@@ -250,7 +258,11 @@ impl<C: Connect> Link<C> {
     ) -> Result<VoteResponse<Types>, RpcError> {
         let (vote, asked) = translate::vote(request);
         let response = self.call_rare(call, vote, &asked, option).await?;
-        Ok(translate::raft_vote_given(response))
+        let mut response = translate::raft_vote_given(response);
+        // After it has seen a longer log, the core waits two more leases for that voter, which often is the leader that has failed.
+        // Pre-votes already keep a voter with a short log from disturbing the others.
+        response.last_log_id = response.last_log_id.min(request.last_log_id);
+        Ok(response)
     }
 
     async fn call_rare<A: serde::Serialize + Sync, G: serde::de::DeserializeOwned>(

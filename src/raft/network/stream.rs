@@ -119,7 +119,7 @@ where
             // would ignore that pause.
             Phase::New(mut input) => {
                 let first = input.next().await?;
-                if let Err(silent) = self.link.check_silence() {
+                if let Err(silent) = self.link.check_silence(&first.vote) {
                     return Some(Err(silent));
                 }
                 self.open(first, input).await

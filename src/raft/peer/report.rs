@@ -1,5 +1,7 @@
 //! Answers the question whether this node can lead, and exchanges health reports with the leader.
 
+use std::time::Duration;
+
 use futures_util::future::{OptionFuture, join};
 use openraft::async_runtime::WatchReceiver;
 use quorate_storage::{millis, now};
@@ -7,7 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::core::times;
-use crate::health::condition::FromLeader;
+use crate::health::condition::{FromLeader, Resigned};
 use crate::health::{PeerContext, forwarding};
 use crate::peer::fence::Refusal;
 use crate::wire::{Candidacy, Cursor, LeaderReport, MemberReport, PeerResponse, padding};
@@ -20,9 +22,12 @@ pub async fn exchange(
 ) -> Result<PeerResponse, Refusal> {
     let report = match LeaderReport::decode(&cursor.take_rest())? {
         Some(trial) if trial.trial_padding.is_some() => Some(assist(context, from).await),
+        Some(request) if request.seeks_leader => Some(vacancy(context)),
         Some(of_leader) => Some(respond(context, from, of_leader).await),
         None => None,
     };
+    // The first release does not know this request, so no longer promise is due to its sender.
+    context.health.heard.note_newer(from);
     let readiness = context.readiness();
     let response = Candidacy { readiness, report }.encode();
     Ok(PeerResponse::Rare(response.into()))
@@ -32,15 +37,42 @@ async fn respond(context: &PeerContext, leader: u64, report: LeaderReport) -> Me
     let PeerContext {
         health, options, ..
     } = context;
-    let trial = health.trial.get().filter(|_| report.wants_trial);
+    let trial = health.trial.get().zip(report.trial_among.clone());
+    let wants_disk_test = report.wants_disk_test;
+    // A later report can arrive during the tests, and must not be replaced.
+    record(context, leader, report);
     let (support, has_passed) = join(
-        OptionFuture::from(trial.map(|trial| trial(leader))),
-        async { !report.wants_disk_test || passes_disk_test(context).await },
+        OptionFuture::from(trial.map(|(trial, voters)| trial(leader, voters))),
+        async { !wants_disk_test || passes_disk_test(context).await },
     )
     .await;
     // The test is still running. All that is known is that the disk worked when it last finished a write.
     let unfinished = (!has_passed).then(|| context.log.since_last_write());
-    let mut facts = health.condition.lock();
+    let term = context.log.state().vote.map_or(0, |vote| vote.term);
+    let facts = health.condition.lock();
+    MemberReport {
+        causes: Vec::from_iter(facts.own_causes(Some(leader), options)),
+        is_slow: facts.is_slow(options) || !has_passed,
+        is_resting: facts.is_resting(),
+        profile: health.condition.own_profile(),
+        delay_ms: Some(millis(facts.delay().max(unfinished.unwrap_or_default()))),
+        disk_delay_ms: millis(facts.disk_delay.get()),
+        apply_lag_ms: millis(facts.apply_lag),
+        term,
+        support,
+        ..MemberReport::default()
+    }
+}
+
+fn record(context: &PeerContext, leader: u64, report: LeaderReport) {
+    let resigned = report.resignation.map(|of| Resigned {
+        term: of.term,
+        leader,
+        until: now()
+            + Duration::from_millis(of.remaining_ms).min(times::resignation(&context.options)),
+    });
+    let mut facts = context.health.condition.lock();
+    facts.resigned = facts.resigned.max(resigned);
     facts.chosen_for = facts.chosen_for.max(report.chosen_for);
     if let Some(count) = report.failed_leaders {
         facts.failed_leaders = Some((count, now()));
@@ -50,15 +82,14 @@ async fn respond(context: &PeerContext, leader: u64, report: LeaderReport) -> Me
         received: now(),
         report,
     });
+}
+
+/// Tells a voter without a leader whether this node has one.
+fn vacancy(context: &PeerContext) -> MemberReport {
+    let facts = context.health.condition.lock();
+    let lease = times::lease(&context.options);
     MemberReport {
-        causes: Vec::from_iter(facts.own_causes(Some(leader), options)),
-        is_slow: facts.is_slow(options) || !has_passed,
-        is_resting: facts.is_resting(),
-        profile: health.condition.own_profile(),
-        delay_ms: Some(millis(facts.delay().max(unfinished.unwrap_or_default()))),
-        disk_delay_ms: millis(facts.disk_delay.get()),
-        apply_lag_ms: millis(facts.apply_lag),
-        support,
+        has_leader: facts.led_at.is_some_and(|at| now() - at < lease),
         ..MemberReport::default()
     }
 }
@@ -97,6 +128,7 @@ async fn assist(context: &PeerContext, id: u64) -> MemberReport {
     MemberReport {
         causes: facts.causes.iter().copied().collect(),
         cannot_forward,
+        probe_ms: millis(now() - began),
         trial_padding: Some(padding()),
         ..MemberReport::default()
     }

@@ -118,6 +118,7 @@ async fn admitted(
 ) -> Result<(), (u64, Refusal)> {
     let refused = |refusal| (header.seq, refusal);
     server.admit(header).map_err(refused)?;
+    check_not_resigned(&server.context, header).map_err(refused)?;
     let raft = server.raft().map_err(refused)?;
     let admission = server.fence.admit(header).map_err(refused)?;
     let shared = Arc::new(Mutex::new(Shared::default()));
@@ -199,10 +200,8 @@ async fn respond(
 
 /// Fails if the sender has given up its leadership. Each append renews its lease, and those in the buffers of a slow network would
 /// keep the others from electing.
-fn check_not_resigned(context: &PeerContext, header: &Header) -> Result<(), Refusal> {
-    let facts = context.health.condition.lock();
-    let report = facts.report_of_leader(header.from, &context.options);
-    if report.is_some_and(|report| report.resigned_term == Some(header.vote.term)) {
+pub fn check_not_resigned(context: &PeerContext, header: &Header) -> Result<(), Refusal> {
+    if context.health.condition.lock().has_resigned(header.vote) {
         return Err(Refusal::new("resigned", "this leader has resigned"));
     }
     Ok(())

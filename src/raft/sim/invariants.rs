@@ -59,11 +59,15 @@ impl Invariants {
     /// If an invariant is violated; the error names it.
     pub(crate) fn look(&mut self, id: u64, node: &Running, trace: &Trace) -> Result<(), String> {
         self.digests_of(id, node)?;
-        let now = seen(node);
-        let before = self.nodes.insert(id, now).unwrap_or_default();
+        let (mut now, before) = (seen(node), self.nodes.get(&id).copied().unwrap_or_default());
+        // A core that waits for its disk can report entries that it has not yet passed to the log. They are checked once it has.
+        if now.committed > before.committed && is_ahead_of_log(node) {
+            now.committed = before.committed;
+        }
         if now == before {
             return Ok(());
         }
+        self.nodes.insert(id, now);
         trace.note("node", &[id, now.term, u64::from(now.leads), now.committed]);
         // A process that has not read its vote yet reports that it has none.
         let led = self.led.get(&id).filter(|_| now.term > 0);
@@ -179,6 +183,12 @@ fn seen(node: &Running) -> Seen {
         membership: *metrics.membership_config.log_id(),
         applied: metrics.last_applied.map(convert::log_id),
     }
+}
+
+fn is_ahead_of_log(node: &Running) -> bool {
+    let metrics = node.handle.node.raft.metrics();
+    let committed = metrics.borrow_watched().local_committed;
+    committed.map(convert::log_id) > node.handle.node.log.state().last
 }
 
 /// Returns the number of entries in the snapshot of a node. Its log need not have them.

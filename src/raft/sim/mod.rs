@@ -26,7 +26,8 @@ pub(crate) mod watched;
 pub use self::ask::{Ask, Said, Slot, Value};
 pub(crate) use self::dice::is_simulated;
 pub use self::disk::Speed;
-pub use self::net::{Io, Listener, Way};
+pub use self::net::Way;
+pub use self::net::server::Release;
 pub use self::runtime::Runtime;
 pub use self::state::SNAPSHOT_BYTES;
 
@@ -36,12 +37,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use quorate_storage::log::LogOptions;
 
 use crate::core::{Health, Member, Options, Role, Status};
 use crate::handle::RaftHandle;
-use crate::peer::Peer;
 use crate::sim::dice::Dice;
 use crate::sim::invariants::Invariants;
 use crate::sim::net::clients::Fate;
@@ -55,9 +54,6 @@ use crate::store::StateStore;
 pub const MS: u64 = 1_000_000;
 /// Time limit for forming a cluster.
 const FORMED_WITHIN_MS: u64 = 60_000;
-
-/// Answers the peers of a node. It replaces the listener of the server, which this layer does not know.
-pub type Serve = Arc<dyn Fn(Peer, Listener) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Initial settings of a simulation.
 #[derive(Clone, Debug)]
@@ -75,6 +71,8 @@ pub struct Setup {
     pub log: LogOptions,
     /// Settings of the nodes.
     pub options: Options,
+    /// The release of all nodes.
+    pub release: Release,
     /// File to which every event is written.
     pub trace: Option<PathBuf>,
 }
@@ -93,6 +91,7 @@ impl Setup {
                 ..LogOptions::default()
             },
             options,
+            release: Release::Current,
             trace: None,
         }
     }
@@ -126,7 +125,7 @@ impl World {
     ///
     /// # Panics
     /// If this thread already runs a simulation.
-    pub fn new(setup: &Setup, serve: Serve) -> Result<World, String> {
+    pub fn new(setup: &Setup) -> Result<World, String> {
         assert!(!is_simulated(), "one simulation at a time on a thread");
         let mut dice = Dice::new(setup.seed);
         dice::set(Some(dice.next()));
@@ -151,7 +150,7 @@ impl World {
                 now_ns: Arc::default(),
                 options: setup.options.clone(),
                 log: setup.log,
-                serve,
+                release: setup.release,
             },
             nodes: nodes.collect(),
             spares: setup.spares,
@@ -300,6 +299,11 @@ impl World {
         started.map_err(|why| format!("node {id} does not start: {why}"))
     }
 
+    /// Sets the settings of all nodes that start from now on.
+    pub fn set_options(&mut self, options: Options) {
+        self.around.options = options;
+    }
+
     /// Kills a node. Returns whether it ran.
     pub fn kill(&mut self, id: u64) -> bool {
         self.trace.note("kill", &[id]);
@@ -414,7 +418,7 @@ impl Drop for World {
     }
 }
 
-/// Returns a path for the files that even a simulated node needs: its snapshots. Their syncs cost least in memory.
+/// Returns a path for the files that even a simulated node needs: its promise and its snapshots. Their syncs cost least in memory.
 fn scratch() -> PathBuf {
     const IN_MEMORY: &str = "/dev/shm";
     static NEXT: AtomicU64 = AtomicU64::new(0);

@@ -7,8 +7,7 @@
 
 pub(crate) mod clients;
 pub(crate) mod io;
-
-pub use self::io::{Io, Listener};
+pub(crate) mod server;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::ErrorKind;
@@ -19,6 +18,7 @@ use bytes::Bytes;
 
 use crate::network::connect::{Connect, Lane};
 use crate::sim::dice::Dice;
+use crate::sim::net::io::Io;
 use crate::sim::trace::Trace;
 
 /// Number of bytes that one direction of a connection takes before the sender has to wait.
@@ -40,6 +40,8 @@ pub(crate) struct Net {
 pub struct Way {
     /// Nothing passes.
     pub is_partitioned: bool,
+    /// Connections are ended and refused.
+    pub is_rejected: bool,
     /// A large piece does not pass, and holds up the rest of its connection.
     pub loses_large_packets: bool,
     /// Shortest and longest latency, in microseconds.
@@ -52,6 +54,7 @@ impl Default for Way {
     fn default() -> Way {
         Way {
             is_partitioned: false,
+            is_rejected: false,
             loses_large_packets: false,
             latency_us: (50, 900),
             rate: None,
@@ -164,6 +167,10 @@ impl Net {
             inner.trace.note("way", &numbers);
             inner.hold_or_release(from, to);
         }
+        drop(inner);
+        if way.is_rejected && !before.is_rejected {
+            self.reset(from, to);
+        }
     }
 
     /// Breaks every connection between two nodes. Both learn it at once.
@@ -229,7 +236,7 @@ impl Net {
             inner.dialing.push(cx.waker().clone());
             return Poll::Pending;
         }
-        if door == Door::Shut {
+        if door == Door::Shut || there.is_rejected {
             return Poll::Ready(Err(ErrorKind::ConnectionRefused.into()));
         }
         let (out, into) = (inner.pipe(from, to), inner.pipe(to, from));

@@ -17,13 +17,12 @@ use crate::handle::RaftHandle;
 use crate::health::{BootHistory, Clocks, PeerHealth, Space};
 use crate::network::{Network, unary_calls};
 use crate::peer::Peer;
-use crate::sim::Serve;
 use crate::sim::dice::Dice;
 use crate::sim::disk::{Drive, STATE_SPEED, Speed};
 use crate::sim::net::io::Listener;
-use crate::sim::net::{Dialer, Door, Net, addr_of, clients};
+use crate::sim::net::{Dialer, Door, Net, addr_of, clients, server};
 use crate::sim::state::MemoryState;
-use crate::start::{Guards, Parts};
+use crate::start::Parts;
 
 /// Time of a correct wall clock when the simulation began, in nanoseconds since 1970.
 const EPOCH_NS: u64 = 1_700_000_000_000_000_000;
@@ -37,7 +36,7 @@ pub(crate) struct Surroundings {
     pub(crate) now_ns: Arc<AtomicU64>,
     pub(crate) options: Options,
     pub(crate) log: LogOptions,
-    pub(crate) serve: Serve,
+    pub(crate) release: server::Release,
 }
 
 /// Node of a simulation.
@@ -146,7 +145,6 @@ impl Node {
             net: around.net.clone(),
             node: self.id,
         };
-        let serve = around.serve.clone();
         // Faults of the disks begin after the start, because no tick could end them before.
         STATE_SPEED.set(Speed::Normal);
         let started = runtime.block_on(async {
@@ -157,7 +155,7 @@ impl Node {
                 assembled = assembling => assembled?,
                 never = keep_writing(&mut drive) => match never {},
             };
-            tokio::spawn(serve(Peer::new(context), listener));
+            tokio::spawn(server::serve(Peer::new(context), around.release, listener));
             anyhow::Ok((began, handle))
         });
         let (began, handle) = started.map_err(|error| format!("{error:#}"))?;
@@ -181,6 +179,7 @@ impl Node {
 
     fn parts(&self, around: &Surroundings) -> Result<Unstarted, String> {
         let started = Instant::now();
+        std::fs::create_dir_all(&self.dir).map_err(|error| error.to_string())?;
         let uuid = &self.identity.node_uuid;
         let opened = Log::with_writer(self.disk.clone(), uuid, around.log);
         let (log, writer) = opened.map_err(|error| error.to_string())?;
@@ -219,7 +218,6 @@ impl Node {
                 seen.push(what.to_owned());
             }),
             started,
-            guards: Guards::ALL,
         };
         let drive = Drive::new(self.disk.clone(), writer);
         Ok(Unstarted {
@@ -288,7 +286,7 @@ impl Running {
     /// Returns the status of the node and its view of the cluster, by its own clock.
     pub(crate) fn view(&self) -> (Status, Health) {
         let _entered = self.runtime.enter();
-        (self.handle.status(), self.handle.health())
+        self.handle.status_and_health()
     }
 
     /// Runs a task in the process, beside all others.

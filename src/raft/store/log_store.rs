@@ -27,9 +27,6 @@ pub const READ_BYTES_MAX: u64 = 2 << 20;
 /// Maximum size, in bytes, of the entries that are read at once for the state machine.
 const APPLY_BYTES_MAX: u64 = 8 << 20;
 
-/// Function that fails if the log must not be purged up to the given entry.
-type PurgeCheck = Arc<dyn Fn(LogId) -> io::Result<()> + Send + Sync>;
-
 /// Waits until the data that `write` passes to the log is on the disk.
 ///
 /// # Errors
@@ -45,7 +42,8 @@ pub async fn written(write: impl FnOnce(Done)) -> io::Result<()> {
 #[derive(Clone)]
 pub struct LogStore {
     log: Log,
-    purge_check: PurgeCheck,
+    /// Only tests have none.
+    state: Option<Arc<dyn StateStore>>,
     /// Id of this node, and the counters for the votes that it saves. `None` if votes are not counted.
     counted: Option<(u64, Arc<Counters>)>,
 }
@@ -55,7 +53,7 @@ impl LogStore {
     pub fn new(log: Log, state: impl StateStore) -> LogStore {
         LogStore {
             log,
-            purge_check: Arc::new(move |upto| check_durable(&state, upto)),
+            state: Some(Arc::new(state)),
             counted: None,
         }
     }
@@ -73,7 +71,7 @@ impl LogStore {
     pub fn without_state(log: Log) -> LogStore {
         LogStore {
             log,
-            purge_check: Arc::new(|_| Ok(())),
+            state: None,
             counted: None,
         }
     }
@@ -236,13 +234,13 @@ impl RaftLogStorage<Types> for LogStore {
             self.log.purge(committed.max(Some(upto)).unwrap_or(upto));
             return Ok(());
         }
-        let check = self.purge_check.clone();
-        let checked = move || {
-            check(upto)?;
-            crash::at("purge:checked");
-            Ok(())
-        };
-        blocking::io(checked).await?;
+        // The core sends no heartbeat while it waits here, and the snapshot has usually made the state durable.
+        if let Some(state) = self.state.clone()
+            && state.durable() < Some(upto)
+        {
+            blocking::io(move || make_durable(&*state, upto)).await?;
+        }
+        crash::at("purge:checked");
         self.log.purge(upto);
         Ok(())
     }
@@ -289,12 +287,8 @@ fn to_raft(entry: LogEntry) -> io::Result<RaftEntry> {
     convert::raft_entry(entry).map_err(|what| io::Error::new(io::ErrorKind::InvalidData, what))
 }
 
-/// Checks that the effects of all entries up to `upto` are durable in `state`, so that these entries may be purged. Flushes the
-/// state if necessary.
-fn check_durable(state: &dyn StateStore, upto: LogId) -> io::Result<()> {
-    if state.durable() >= Some(upto) {
-        return Ok(());
-    }
+/// Flushes `state`, and checks that the effects of all entries up to `upto` are then durable, so that these entries may be purged.
+fn make_durable(state: &dyn StateStore, upto: LogId) -> io::Result<()> {
     let durable = state.flush().map_err(io::Error::other)?;
     if durable >= Some(upto) {
         return Ok(());

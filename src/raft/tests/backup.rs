@@ -7,7 +7,6 @@ use quorate_storage::state::PeriodFiles;
 
 use crate::backup::BackupError;
 use crate::core::{DiskLevel, ReadLevel};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, patient, soon};
 
 /// Free bytes that are little by the marks that are set by default, and plenty.
@@ -77,7 +76,7 @@ async fn a_backup_is_of_its_moment_and_there_is_one_at_a_time() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
-    let cluster = Cluster::formed_with(1, patient(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(1, patient()).await;
     let space = cluster.handle(1).node.health.space.clone();
     caught_up(&cluster, 1).await;
     let made = cluster
@@ -105,7 +104,7 @@ async fn a_disk_with_little_room_gives_none_and_gives_up_the_one_it_is_at() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_is_no_member_or_cannot_trust_its_state_gives_none() {
-    let cluster = Cluster::started(1, patient(), Guards::ALL).await;
+    let cluster = Cluster::started(1, patient()).await;
     let why = refusal(&cluster, 1).await;
     assert!(matches!(why, BackupError::NotReady(_)), "{why}");
     let formed = cluster.handle(1).initialize(cluster.members()).await;

@@ -21,7 +21,7 @@ use crate::handle::RaftHandle;
 use crate::health::{BootHistory, Clocks, PeerContext, PeerHealth, Space};
 use crate::recovery::repair::Opening;
 use crate::start;
-use crate::start::{Guards, Parts};
+use crate::start::Parts;
 use crate::store::Raft;
 use crate::tests::net;
 use crate::tests::net::TestNet;
@@ -103,7 +103,6 @@ impl TestNode {
 pub(crate) struct Cluster {
     pub(crate) net: TestNet,
     pub(crate) options: Options,
-    pub(crate) guards: Guards,
     pub(crate) nodes: BTreeMap<u64, TestNode>,
     disks: BTreeMap<u64, ModelDisk>,
     /// How far the wall clock of each node is ahead of the real one, in nanoseconds.
@@ -117,12 +116,11 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Nodes 1 to `count`, started and in no cluster.
-    pub(crate) async fn started(count: u64, options: Options, guards: Guards) -> Cluster {
+    pub(crate) async fn started(count: u64, options: Options) -> Cluster {
         let root = tempfile::tempdir().unwrap();
         let mut cluster = Cluster {
             net: TestNet::default(),
             options,
-            guards,
             nodes: BTreeMap::new(),
             disks: BTreeMap::new(),
             ahead: BTreeMap::new(),
@@ -137,8 +135,8 @@ impl Cluster {
     }
 
     /// A cluster of nodes 1 to `count`, led by node 1.
-    pub(crate) async fn formed_with(count: u64, options: Options, guards: Guards) -> Cluster {
-        let cluster = Cluster::started(count, options, guards).await;
+    pub(crate) async fn formed_with(count: u64, options: Options) -> Cluster {
+        let cluster = Cluster::started(count, options).await;
         let formed = cluster.handle(1).initialize(cluster.members()).await;
         assert_eq!(formed.unwrap(), Initialized::Formed);
         let leader = cluster.leader().await;
@@ -151,14 +149,14 @@ impl Cluster {
         cluster
     }
 
-    /// Three nodes with the fast preset and every guard, led by node 1.
+    /// Three nodes with the fast preset, led by node 1.
     pub(crate) async fn formed() -> Cluster {
-        Cluster::formed_with(3, fast(), Guards::ALL).await
+        Cluster::formed_with(3, fast()).await
     }
 
     /// Three nodes that node 1 leads until it hands over.
     pub(crate) async fn without_elections() -> Cluster {
-        Cluster::formed_with(3, patient(), Guards::ALL).await
+        Cluster::formed_with(3, patient()).await
     }
 
     pub(crate) fn members(&self) -> BTreeMap<u64, Member> {
@@ -221,7 +219,6 @@ impl Cluster {
             call: self.net.unary(id),
             on_fault: Arc::new(move |what| seen.lock().unwrap().push(what.to_owned())),
             started,
-            guards: self.guards,
         };
         let factory = self.net.of(id);
         let (handle, context) = start::assemble(parts, |_| factory).await.unwrap();

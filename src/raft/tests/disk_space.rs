@@ -3,7 +3,6 @@
 use quorate_machine::{entry, testing};
 
 use crate::core::{DiskLevel, Options, ReadLevel, SnapshotOptions, WriteError};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, patient, put, put_by_any, soon};
 
 const MIB: u64 = 1 << 20;
@@ -136,7 +135,7 @@ async fn with_little_room_the_log_keeps_no_tail() {
         },
         ..patient()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, options).await;
     let value = "v".repeat(64 << 10);
     for number in 0..100 {
         put_by_any(&cluster.handles(), &format!("k{number}"), &value).await;
@@ -159,7 +158,7 @@ async fn entries_save_space_only_while_the_leader_has_little_room() {
         level: entry::CLUSTER_VERSION,
         ..patient()
     };
-    let cluster = Cluster::formed_with(1, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(1, options).await;
     let leader = cluster.handle(1);
     leader.finish_upgrade(soon()).await.unwrap();
     let last_saves_space = || {

@@ -3,13 +3,12 @@
 use futures_util::future::join_all;
 
 use crate::core::{Initialized, MemberError};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, patient};
 use crate::tests::net;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_told_to_form_the_same_cluster_at_once_form_one() {
-    let cluster = Cluster::started(3, patient(), Guards::ALL).await;
+    let cluster = Cluster::started(3, patient()).await;
     let members = cluster.members();
     let told = cluster
         .nodes
@@ -51,7 +50,7 @@ async fn forming_again_is_idempotent_with_the_same_members_and_refused_with_othe
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_does_not_answer_prevents_forming() {
-    let cluster = Cluster::started(2, patient(), Guards::ALL).await;
+    let cluster = Cluster::started(2, patient()).await;
     let mut members = cluster.members();
     members.insert(3, net::member(3));
     let refused = cluster.handle(1).initialize(members).await.unwrap_err();
@@ -63,7 +62,7 @@ async fn a_member_that_does_not_answer_prevents_forming() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_node_forms_a_cluster_and_leads_again_right_after_a_restart() {
-    let mut cluster = Cluster::formed_with(1, patient(), Guards::ALL).await;
+    let mut cluster = Cluster::formed_with(1, patient()).await;
     cluster.put(1, "a", "1").await;
     cluster.stop(1).await;
     cluster.start(1).await;

@@ -8,7 +8,6 @@ use openraft::{ChangeMembers, EntryPayload};
 
 use crate::core::{Changed, Member, MemberChange, MemberError, RaftMembership, api};
 use crate::handle::RaftHandle;
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, fast, patient, put_by_any, soon, until};
 use crate::tests::net;
 
@@ -109,7 +108,7 @@ async fn purge_all(cluster: &Cluster) {
 async fn nodes_come_to_an_idle_cluster_whose_log_is_purged_to_its_last_entry() {
     let mut options = patient();
     options.snapshots.every = Duration::from_millis(100);
-    let mut cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let mut cluster = Cluster::formed_with(3, options).await;
     purge_all(&cluster).await;
     cluster.start(4).await;
     change(&cluster.handles(), add(4)).await.unwrap();
@@ -300,7 +299,7 @@ async fn a_node_that_was_wiped_does_not_come_back_under_its_id() {
 /// leader, because no message of the new leader has reached it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deposed_leader_confirms_no_change() {
-    let cluster = Cluster::formed_with(5, fast(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(5, fast()).await;
     for other in 2..=5 {
         cluster.net.partition(1, other);
     }

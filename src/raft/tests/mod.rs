@@ -5,7 +5,6 @@ pub(crate) mod cluster;
 mod consistency_check;
 mod dialling;
 mod disk_space;
-mod early_election;
 mod forming;
 pub(crate) mod install;
 mod members;

@@ -38,10 +38,6 @@ struct Wires {
     /// For each node, a token that is cancelled when the node leaves.
     departures: BTreeMap<u64, CancellationToken>,
     partitions: BTreeSet<(u64, u64)>,
-    /// Pairs of nodes between which connections are refused.
-    rejected: BTreeSet<(u64, u64)>,
-    /// Nodes whose callers wait for ever.
-    suspended: BTreeSet<u64>,
     /// After so many bytes the connection of a snapshot breaks.
     break_after: Option<usize>,
     /// Why snapshots did not arrive.
@@ -116,18 +112,6 @@ impl TestNet {
         }
     }
 
-    /// Partitions `a` from `b`, and refuses the connections for their calls.
-    pub(crate) fn reject(&self, a: u64, b: u64) {
-        self.partition(a, b);
-        self.wires.lock().unwrap().rejected.extend([(a, b), (b, a)]);
-    }
-
-    /// Isolates node `id`. Calls to it neither fail nor get an answer.
-    pub(crate) fn suspend(&self, id: u64) {
-        self.isolate(id);
-        self.wires.lock().unwrap().suspended.insert(id);
-    }
-
     /// The connection of a snapshot breaks after so many bytes from now on, if any are given.
     pub(crate) fn break_after(&self, bytes: Option<usize>) {
         self.wires.lock().unwrap().break_after = bytes;
@@ -161,10 +145,7 @@ impl TestNet {
 
     /// Everything passes again.
     pub(crate) fn heal(&self) {
-        let mut wires = self.wires.lock().unwrap();
-        wires.partitions.clear();
-        wires.rejected.clear();
-        wires.suspended.clear();
+        self.wires.lock().unwrap().partitions.clear();
     }
 
     /// Node `id` begins its stop right after it has said that it can lead.
@@ -193,15 +174,9 @@ impl TestNet {
     /// Calls before there is a cluster.
     pub(crate) fn unary(&self, from: u64) -> UnaryCall {
         let net = self.clone();
-        Arc::new(move |(to, addr), call, body| {
+        Arc::new(move |(_, addr), call, body| {
             let net = net.clone();
             Box::pin(async move {
-                if net.wires.lock().unwrap().rejected.contains(&(from, to)) {
-                    return Err(CallError::Connect(addr));
-                }
-                if net.wires.lock().unwrap().suspended.contains(&to) {
-                    return std::future::pending().await;
-                }
                 if matches!(
                     call,
                     Call::CanLead | Call::ReadIndex | Call::MembershipFormat | Call::Level

@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use crate::core::{Options, ReadLevel};
 use crate::health::{Ack, Gate};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, fast, patient, soon};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -25,7 +24,7 @@ async fn lease_read(cluster: &Cluster) -> ReadLevel {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_uses_only_the_lease_that_a_majority_has_promised() {
-    let cluster = Cluster::formed_with(3, with_lease(HOUR), Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, with_lease(HOUR)).await;
     assert_eq!(lease_read(&cluster).await, ReadLevel::Lease);
     cluster.net.isolate(1);
     let (term, health) = (
@@ -58,7 +57,7 @@ async fn a_leader_uses_only_the_lease_that_a_majority_has_promised() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_asks_the_majority_while_its_voters_state_no_promise() {
-    let cluster = Cluster::formed_with(3, with_lease(HOUR), Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, with_lease(HOUR)).await;
     let reaches = async |level| {
         let deadline = soon();
         while lease_read(&cluster).await != level {
@@ -80,7 +79,7 @@ fn outlasts_an_hour(gate: Gate, stopped: tokio::time::Instant) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_keeps_a_long_promise_over_restarts_with_a_short_lease() {
-    let mut cluster = Cluster::formed_with(3, with_lease(HOUR), Guards::ALL).await;
+    let mut cluster = Cluster::formed_with(3, with_lease(HOUR)).await;
     cluster.converge().await;
     cluster.options = fast();
     let stopped = tokio::time::Instant::now();

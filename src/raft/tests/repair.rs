@@ -18,7 +18,6 @@ use crate::fixtures::{blank, log_options, machine, state_options};
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::network::unary::CallError;
 use crate::recovery::repair::Opening;
-use crate::start::Guards;
 use crate::store::{FlushGate, LogStore};
 use crate::tests::cluster::{
     Cluster, PATIENCE, eventually, fast, put_by_any, short_log, soon, until,
@@ -28,7 +27,7 @@ use crate::tests::storage::{UUID, id};
 
 /// Three nodes whose logs are purged, node 3 stopped.
 async fn node_3_stopped() -> Cluster {
-    let mut cluster = Cluster::formed_with(3, short_log(), Guards::ALL).await;
+    let mut cluster = Cluster::formed_with(3, short_log()).await;
     let value = "v".repeat(64 << 10);
     for number in 0..100 {
         put_by_any(&cluster.handles(), &format!("k-{number}"), &value).await;

@@ -7,7 +7,6 @@ use quorate_storage::now;
 use tokio::sync::mpsc;
 
 use crate::core::{Member, MemberChange, MemberError, Options, times};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, patient, soon};
 use crate::tests::members::change;
 use crate::tests::net;
@@ -59,7 +58,7 @@ async fn a_replica_gives_its_probe_more_time_than_the_election_timeouts_allow() 
         election_min: Duration::from_millis(200),
         ..patient()
     };
-    let mut cluster = Cluster::formed_with(1, options.clone(), Guards::ALL).await;
+    let mut cluster = Cluster::formed_with(1, options.clone()).await;
     cluster.start(2).await;
     let (sender, mut limits) = mpsc::unbounded_channel();
     cluster

@@ -6,7 +6,6 @@ use quorate_storage::snapshot;
 
 use crate::core::Options;
 use crate::handle::RaftHandle;
-use crate::start::Guards;
 use crate::store::Snapshots;
 use crate::tests::cluster::{
     Cluster, TestNode, eventually, fast, put, put_by_any, short_log, soon, until,
@@ -19,7 +18,7 @@ const MIB: u64 = 1 << 20;
 const VALUE: usize = 64 << 10;
 
 async fn cluster() -> Cluster {
-    Cluster::formed_with(3, short_log(), Guards::ALL).await
+    Cluster::formed_with(3, short_log()).await
 }
 
 impl TestNode {
@@ -142,7 +141,7 @@ async fn a_full_disk_takes_no_snapshot_and_no_more_of_one_until_it_has_room() {
     const NEARLY: u64 = 512 * MIB;
     let mut options = short_log();
     options.snapshots.rate = 2 * MIB;
-    let mut cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let mut cluster = Cluster::formed_with(3, options).await;
     leave_node_3_behind(&mut cluster).await;
     let refused_for = |cluster: &Cluster, reason: &str| {
         let failures = cluster.net.failures().into_iter();
@@ -181,7 +180,7 @@ async fn a_snapshot_takes_the_place_of_a_tail_that_was_never_committed() {
         batch_commands_max: 1,
         ..short_log()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, options).await;
     cluster.converge().await;
     let last = |id| cluster.handle(id).status().last_log_index.unwrap();
     let common = last(1);
@@ -228,7 +227,7 @@ async fn nodes_whose_log_was_purged_start_again_after_a_power_cut() {
         snapshots: short_log().snapshots,
         ..fast()
     };
-    let mut cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let mut cluster = Cluster::formed_with(3, options).await;
     fill(&cluster.handles(), "k", 100).await;
     eventually("every node has purged", || {
         cluster.nodes.values().all(|node| node.purged() > 0)

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use crate::core::{Permit, ReadError, ReadLevel, ReadTerms};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, PATIENCE, eventually, fast, put_by_any, soon};
 
 /// Reads from node `id` data that is at most `age_max` old.
@@ -44,7 +43,7 @@ async fn a_leader_that_tells_the_read_index_does_not_run_the_first_release() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deposed_leader_proves_no_age() {
-    let cluster = Cluster::formed_with(5, fast(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(5, fast()).await;
     eventually("node 2 knows its age", || {
         cluster.handle(2).status().recovered
     })

@@ -8,7 +8,6 @@ use quorate_machine::{Command, KeyedCommand, Reply, testing};
 
 use crate::core::{Options, WriteError, Written, times};
 use crate::handle::RaftHandle;
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, patient, soon};
 
 const DAY: Duration = Duration::from_nanos(RETENTION_NS);
@@ -76,7 +75,7 @@ async fn a_write_sent_again_is_done_once_through_failing_leaders_and_power_cuts(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_clock_is_a_year_ahead_forgets_nothing_and_counts_it() {
-    let cluster = Cluster::formed_with(3, ticking(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, ticking()).await;
     put_once(cluster.handle(1), "k", "1").await;
     let before = cluster.nodes[&1].state().applied().time_ns;
     assert_eq!(cluster.handle(1).status().clock_disputes, 0);
@@ -104,7 +103,7 @@ async fn a_leader_whose_clock_is_a_year_ahead_forgets_nothing_and_counts_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_used_under_a_leader_whose_clock_was_wrong_from_the_start_is_kept() {
-    let cluster = Cluster::started(3, ticking(), Guards::ALL).await;
+    let cluster = Cluster::started(3, ticking()).await;
     cluster.set_ahead(1, DAY * 365);
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     formed.unwrap();
@@ -128,7 +127,7 @@ async fn a_key_used_under_a_leader_whose_clock_was_wrong_from_the_start_is_kept(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_write_under_a_new_leader_is_remembered_after_days_without_writes() {
-    let cluster = Cluster::formed_with(5, patient(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(5, patient()).await;
     cluster.put(1, "b", "1").await;
     for id in 1..=5 {
         cluster.set_ahead(id, DAY * 2);
@@ -181,7 +180,7 @@ async fn clocks_that_never_agree_delay_only_the_first_writes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_leader_writes_only_when_something_is_due() {
-    let cluster = Cluster::formed_with(3, ticking(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, ticking()).await;
     // Ten times as long as the leader needs to look: with nothing that could expire, time is worth no entry.
     let idle = last_index(&cluster);
     for id in 1..=3 {
@@ -211,7 +210,7 @@ async fn an_idle_leader_writes_only_when_something_is_due() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_writes_no_tick_that_full_disks_would_refuse() {
-    let cluster = Cluster::formed_with(3, ticking(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, ticking()).await;
     let handle = cluster.handle(1);
     put_once(handle, "k", "1").await;
     cluster.converge().await;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::core::{MemberError, Options};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, patient, soon};
 
 /// With these options, each leader was chosen by the one before it.
@@ -16,7 +15,7 @@ fn without_elections() -> Options {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_stops_without_delay_when_its_followers_are_stopping_too() {
-    let cluster = Cluster::formed_with(3, without_elections(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, without_elections()).await;
     // A target that lacks entries does not stand for election.
     cluster.converge().await;
     for id in [2, 3] {
@@ -33,7 +32,7 @@ async fn a_leader_stops_without_delay_when_its_followers_are_stopping_too() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_target_that_begins_to_stop_after_its_answer_is_replaced_by_another() {
-    let cluster = Cluster::formed_with(3, without_elections(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, without_elections()).await;
     // A target that lacks entries does not stand for election.
     cluster.converge().await;
     cluster.net.stop_once_asked(3);
@@ -53,7 +52,7 @@ async fn a_follower_of_the_first_release_can_take_over() {
         quorum_loss_probe: Duration::from_secs(10),
         ..without_elections()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, options).await;
     // A target that lacks entries does not stand for election.
     cluster.converge().await;
     cluster.net.make_old(2);

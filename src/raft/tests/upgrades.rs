@@ -5,7 +5,6 @@ use std::time::Duration;
 use quorate_machine::{Command, KeyCommand, entry};
 
 use crate::core::{Initialized, MemberChange, MemberError, Options, WriteError};
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, eventually, fast, patient, soon};
 use crate::tests::members::change;
 use crate::tests::net;
@@ -22,7 +21,7 @@ fn newer() -> Options {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_journal_is_not_truncated_while_a_node_is_old() {
-    let cluster = Cluster::started(3, newer(), Guards::ALL).await;
+    let cluster = Cluster::started(3, newer()).await;
     cluster.net.make_old(3);
     cluster
         .handle(1)
@@ -44,7 +43,7 @@ async fn new_commands_wait_until_every_node_knows_them() {
         tick: newer().tick,
         ..fast()
     };
-    let mut cluster = Cluster::started(3, options, Guards::ALL).await;
+    let mut cluster = Cluster::started(3, options).await;
     cluster.net.make_old(3);
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
@@ -106,7 +105,7 @@ async fn a_new_cluster_is_not_ready_for_new_commands_for_a_moment() {
         tick: Duration::from_secs(3600),
         ..newer()
     };
-    let cluster = Cluster::started(3, options, Guards::ALL).await;
+    let cluster = Cluster::started(3, options).await;
     // A cluster raises its version when it is formed, unless a node cannot confirm then that it knows the new one.
     cluster.net.make_old(3);
     let formed = cluster.handle(1).initialize(cluster.members()).await;
@@ -122,7 +121,7 @@ async fn a_new_cluster_is_not_ready_for_new_commands_for_a_moment() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_uses_what_all_its_nodes_know() {
-    let cluster = Cluster::started(3, newer(), Guards::ALL).await;
+    let cluster = Cluster::started(3, newer()).await;
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;

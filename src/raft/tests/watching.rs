@@ -11,11 +11,25 @@ use quorate_storage::{Vote, watch};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::core::{Cause, Faults, Member, Options, ReadError, ReadLevel, WriteError};
+use crate::health::forwarding::Delivery;
 use crate::health::{Gate, PeerContext, PeerHealth};
 use crate::maintenance::progress::ProgressWatch;
 use crate::maintenance::watchdog;
-use crate::start::Guards;
 use crate::tests::cluster::{Cluster, PATIENCE, eventually, patient, put, put_unanswered, soon};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_requests_count_although_each_probe_passes() {
+    let cluster = Cluster::formed().await;
+    let is_named_after = |delivery| {
+        cluster.handles().iter().any(|handle| {
+            handle.note_forwarded(delivery);
+            let obstacle = handle.health().obstacle;
+            obstacle.is_some_and(|problem| problem.cause == Cause::ForwardingFails)
+        })
+    };
+    eventually("a follower is named", || is_named_after(Delivery::Failed)).await;
+    eventually("it recovers", || !is_named_after(Delivery::Answered)).await;
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn late_completions_hold_back_answers_and_nothing_else() {
@@ -85,7 +99,7 @@ async fn nothing_more_is_proposed_while_too_much_waits_for_the_disk() {
         unflushed_bytes_max: 1000,
         ..patient()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, options).await;
     let hung = cluster.nodes[&1].disk.hang();
     let large = "x".repeat(2000);
     let proposed = tokio::spawn(put(cluster.handle(1), "large", &large, soon()));
@@ -212,7 +226,7 @@ async fn a_state_that_applies_no_committed_entry_is_a_problem() {
         election_min: Duration::from_millis(20),
         ..patient()
     };
-    let cluster = Cluster::formed_with(1, patient(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(1, patient()).await;
     let (log, faults) = (&cluster.handle(1).node.log, Faults::new(Arc::new(|_| {})));
     let progress = second_watch(&cluster, &options, log, &faults);
     let condition = progress.context.health.condition.clone();
@@ -236,7 +250,7 @@ async fn time_in_which_nothing_ran_is_not_the_disks() {
         flush_abort: Duration::from_millis(200),
         ..patient()
     };
-    let cluster = Cluster::formed_with(1, patient(), Guards::ALL).await;
+    let cluster = Cluster::formed_with(1, patient()).await;
     let disk = ModelDisk::default();
     let log = Log::start(disk.clone(), "a node", crate::fixtures::log_options()).unwrap();
     let faults = Faults::new(Arc::new(|_| {}));
@@ -367,7 +381,7 @@ fn ending_within(time: Duration, watching: impl Future<Output = ()>) -> Option<(
 #[test]
 fn a_core_that_is_gone_without_a_word_is_a_fault() {
     let ending = tokio::runtime::Runtime::new().unwrap();
-    let cluster = ending.block_on(Cluster::started(1, patient(), Guards::ALL));
+    let cluster = ending.block_on(Cluster::started(1, patient()));
     let raft = cluster.nodes[&1].raft().clone();
     // Its tasks end where they stand, as one that panics does.
     ending.shutdown_timeout(PATIENCE);

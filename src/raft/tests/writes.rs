@@ -6,7 +6,6 @@ use openraft::raft::TransferLeaderRequest;
 use quorate_machine::{KvMeta, Reply};
 
 use crate::core::{Options, RaftVote, Role, WriteError};
-use crate::start::Guards;
 use crate::tests::cluster::{
     Cluster, PATIENCE, eventually, fast, patient, put, put_unanswered, soon,
 };
@@ -18,7 +17,7 @@ async fn commands_that_wait_share_an_entry_and_each_gets_its_own_reply() {
         batch_in_flight: 1,
         ..patient()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, options).await;
     let writes: Vec<_> = (0..200)
         .map(|number| put(cluster.handle(1), &format!("k{number}"), "v", soon()))
         .collect();
@@ -106,7 +105,7 @@ async fn a_waiting_write_expires_and_a_proposed_one_is_unknown() {
         batch_in_flight: 1,
         ..patient()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, options).await;
     cluster.net.isolate(1);
     let proposed = put_unanswered(cluster.handle(1), "proposed").await;
     assert!(matches!(proposed, WriteError::Unknown(_)), "{proposed:?}");
@@ -131,7 +130,7 @@ async fn behind_what_has_no_answer_nothing_waits_for_its_deadline() {
         batch_in_flight: 1,
         ..fast()
     };
-    let cluster = Cluster::formed_with(3, options, Guards::ALL).await;
+    let cluster = Cluster::formed_with(3, options).await;
     cluster.net.isolate(1);
     let proposed = tokio::spawn(put(cluster.handle(1), "proposed", "1", soon()));
     all_handed_over(&cluster).await;

@@ -28,14 +28,24 @@ pub struct LeaderReport {
     pub chosen_for: Option<u64>,
     /// The longest recent wait for the disk or the state of the leader.
     pub delay_ms: u64,
-    /// Set if the member must make a trial before it answers.
-    pub wants_trial: bool,
+    /// Set if the member must make a trial before it answers: the leader's sets of voters, which the member may not know yet.
+    pub trial_among: Option<Vec<BTreeSet<u64>>>,
     /// Set if the leader makes way: the number of leaders in a row that have done so.
     pub failed_leaders: Option<u32>,
-    /// Set while the leader is silent, because it has given up this term.
-    pub resigned_term: Option<u64>,
-    /// Set if the sender is no leader, but a voter on trial.
+    /// Set while the leader is silent, because it has given up its term.
+    pub resignation: Option<Resignation>,
+    /// Set if the sender only tests the link, as a voter on trial does.
     pub trial_padding: Option<String>,
+    /// Set if the sender is a voter that only asks whether the member has a leader.
+    pub seeks_leader: bool,
+}
+
+/// The silence of a leader that lets the others elect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resignation {
+    pub term: u64,
+    /// After this time, the leader resumes if it has no successor.
+    pub remaining_ms: u64,
 }
 
 /// Returns a text that needs more than one packet.
@@ -43,12 +53,14 @@ pub fn padding() -> String {
     "-".repeat(2000)
 }
 
-/// The result of a [trial](crate::members::trial). Both sets contain the voter on trial.
+/// The result of a [trial](crate::members::trial). The voter on trial supports itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Support {
     /// The voters that could elect it.
     pub voters: BTreeSet<u64>,
+    /// Those of them whose responses would be too late for heartbeats.
+    pub late: BTreeSet<u64>,
     /// The voters that could forward requests to it.
     pub forwarders: BTreeSet<u64>,
 }
@@ -70,10 +82,16 @@ pub struct MemberReport {
     pub disk_delay_ms: u64,
     /// How long the oldest committed entry has waited to be applied.
     pub apply_lag_ms: u64,
+    /// Its term. Older releases report none, which counts as zero.
+    pub term: u64,
+    /// For a voter that seeks a leader: set if the lease of one keeps this member from voting.
+    pub has_leader: bool,
     /// The result of the trial that the leader has asked for.
     pub support: Option<Support>,
     /// For a voter on trial: set if this member cannot reach its client URL.
     pub cannot_forward: bool,
+    /// For a voter on trial: how long the probe of its client URL has delayed this response.
+    pub probe_ms: u64,
     /// Set for a voter on trial.
     pub trial_padding: Option<String>,
 }

@@ -19,10 +19,6 @@ impl DataDir {
     /// If the file cannot be read or is damaged. The returned text describes the reason.
     #[doc(hidden)]
     pub fn promise(&self) -> Result<Duration, String> {
-        #[cfg(feature = "simulation")]
-        if self.is_simulated {
-            return Ok(Duration::ZERO);
-        }
         let bytes = checksummed::read(&RealDisk::new(&self.path), PROMISE);
         let Some(bytes) = bytes.map_err(|error| error.to_string())? else {
             return Ok(Duration::ZERO);
@@ -38,10 +34,6 @@ impl DataDir {
     /// If the write fails. The file then has the previous time or the new one.
     #[doc(hidden)]
     pub fn save_promise(&self, time: Duration) -> io::Result<()> {
-        #[cfg(feature = "simulation")]
-        if self.is_simulated {
-            return Ok(());
-        }
         checksummed::replace(&RealDisk::new(&self.path), PROMISE, encode(time).as_bytes())
     }
 }

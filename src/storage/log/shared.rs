@@ -53,6 +53,8 @@ pub struct Inner {
     written: u64,
     /// Time when the disk last finished a write or a sync.
     disk_finished: Instant,
+    /// How long the last finished write has taken, without its wait for an earlier one.
+    last_write: Duration,
     /// The latest value for the watch channel `flushed`.
     flushed: Option<LogId>,
     /// Id of the last entry in an installed snapshot. This entry counts as durable even if the log does not contain it.
@@ -127,6 +129,7 @@ impl Shared {
             submitted: 0,
             written: 0,
             disk_finished: now(),
+            last_write: Duration::ZERO,
             flushed: recovered.shape.state.last,
             snapshot: None,
             failed: None,
@@ -290,9 +293,13 @@ impl Shared {
             }
         }
         inner.files = inner.files.split_off(&written.first_segment);
+        let finished = now();
+        if let Some(queued) = inner.in_flight.since {
+            inner.last_write = finished - queued.max(inner.disk_finished);
+        }
         inner.in_flight = Queue::default();
         inner.written = batch.upto;
-        inner.disk_finished = now();
+        inner.disk_finished = finished;
         inner.cache.evict(self.options.cache_bytes, batch.upto);
         // If entries of this batch were truncated during the write, they do not count as durable, even if new entries have the
         // same indexes.
@@ -468,6 +475,12 @@ impl Log {
     #[doc(hidden)]
     pub fn since_last_write(&self) -> Duration {
         now().saturating_duration_since(self.shared().lock().disk_finished)
+    }
+
+    /// Returns how long the disk has needed for the last finished write.
+    #[doc(hidden)]
+    pub fn last_write_duration(&self) -> Duration {
+        self.shared().lock().last_write
     }
 
     /// Returns a receiver that reports a failure of the log. Its value is `None` until the log fails, and the reason for the

@@ -38,6 +38,7 @@
 pub mod applied;
 pub mod books;
 pub mod event;
+pub mod export;
 pub mod nemesis;
 pub mod operation;
 pub mod read;

@@ -16,6 +16,7 @@ use quorate_checkers::history::books::{
     AccountRow, CHANGED, CREDITS_LIMITED, DEBITS_LIMITED, EXISTS, Fate, Item, Kind, LedgerRow,
     Look, NewAccount, NewLedger, Seen, Sums, TransferRow, What, Write, is_transaction,
 };
+use quorate_checkers::history::export::is_set;
 use quorate_checkers::history::{Answer, Call, Level};
 use quorate_checkers::market::{Deal, LEDGER};
 use quorate_test_support::http::{Request, Response};
@@ -78,11 +79,6 @@ pub struct Told {
     pub tag: Option<String>,
     /// Answers about the books: the log times in them, by log index.
     pub times: BTreeSet<(u64, String)>,
-}
-
-/// Whether a key is that of a set.
-pub(crate) fn is_set(key: &str) -> bool {
-    key.starts_with('s')
 }
 
 /// Returns the HTTP request for an operation.

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use quorate_checkers::history::books::{Look, Seen};
 use quorate_checkers::history::event::Kind;
+use quorate_checkers::history::export::is_set;
 use quorate_checkers::history::{Answer, Call, Event, Level};
 use quorate_test_support::http::{LazyConnection, Lost, Request, Response};
 use quorate_test_support::random::Random;
@@ -191,7 +192,7 @@ impl Client {
             self.wrote = Some((index, node));
             self.session.clone_from(&told.session);
         }
-        if let Some(key) = asked.key.as_deref().filter(|key| !api::is_set(key)) {
+        if let Some(key) = asked.key.as_deref().filter(|key| !is_set(key)) {
             match (&asked.call, &told.answer) {
                 (Call::Read, Answer::Register(value)) => {
                     self.world.saw(key, (*value, told.tag.clone()));

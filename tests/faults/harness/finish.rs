@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use quorate_checkers::history::books::{Accounts, Look, Transfers};
+use quorate_checkers::history::export;
 use quorate_checkers::history::{Call, Happening, Level, Membership};
 use quorate_checkers::run::{FinalState, Mark};
 use quorate_test_support::endpoint::Endpoint;
@@ -19,8 +20,7 @@ use quorate_test_support::wait::try_wait_for;
 use serde_json::{Value, json};
 
 use crate::PATIENCE;
-use crate::api::{self, Told};
-use crate::applied;
+use crate::api::Told;
 use crate::client::Client;
 use crate::collectors::{Collected, Piece, holes};
 use crate::nodes::Nodes;
@@ -168,7 +168,7 @@ pub(crate) fn final_phase(world: &Arc<World>, has_bank: bool, seed: u64) {
     for key in keys {
         let call = match &key {
             None => bank::transfer(&mut random),
-            Some(key) if api::is_set(key) => Call::Add(world.value()),
+            Some(key) if export::is_set(key) => Call::Add(world.value()),
             Some(_) => Call::Write(world.value()),
         };
         let write = Planned::write(key.clone(), call);
@@ -346,13 +346,13 @@ pub(crate) fn different_periods(nodes: &Nodes) -> anyhow::Result<Vec<String>> {
 
 /// The log of each node in a file of its own, and each further piece of it in one more.
 fn leave_logs(dir: &Path, pieces: &[Piece]) -> anyhow::Result<()> {
-    let lines = pieces.iter().map(|piece| applied::parse(&piece.lines));
-    let mut lines: Vec<Vec<applied::Line>> = lines.collect::<Result<_, _>>()?;
-    applied::find_first(lines.iter_mut().flatten());
-    let tags = applied::tags(lines.iter().flatten())?;
+    let lines = pieces.iter().map(|piece| export::parse(&piece.lines));
+    let mut lines: Vec<Vec<export::Line>> = lines.collect::<Result<_, _>>()?;
+    export::find_first(lines.iter_mut().flatten());
+    let tags = export::tags(lines.iter().flatten())?;
     let mut written: BTreeMap<u64, u64> = BTreeMap::new();
     for (piece, lines) in pieces.iter().zip(&lines) {
-        let log = applied::translate_piece(lines, &tags);
+        let log = export::translate_piece(lines, &tags);
         let log = log.with_context(|| format!("node {}", piece.node))?;
         let number = written.entry(piece.node).or_default();
         let name = match *number {

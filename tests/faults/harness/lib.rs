@@ -19,10 +19,9 @@
 //! | an injected bug | its line in `src/machine/mutants.rs`, where it is broken, its line in `mutants::CASES` |
 //! | a kind of outage under load | [`outages`] |
 //! | a kind of corruption | [`corruption`] |
-//! | an operation | `history::operation` or `history::books`, and how the API spells it in [`api`] and [`applied`] |
+//! | an operation | `history::operation` or `history::books`, and how the API spells it in [`api`] and `history::export` |
 
 pub mod api;
-pub mod applied;
 mod broken_requests;
 mod client;
 mod clocks;
@@ -58,6 +57,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::Context as _;
 use quorate_checkers::checkers::{self, Limits, coverage};
 use quorate_checkers::history::Happening;
+use quorate_checkers::history::export;
 use quorate_checkers::report;
 use quorate_checkers::run::Evidence;
 use quorate_test_support::endpoint::Endpoint;
@@ -321,7 +321,7 @@ fn begin(nodes: &mut Nodes, options: &Options, has_bank: bool) -> anyhow::Result
     let mut last = 0;
     for (name, balance) in opening.balances.iter().filter(|(_, balance)| **balance > 0) {
         let transfer = json!({
-            "id": format!("{}{name}", applied::SETUP), "debit_account": bank::MINT, "credit_account": name,
+            "id": format!("{}{name}", export::SETUP), "debit_account": bank::MINT, "credit_account": name,
             "amount": balance.to_string(), "code": 1,
         });
         last = last.max(ask("/v1/transfers", &transfer.to_string())?);

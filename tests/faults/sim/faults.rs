@@ -27,6 +27,8 @@ pub(crate) enum Fault {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Link {
     Cut,
+    /// A firewall ends the connections, and refuses new ones.
+    Rejected,
     /// Messages take up to this many milliseconds.
     Late(u64),
     /// Each connection carries this many bytes per second.
@@ -46,7 +48,7 @@ impl Fault {
         match self {
             Fault::Kill(_) => "kill",
             Fault::Power(_) => "power",
-            Fault::Links(_, Link::Cut) => "partition",
+            Fault::Links(_, Link::Cut | Link::Rejected) => "partition",
             Fault::Links(_, Link::Late(_) | Link::Narrow(_)) => "slow",
             Fault::Links(_, Link::LosesLargePackets) => "large-packets",
             Fault::Log(..) | Fault::State(..) => "disk",
@@ -92,6 +94,7 @@ pub(crate) fn enforce(world: &mut World, faults: &[&Fault]) -> Result<(), String
             let way = ways.entry(*direction).or_default();
             match *link {
                 Link::Cut => way.is_partitioned = true,
+                Link::Rejected => way.is_rejected = true,
                 Link::Late(ms) => way.latency_us = (1_000, ms * 1_000),
                 Link::Narrow(rate) => way.rate = Some(rate),
                 Link::LosesLargePackets => way.loses_large_packets = true,

@@ -9,10 +9,13 @@
 //! | to add | touch |
 //! |---|---|
 //! | a fault | its variant in `faults::Fault`, and a line in `run::draw` or `recovery::KINDS` |
-//! | a scenario | its function in [`scenario`], its line in `scenario::ALL` |
+//! | a scenario | its function in [`scenario`], [`elections`] or [`succession`], its line in `catalog::ALL` |
 //! | a seed that was red | its line in `regressions.txt` |
 
+mod catalog;
 mod clients;
+mod elections;
+mod extremes;
 mod faults;
 mod nemesis;
 mod observers;
@@ -21,6 +24,7 @@ mod recovery;
 mod run;
 mod scenario;
 mod stage;
+mod steps;
 mod succession;
 
 use std::fs;
@@ -34,9 +38,10 @@ use std::time::Instant;
 
 use anyhow::Context as _;
 use clap::Parser;
-use quorate_fault_harness::options::listed;
+use clap::builder::PossibleValue;
 use serde_json::json;
 
+use self::extremes::Extremes;
 use self::run::Files;
 
 /// Plays seeds in the simulation. The exit code is 1 for a red run, and 2 for an error of the program itself.
@@ -50,17 +55,14 @@ struct Options {
     #[arg(long)]
     seed: Option<u64>,
     /// Steps taken on purpose instead of faults drawn by chance.
-    #[arg(
-        long,
-        long_help = listed(
-            "Steps taken on purpose instead of faults drawn by chance",
-            scenario::ALL.iter().map(|(name, steps, _)| (*name, *steps)).chain([RECOVERY]),
-        )
-    )]
+    #[arg(long, value_parser = scenarios())]
     scenario: Option<String>,
     /// The seeds of `regressions.txt` instead.
     #[arg(long, conflicts_with_all = ["seeds", "seed", "scenario", "dir"])]
     regressions: bool,
+    /// The seeds of each scenario with fixed steps instead.
+    #[arg(long, conflicts_with_all = ["regressions", "scenario", "dir"])]
+    scenarios: bool,
     /// Play so many of them a second time: they must be the same.
     #[arg(long, default_value_t = 0)]
     twice: u64,
@@ -87,6 +89,7 @@ struct Played {
     files: Files,
     /// The violations, the shortest first. Empty if the run is green.
     red: Vec<String>,
+    extremes: Extremes,
     /// Operations that were answered.
     answered: u64,
     /// Of these, reads that a lease served.
@@ -107,6 +110,7 @@ impl Played {
         Played {
             files: Files::default(),
             red: vec![why],
+            extremes: Extremes::default(),
             answered: 0,
             by_lease: 0,
             on_leader: 0,
@@ -126,6 +130,12 @@ const RECOVERY: (&str, &str) = (
     "after faults drawn by chance, only a majority is healed: writes must resume, the leader must settle, and the probes must be true",
 );
 
+fn scenarios() -> Vec<PossibleValue> {
+    let all = catalog::ALL.iter().map(|(name, steps, _)| (*name, *steps));
+    let describe = |(name, steps)| PossibleValue::new(name).help(steps);
+    all.chain([RECOVERY]).map(describe).collect()
+}
+
 /// Plays the seed that it is given.
 type Play = fn(u64) -> Played;
 
@@ -134,7 +144,7 @@ fn play_of(scenario: Option<&str>) -> anyhow::Result<Play> {
     match scenario {
         None => Ok(run::play),
         Some(name) if name == RECOVERY.0 => Ok(recovery::play),
-        Some(name) => scenario::named(name).with_context(|| format!("no scenario {name}")),
+        Some(name) => catalog::named(name).with_context(|| format!("no scenario {name}")),
     }
 }
 
@@ -149,6 +159,7 @@ struct Total {
     on_leader: AtomicU64,
     simulated_ms: AtomicU64,
     first_red: Mutex<Option<(u64, Vec<String>)>>,
+    extremes: Mutex<Extremes>,
     stop: AtomicBool,
 }
 
@@ -181,20 +192,32 @@ fn play(options: &Options) -> anyhow::Result<bool> {
     if let Some(notice) = notice.filter(|_| mutant().is_some()) {
         say(&notice);
     }
-    if !options.regressions {
-        return play_seeds(options);
-    }
     let mut is_green = true;
-    for (seed, scenario) in regressions()? {
-        let options = Options {
-            seeds: 1,
-            seed: Some(seed),
-            scenario,
-            ..options.clone()
-        };
-        is_green &= play_seeds(&options)?;
+    for batch in batches(options)? {
+        is_green &= play_seeds(&batch)?;
     }
     Ok(is_green)
+}
+
+/// Splits the work into batches of consecutive seeds of one scenario.
+fn batches(options: &Options) -> anyhow::Result<Vec<Options>> {
+    let of_regression = |(seed, scenario)| Options {
+        seeds: 1,
+        seed: Some(seed),
+        scenario,
+        ..options.clone()
+    };
+    let of_scenario = |(name, ..): &(&str, &str, Play)| Options {
+        scenario: Some((*name).to_owned()),
+        ..options.clone()
+    };
+    Ok(if options.regressions {
+        regressions()?.into_iter().map(of_regression).collect()
+    } else if options.scenarios {
+        catalog::ALL.iter().map(of_scenario).collect()
+    } else {
+        vec![options.clone()]
+    })
 }
 
 /// The injected bug that the environment names, if it names one.
@@ -241,7 +264,9 @@ fn play_seeds(options: &Options) -> anyhow::Result<bool> {
     if let Some(error) = failed.into_inner().expect("nobody panics holding it") {
         return Err(error);
     }
-    say(&summary(&total, began.elapsed().as_secs_f64()));
+    let name = options.scenario.as_deref().unwrap_or("random faults");
+    let summary = summary(&total, began.elapsed().as_secs_f64());
+    say(&format!("{name}: {summary}"));
     if let Some(dir) = &options.dir {
         let first = total.first_red.lock().expect("nobody panics holding it");
         let (seed, red) = first.clone().unzip();
@@ -296,6 +321,11 @@ fn farm(options: &Options, play: Play, next: &AtomicU64, total: &Total) -> anyho
                 played.red.insert(0, what);
             }
         }
+        total
+            .extremes
+            .lock()
+            .expect("nobody panics holding it")
+            .add_run(seed, &played.extremes);
         total.played.fetch_add(1, Ordering::Relaxed);
         total
             .set
@@ -344,7 +374,7 @@ fn summary(total: &Total, seconds: f64) -> String {
     let played = get(&total.played);
     format!(
         "{played} seeds in {seconds:.1} s ({:.1} a second), {} red; {} as they should be set, {:.1} hours simulated, {} operations answered, \
-         {} reads served by a lease, {} faults on a leader",
+         {} reads served by a lease, {} faults on a leader{}",
         played as f64 / seconds,
         get(&total.red),
         get(&total.set),
@@ -352,5 +382,6 @@ fn summary(total: &Total, seconds: f64) -> String {
         get(&total.answered),
         get(&total.by_lease),
         get(&total.on_leader),
+        total.extremes.lock().expect("nobody panics holding it"),
     )
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::{Arguments, Write as _};
 use std::time::Duration;
 
-use quorate_fault_harness::applied::SETUP;
+use quorate_checkers::history::export::SETUP;
 use quorate_machine::Expect;
 use quorate_raft::sim::{Ask, Said, Slot, World};
-use quorate_raft::{Health, Status, silence_max};
+use quorate_raft::{Health, Role, Status, silence_max};
 
 use super::stage::default_options;
 
@@ -22,6 +22,7 @@ pub(crate) struct Observers {
     /// The time between two writes, which go to the members in turn. `None` while the observers rest.
     pause_ms: Option<u64>,
     next_ms: u64,
+    turns: usize,
     sent: usize,
     waiting: Vec<Write>,
     /// For each node, the time of the last acknowledgement that came through it.
@@ -90,16 +91,15 @@ impl Observers {
     fn send(&mut self, world: &World) {
         let mut open = world.members();
         open.retain(|id| world.accepts_clients(*id));
+        self.turns += 1;
+        if let Some(at) = self.turns.checked_rem(open.len()) {
+            self.write_through(world, open[at]);
+        }
+    }
+
+    pub(crate) fn write_through(&mut self, world: &World, through: u64) {
         self.sent += 1;
-        let Some(through) = self.sent.checked_rem(open.len()).map(|at| open[at]) else {
-            return;
-        };
-        let ask = Ask::Put {
-            op: format!("{SETUP}probe-{}", self.sent),
-            key: "probe".to_owned(),
-            value: "0".repeat(VALUE_LEN),
-            expect: Expect::Any,
-        };
+        let ask = large_put(&self.sent.to_string());
         let write = world.ask(through, ask.clone(), PATIENCE).map(|slot| Write {
             through,
             ask: Some(ask),
@@ -107,6 +107,16 @@ impl Observers {
             until_ms: world.now_ms() + 1_000 * PATIENCE.as_secs(),
         });
         self.waiting.extend(write);
+    }
+}
+
+/// Returns a write that the checkers ignore. Each needs its own `name`.
+pub(crate) fn large_put(name: &str) -> Ask {
+    Ask::Put {
+        op: format!("{SETUP}probe-{name}"),
+        key: "probe".to_owned(),
+        value: "0".repeat(VALUE_LEN),
+        expect: Expect::Any,
     }
 }
 
@@ -137,4 +147,19 @@ impl Probes {
             is_in_balancer: has_leader && health.unshared_obstacle.is_none(),
         }
     }
+}
+
+/// Describes what a node reports.
+pub(crate) fn sight(status: &Status, health: &Health) -> String {
+    let (role, term, probes) = (status.role, status.term, Probes::of(status, health));
+    let problems = health.problems.iter().map(|of| (of.node, of.cause));
+    let mut text = format!("{role:?} in term {term}, ready: {}", probes.is_ready);
+    if status.receiving.is_some() {
+        text += ", receives a snapshot";
+    }
+    if role == Role::Leader {
+        text += &format!(", healthy: {:?}", health.healthy);
+    }
+    text += &format!(", {:?}", Vec::from_iter(problems));
+    text
 }

@@ -1,24 +1,22 @@
 //! The promises of `docs/operations.md` for a cluster with a healthy majority.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt::Display;
 
-use quorate_checkers::availability::LEADER_CHANGES_MAX;
-use quorate_raft::{Health, Role, Status};
+use quorate_raft::sim::Speed;
+use quorate_raft::{Health, Status};
 
-use super::observers::Probes;
+use super::extremes::{Measure, PROMISED_MS};
+use super::faults::{Fault, Link};
+use super::observers::{Probes, sight};
 use super::stage::Stage;
 
-/// The names with which the findings of a broken promise begin.
-const AVAILABLE: &str = "available";
-const STABLE: &str = "stable";
-const TRUTHFUL: &str = "truthful";
-
-/// Writes resume within this time, and no probe is wrong for longer.
-pub(crate) const PROMISED_MS: u64 = 5_000;
 /// How long a snapshot takes. That is much longer than a stall.
 pub(crate) const SNAPSHOT_SECONDS: u64 = 6;
 /// The time in which the majority must get its snapshots. A transfer may begin again once, under the leader that stays.
-const CATCHING_UP_MS: u64 = PROMISED_MS + 2_000 * SNAPSHOT_SECONDS;
+const CATCHING_UP_MS: u64 = 2_000 * SNAPSHOT_SECONDS;
+/// A slow disk or link of the sender prolongs a transfer by up to this factor.
+const SLOWDOWN_MAX: u64 = 4;
 /// The time between two rounds of probes.
 const PROBED_EVERY_MS: u64 = 500;
 
@@ -28,7 +26,11 @@ type Views = BTreeMap<u64, (Status, Health)>;
 pub(crate) struct Promises {
     majority: BTreeSet<u64>,
     voter_sets: Vec<BTreeSet<u64>>,
+    /// The kind of outage, which depends on the faults that the majority keeps.
+    outage: Measure,
     healed_ms: u64,
+    /// The time in which the majority must get its snapshots.
+    catching_up_ms: u64,
     /// The last time at which a node of the majority has received a snapshot, or else `healed_ms`.
     has_entries_ms: u64,
     /// The number of leaders until the first write.
@@ -44,8 +46,30 @@ pub(crate) struct Promises {
 }
 
 impl Promises {
-    pub(crate) fn new(stage: &Stage, majority: BTreeSet<u64>) -> Promises {
+    pub(crate) fn new(stage: &Stage, majority: BTreeSet<u64>, faults: &[&Fault]) -> Promises {
+        let weakens = |fault: &&Fault| {
+            matches!(fault, Fault::Log(..) | Fault::ClosedPort(_))
+                && fault.nodes().iter().any(|id| majority.contains(id))
+        };
+        let outage = if faults.iter().any(weakens) {
+            Measure::WeakOutageMs
+        } else {
+            Measure::OutageMs
+        };
+        let slows_snapshots = |fault: &&Fault| {
+            matches!(
+                fault,
+                Fault::State(_, Speed::Slow(..)) | Fault::Links(_, Link::Narrow(_))
+            )
+        };
+        let slowdown = if faults.iter().any(slows_snapshots) {
+            SLOWDOWN_MAX
+        } else {
+            1
+        };
         Promises {
+            outage,
+            catching_up_ms: slowdown * CATCHING_UP_MS,
             majority,
             voter_sets: stage.world.voter_sets(),
             healed_ms: stage.now_ms(),
@@ -66,7 +90,7 @@ impl Promises {
         stage.observers.note(now_ms, format_args!("writes resume"));
     }
 
-    /// Lets `ms` pass, and at least one tick. Fails as soon as a promise is broken.
+    /// Lets `ms` pass, and at least one tick. Notes how near the cluster comes to each limit.
     pub(crate) fn watch(&mut self, stage: &mut Stage, ms: u64) -> Result<(), String> {
         let end_ms = stage.now_ms() + ms;
         loop {
@@ -82,20 +106,25 @@ impl Promises {
         }
     }
 
-    fn check_progress(&self, stage: &Stage) -> Result<(), String> {
+    fn check_progress(&self, stage: &mut Stage) -> Result<(), String> {
         let (now_ms, written_ms) = (stage.now_ms(), stage.observers.last_acknowledged_ms());
-        let waited_ms = now_ms - written_ms.unwrap_or(self.healed_ms);
-        if waited_ms > PROMISED_MS && now_ms - self.has_entries_ms > PROMISED_MS {
-            return Err(format!("{AVAILABLE}: no write for {waited_ms} ms"));
-        }
-        if waited_ms > CATCHING_UP_MS {
-            return Err(format!("{AVAILABLE}: the snapshots take {waited_ms} ms"));
-        }
+        let stopped_ms = written_ms.unwrap_or(self.healed_ms);
+        let excused_ms = self
+            .has_entries_ms
+            .clamp(stopped_ms, stopped_ms + self.catching_up_ms);
+        let outage_ms = now_ms - excused_ms;
+        let kind = if self.outage == Measure::OutageMs {
+            "healthy"
+        } else {
+            "weak"
+        };
+        let what =
+            format_args!("a {kind} majority has no write for {outage_ms} ms after {excused_ms} ms");
+        stage.extremes.note(self.outage, outage_ms, what);
         let changes = self.leaders.map_or(0, |before| stage.leaders - before);
-        if changes > LEADER_CHANGES_MAX as u64 {
-            return Err(format!("{STABLE}: the leader has changed {changes} times"));
-        }
-        Ok(())
+        let what = format_args!("the leader has changed {changes} times");
+        stage.extremes.note(Measure::LeaderChanges, changes, what);
+        stage.extremes.check_patience()
     }
 
     fn probe(&mut self, stage: &mut Stage) -> Result<(), String> {
@@ -109,20 +138,19 @@ impl Promises {
             self.has_entries_ms = now_ms;
             self.wrong_since.clear();
         }
-        self.check_readiness(stage, &views)?;
+        self.check_readiness(stage, &views);
         self.check_judgement(stage, &views)?;
         let wrong = self.needless_alarms(stage, &views);
         self.wrong_since.retain(|what, _| wrong.contains(what));
         for what in wrong {
-            if now_ms - *self.wrong_since.entry(what.clone()).or_insert(now_ms) > PROMISED_MS {
-                return Err(format!("{TRUTHFUL}: {what}"));
-            }
+            let since_ms = *self.wrong_since.entry(what.clone()).or_insert(now_ms);
+            note_wrong_probe(stage, since_ms, what);
         }
         Ok(())
     }
 
     /// Checks that a node that is ready serves writes, unless they wait for a snapshot.
-    fn check_readiness(&mut self, stage: &Stage, views: &Views) -> Result<(), String> {
+    fn check_readiness(&mut self, stage: &mut Stage, views: &Views) {
         let now_ms = stage.now_ms();
         for (&id, (status, health)) in views {
             if !Probes::of(status, health).is_ready || !stage.world.accepts_clients(id) {
@@ -132,13 +160,13 @@ impl Promises {
             let ready_ms = *self.ready_since.entry(id).or_insert(now_ms);
             let written_ms = stage.observers.acknowledged_ms.get(&id).copied();
             let since_ms = ready_ms.max(written_ms.unwrap_or(0));
-            if now_ms - since_ms.max(self.has_entries_ms) > PROMISED_MS {
-                return Err(format!(
-                    "{TRUTHFUL}: node {id} is ready, but serves no write"
-                ));
+            // The regular writes are too rare to prove the probe wrong.
+            if now_ms - since_ms > PROMISED_MS / 2 {
+                stage.observers.write_through(&stage.world, id);
             }
+            let what = format_args!("node {id} is ready, but serves no write");
+            note_wrong_probe(stage, since_ms.max(self.has_entries_ms), what);
         }
-        Ok(())
     }
 
     /// Checks that a member that the leader calls healthy has the entries which were committed the promised time ago.
@@ -154,6 +182,10 @@ impl Promises {
         let Some((leader, health)) = of_leader else {
             return Ok(());
         };
+        // Before its first commit, a leader does not know which of the earlier entries are committed.
+        if leader.committed_index.is_none_or(|own| own + 1 < committed) {
+            return Ok(());
+        }
         // A new leader, and one with a new member, does not know all logs yet.
         let known = leader.members.iter().filter(|of| of.matched.is_some());
         for id in known
@@ -162,7 +194,8 @@ impl Promises {
         {
             let last = views.get(&id).and_then(|(status, _)| status.last_log_index);
             if last.is_some_and(|last| last + 1 < committed) {
-                return Err(format!("{TRUTHFUL}: node {id} counts as healthy, but lags"));
+                let promise = Measure::WrongProbeMs.promise();
+                return Err(format!("{promise}: node {id} counts as healthy, but lags"));
             }
         }
         Ok(())
@@ -196,16 +229,7 @@ impl Promises {
     fn describe(&mut self, stage: &mut Stage, views: &Views) {
         let now_ms = stage.now_ms();
         for (&id, (status, health)) in views {
-            let (role, term, probes) = (status.role, status.term, Probes::of(status, health));
-            let problems = health.problems.iter().map(|of| (of.node, of.cause));
-            let mut text = format!("{role:?} in term {term}, ready: {}", probes.is_ready);
-            if status.receiving.is_some() {
-                text += ", receives a snapshot";
-            }
-            if role == Role::Leader {
-                text += &format!(", healthy: {:?}", health.healthy);
-            }
-            text += &format!(", {:?}", Vec::from_iter(problems));
+            let text = sight(status, health);
             if self.described.get(&id) != Some(&text) {
                 stage
                     .observers
@@ -214,4 +238,10 @@ impl Promises {
             }
         }
     }
+}
+
+fn note_wrong_probe(stage: &mut Stage, since_ms: u64, what: impl Display) {
+    let wrong_ms = stage.now_ms() - since_ms;
+    let what = format_args!("{what} for {wrong_ms} ms after {since_ms} ms");
+    stage.extremes.note(Measure::WrongProbeMs, wrong_ms, what);
 }

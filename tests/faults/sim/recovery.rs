@@ -11,9 +11,10 @@ use quorate_test_support::random::Random;
 
 use super::Played;
 use super::clients::Client;
+use super::extremes::PROMISED_MS;
 use super::faults::{Fault, Link, target};
 use super::nemesis::Nemesis;
-use super::promises::{PROMISED_MS, Promises, SNAPSHOT_SECONDS};
+use super::promises::{Promises, SNAPSHOT_SECONDS};
 use super::stage::{Stage, default_options};
 
 /// How long faults come and go.
@@ -25,6 +26,8 @@ const FAULTS_AT_ONCE: usize = 3;
 const WATCHED_MS: u64 = 60_000;
 /// After this part of that time, an operator tries to change the members.
 const OPERATOR_MS: u64 = 10_000;
+/// The time in which the observers write once through each member.
+const ROUND_MS: u64 = 2_000;
 /// The slowest disk that counts as working.
 const TOLERABLE: Speed = Speed::Slow(260, 300);
 
@@ -97,14 +100,16 @@ fn perform(stage: &mut Stage) -> Result<(), String> {
 
     stage.clients.iter_mut().for_each(Client::stop);
     stage.observers.start(100);
-    let mut promises = Promises::new(stage, majority);
+    let mut promises = Promises::new(stage, majority, &nemesis.faults());
     while stage.observers.last_acknowledged_ms().is_none() {
         promises.watch(stage, 0)?;
     }
 
     stage.world.set_tick_ms(10);
-    stage.observers.set_pause(400);
     promises.count_leaders(stage);
+    stage
+        .observers
+        .set_pause(ROUND_MS / stage.world.members().len() as u64);
     promises.watch(stage, OPERATOR_MS - PROMISED_MS)?;
     // A new leader needs time to learn which of its own links fail.
     let leaders = stage.leaders;
@@ -114,7 +119,13 @@ fn perform(stage: &mut Stage) -> Result<(), String> {
     if stage.leaders == leaders && !nemesis.faults().iter().any(flaps) {
         change_members(stage);
     }
-    promises.watch(stage, WATCHED_MS - OPERATOR_MS)?;
+    promises.watch(stage, PROMISED_MS)?;
+    // An unused spare node would only cost time.
+    let spare = stage.world.ids().pop();
+    if let Some(id) = spare.filter(|id| !stage.world.members().contains(id)) {
+        stage.world.kill(id);
+    }
+    promises.watch(stage, WATCHED_MS - OPERATOR_MS - PROMISED_MS)?;
 
     nemesis.end(stage)?;
     stage.heal()?;

@@ -5,91 +5,14 @@ use quorate_raft::Options;
 use quorate_raft::sim::{Ask, Setup};
 use quorate_test_support::random::Random;
 
+use crate::Played;
 use crate::clients::{Client, Planned};
 use crate::stage::{Stage, options};
-use crate::{Play, Played, succession};
-
-/// Every scenario: its name, its steps and its function.
-pub(super) const ALL: &[(&str, &str, Play)] = &[
-    (
-        "bridge-restart",
-        "a voter is cut off and wants to lead; then the leader is cut off and the voter that prevented the election restarts",
-        bridge_restart,
-    ),
-    (
-        "late-answers",
-        "the same without the restart, with clocks that drift apart and late answers to the leader",
-        late_answers,
-    ),
-    (
-        "deaf-transfer",
-        "the leader hands over and no longer hears the others",
-        deaf_transfer,
-    ),
-    (
-        "clocks-in-turn",
-        "clocks of a minority are a day ahead, their nodes stop or are cut off, then other clocks are wrong by the same amount; \
-         a write is sent again",
-        clocks_in_turn,
-    ),
-    (
-        "lossy-leader",
-        "the leader loses large packets, and lets the others elect",
-        succession::lossy_leader,
-    ),
-    (
-        "no-better-voter",
-        "the same while a follower is dead: the leader stays, and says why it commits nothing",
-        succession::no_better_voter,
-    ),
-    (
-        "lossy-follower",
-        "a follower loses large packets: it is named, and does not take over",
-        succession::lossy_follower,
-    ),
-    (
-        "idle-hung-disk",
-        "an idle leader finds that its disk hangs, and hands over",
-        succession::idle_hung_disk,
-    ),
-    (
-        "slow-disks",
-        "all disks are slow, and then hang: the leader stays, and a load balancer keeps its nodes",
-        succession::slow_disks,
-    ),
-    (
-        "closed-ports",
-        "all client ports are closed, and the leader hands over to the first voter that opens its own",
-        succession::closed_ports,
-    ),
-    (
-        "preferred-voter",
-        "the preferred voter leads, unless an operator has chosen another",
-        succession::preferred_voter,
-    ),
-    (
-        "resting-voter",
-        "a voter that has failed as the leader stands if no other one can win",
-        succession::resting_voter,
-    ),
-    (
-        "every-leader-fails",
-        "the disk of each leader becomes slow, and each waits longer before it hands over",
-        succession::every_leader_fails,
-    ),
-];
-
-/// The scenario of that name.
-pub(crate) fn named(name: &str) -> Option<Play> {
-    ALL.iter()
-        .find(|(known, ..)| *known == name)
-        .map(|(.., play)| *play)
-}
 
 /// One voter loses contact with the leader and asks for votes. Then the leader is isolated, and the
 /// voter that refused its vote restarts within the lease. The old leader must not serve a stale
 /// read.
-fn bridge_restart(seed: u64) -> Played {
+pub(super) fn bridge_restart(seed: u64) -> Played {
     played(seed, |stage, is_set| {
         let (leader, wants, restarts) = bridge(stage)?;
         let still_leads = stage.world.leads(leader);
@@ -114,7 +37,7 @@ fn bridge_restart(seed: u64) -> Played {
 /// incoming direction is blocked. The leader must not extend its lease from their arrival. Its
 /// clock is as slow as allowed, and the others are fast. Heartbeats are as rare as possible,
 /// because a leader waits for a response only until the next one.
-fn late_answers(seed: u64) -> Played {
+pub(super) fn late_answers(seed: u64) -> Played {
     const SLOW: u64 = 1;
     let clocks = vec![(900, 0), (1_080, 0), (1_080, 0)];
     let options = Options {
@@ -275,7 +198,7 @@ pub(super) fn ended(stage: &mut Stage, client: &mut Client) -> Result<bool, Stri
 }
 
 /// The leader hands its leadership over and at that moment stops hearing the others, so it does not learn of the new leader.
-fn deaf_transfer(seed: u64) -> Played {
+pub(super) fn deaf_transfer(seed: u64) -> Played {
     played(seed, |stage, is_set| {
         let (leader, other, third) = roles(stage)?;
         write(stage, leader)?;
@@ -302,7 +225,7 @@ const AHEAD_MS: i64 = 25 * 3_600_000;
 
 /// Clocks of a minority are wrong, and their nodes stop or are cut off. Seconds later other clocks are wrong by the same amount.
 /// Fewer clocks than a majority are wrong at any time, so a write that is sent again must not be executed again.
-fn clocks_in_turn(seed: u64) -> Played {
+pub(super) fn clocks_in_turn(seed: u64) -> Played {
     let nodes = if seed.is_multiple_of(2) { 5 } else { 3 };
     let setup = Setup::new(vec![(1_000, 0); nodes], options());
     played_with(seed, setup, |stage, is_set| {

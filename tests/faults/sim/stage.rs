@@ -1,23 +1,23 @@
 //! A simulated cluster with its clients and their history.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quorate_checkers::checkers::{self, Judgement, Limits, Verdict};
 use quorate_checkers::history::event::Recorder;
+use quorate_checkers::history::export;
 use quorate_checkers::history::nemesis::{Done, Step};
 use quorate_checkers::history::{Call, Event, Happening, Level};
 use quorate_checkers::run::{Expect, FinalState, Plan};
-use quorate_fault_harness::applied;
-use quorate_raft::sim::{Io, Listener, MS, Serve, Setup, Speed, Way, World};
+use quorate_raft::sim::{MS, Setup, Speed, Way, World};
 use quorate_raft::{Options, ReadLevel, ScrubOptions};
 use quorate_test_support::random::Random;
 
 use super::Played;
 use super::clients::{Client, Planned};
+use super::extremes::Extremes;
 use super::observers::Observers;
 use super::run::Files;
 
@@ -32,6 +32,7 @@ pub(crate) struct Stage {
     pub(crate) random: Random,
     pub(crate) clients: Vec<Client>,
     pub(crate) observers: Observers,
+    pub(crate) extremes: Extremes,
     /// The number of leaders so far.
     pub(crate) leaders: u64,
     /// Keys that were used.
@@ -47,33 +48,6 @@ pub(crate) struct Stage {
     answered: u64,
     by_lease: u64,
     on_leader: u64,
-}
-
-/// The listener of a node's peers, as axum takes it.
-struct Door(Listener);
-
-impl axum::serve::Listener for Door {
-    type Io = Io;
-    type Addr = ();
-
-    async fn accept(&mut self) -> (Io, ()) {
-        (self.0.accept().await, ())
-    }
-
-    fn local_addr(&self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-/// The same routes that answer peers in production.
-fn serve() -> Serve {
-    Arc::new(|peer, listener| {
-        Box::pin(async move {
-            let router = quorate_server::peer::router(peer);
-            // The server runs until the node ends.
-            let _ = axum::serve(Door(listener), router).await;
-        })
-    })
 }
 
 /// The settings of the runs that look for stale reads. Their lease is long.
@@ -109,7 +83,7 @@ impl Stage {
             trace: std::env::var_os(TRACE).map(Into::into),
             ..setup
         };
-        let mut world = World::new(&setup, serve())?;
+        let mut world = World::new(&setup)?;
         world.form()?;
         let now_ns = Arc::new(AtomicU64::new(world.now_ms() * MS));
         let clock = now_ns.clone();
@@ -118,6 +92,7 @@ impl Stage {
             random,
             clients: Vec::new(),
             observers: Observers::default(),
+            extremes: Extremes::default(),
             leaders: 0,
             keys: BTreeSet::new(),
             next_value: 1,
@@ -333,8 +308,8 @@ impl Stage {
                 seals: 0,
                 marks: Vec::new(),
             });
-            let export = self.world.export(*id);
-            match export.and_then(|text| applied::translate(&text).map_err(|e| format!("{e:#}"))) {
+            let exported = self.world.export(*id);
+            match exported.and_then(|text| export::translate(&text).map_err(|e| format!("{e:#}"))) {
                 Ok(text) => drop(logs.insert(*id, text)),
                 Err(why) => red.push(format!("applied log of node {id}: {why}")),
             }
@@ -358,10 +333,12 @@ impl Stage {
         };
         if red.is_empty() {
             red = judge(&files);
+            red.extend(self.extremes.check().err());
         }
         Played {
             files,
             red,
+            extremes: self.extremes,
             answered: self.answered,
             by_lease: self.by_lease,
             on_leader: self.on_leader,

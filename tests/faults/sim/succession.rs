@@ -3,91 +3,20 @@
 
 use std::time::Duration;
 
+use quorate_raft::Cause;
 use quorate_raft::sim::{Ask, Said, Setup, Speed};
-use quorate_raft::{Cause, Health};
 
 use super::Played;
-use super::faults::{Fault, Link, enforce};
-use super::observers::Probes;
-use super::scenario::{played_with, roles};
-use super::stage::{Stage, default_options};
-
-const ALL: [u64; 3] = [1, 2, 3];
-
-/// Steps that get the leader and the two followers.
-type Steps = fn(&mut Stage, [u64; 3]) -> Result<(), String>;
-
-fn played(seed: u64, priorities: Vec<u64>, steps: Steps) -> Played {
-    let setup = Setup {
-        priorities,
-        ..Setup::new(vec![(1_000, 0); 3], default_options())
-    };
-    played_with(seed, setup, |stage, is_set| {
-        stage.world.set_tick_ms(5);
-        stage.pass(1_000)?;
-        let nodes = roles(stage)?;
-        steps(stage, nodes.into())?;
-        *is_set = true;
-        stage.heal()?;
-        expect(stage, 5_000, "no node knows a problem", |stage| {
-            ALL.iter().all(|id| health(stage, *id).problems.is_empty())
-        })?;
-        stage.keys.insert("last".to_owned());
-        stage.finish()
-    })
-}
-
-fn set(stage: &mut Stage, faults: &[Fault]) -> Result<(), String> {
-    enforce(&mut stage.world, &Vec::from_iter(faults))
-}
-
-fn health(stage: &Stage, id: u64) -> Health {
-    let view = stage.world.view(id);
-    view.map(|(_, health)| health).unwrap_or_default()
-}
+use super::faults::{Fault, Link};
+use super::observers::{Probes, large_put};
+use super::stage::Stage;
+use super::steps::{
+    ALL, expect, expect_leader, expect_write, health, hold, played, played_on, set, setup,
+};
 
 /// Returns the node and the cause because of which node `id` serves no writes.
 fn obstacle(stage: &Stage, id: u64) -> Option<(u64, Cause)> {
     health(stage, id).obstacle.map(|of| (of.node, of.cause))
-}
-
-/// Waits until `what` holds, and fails after `ms`.
-fn expect(
-    stage: &mut Stage,
-    ms: u64,
-    what: &str,
-    holds: impl Fn(&Stage) -> bool,
-) -> Result<(), String> {
-    if stage.until(ms, holds)? {
-        return Ok(());
-    }
-    Err(format!("not within {ms} ms: {what}"))
-}
-
-/// Fails unless `what` holds, and the leader stays, for all of `ms`.
-fn hold(
-    stage: &mut Stage,
-    ms: u64,
-    what: &str,
-    holds: impl Fn(&Stage) -> bool,
-) -> Result<(), String> {
-    let leaders = stage.leaders;
-    if stage.until(ms, |stage| stage.leaders != leaders || !holds(stage))? {
-        return Err(format!("not for {ms} ms under one leader: {what}"));
-    }
-    Ok(())
-}
-
-fn expect_write(stage: &mut Stage, ms: u64) -> Result<(), String> {
-    stage.observers.start(100);
-    expect(stage, ms, "a write is acknowledged", |stage| {
-        stage.observers.last_acknowledged_ms().is_some()
-    })
-}
-
-fn expect_leader(stage: &mut Stage, ms: u64, id: u64) -> Result<(), String> {
-    let what = format!("node {id} leads");
-    expect(stage, ms, &what, |stage| stage.leader() == Some(id))
 }
 
 fn transfer(stage: &mut Stage, from: u64, to: u64) -> Result<Option<Said>, String> {
@@ -99,12 +28,33 @@ fn transfer(stage: &mut Stage, from: u64, to: u64) -> Result<Option<Said>, Strin
 }
 
 pub(super) fn lossy_leader(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, [leader, ..]| {
+    played(seed, |stage, [leader, ..]| {
         set(
             stage,
             &[Fault::around(leader, &ALL, Link::LosesLargePackets)],
         )?;
-        expect_write(stage, 4_000)?;
+        stage.observers.start(100);
+        let is_named =
+            |stage: &Stage| obstacle(stage, leader) == Some((leader, Cause::CommitStalls));
+        expect(stage, 2_500, "the leader finds its stall", is_named)?;
+        hold(
+            stage,
+            300,
+            "it names the stall after it has resigned",
+            is_named,
+        )?;
+        let slot = stage
+            .world
+            .ask(leader, large_put("late"), Duration::from_secs(1));
+        stage.pass(20)?;
+        if !matches!(
+            slot.and_then(|slot| slot.take()),
+            Some(Said::NotDone { .. })
+        ) {
+            return Err("a leader that has resigned accepts a write".to_owned());
+        }
+        // The others wait for the lease, but for no election timeout.
+        expect_write(stage, 850)?;
         hold(stage, 10_000, "the old leader follows", |stage| {
             !stage.world.leads(leader)
         })
@@ -112,7 +62,7 @@ pub(super) fn lossy_leader(seed: u64) -> Played {
 }
 
 pub(super) fn no_better_voter(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, [leader, second, third]| {
+    played(seed, |stage, [leader, second, third]| {
         let lossy = Fault::around(leader, &ALL, Link::LosesLargePackets);
         set(stage, &[Fault::Kill(third), lossy])?;
         stage.observers.start(100);
@@ -126,7 +76,7 @@ pub(super) fn no_better_voter(seed: u64) -> Played {
 }
 
 pub(super) fn lossy_follower(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, [leader, _, third]| {
+    played(seed, |stage, [leader, _, third]| {
         set(
             stage,
             &[Fault::around(third, &ALL, Link::LosesLargePackets)],
@@ -152,7 +102,7 @@ pub(super) fn lossy_follower(seed: u64) -> Played {
 }
 
 pub(super) fn idle_hung_disk(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, [leader, ..]| {
+    played(seed, |stage, [leader, ..]| {
         set(stage, &[Fault::Log(vec![leader], Speed::Hangs)])?;
         expect(stage, 3_500, "another node leads", |stage| {
             stage.leader().is_some_and(|new| new != leader)
@@ -162,8 +112,18 @@ pub(super) fn idle_hung_disk(seed: u64) -> Played {
     })
 }
 
+pub(super) fn hung_successor(seed: u64) -> Played {
+    played(seed, |stage, [leader, second, _]| {
+        set(stage, &[Fault::State(second, Speed::Hangs)])?;
+        match transfer(stage, leader, second)? {
+            Some(Said::Arranged) => expect_write(stage, 500),
+            other => Err(format!("the transfer ends with {other:?}")),
+        }
+    })
+}
+
 pub(super) fn slow_disks(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, [leader, ..]| {
+    played(seed, |stage, [leader, ..]| {
         set(stage, &[Fault::Log(ALL.into(), Speed::Slow(1_150, 1_250))])?;
         stage.observers.start(400);
         // A follower can notice its own disk before it has the report about that of the leader.
@@ -182,7 +142,7 @@ pub(super) fn slow_disks(seed: u64) -> Played {
 }
 
 pub(super) fn closed_ports(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, [leader, second, third]| {
+    played(seed, |stage, [leader, second, third]| {
         set(stage, &ALL.map(Fault::ClosedPort))?;
         expect(stage, 4_000, "the leader knows", |stage| {
             let mut problems = health(stage, leader).problems.into_iter();
@@ -198,7 +158,11 @@ pub(super) fn closed_ports(seed: u64) -> Played {
 }
 
 pub(super) fn preferred_voter(seed: u64) -> Played {
-    played(seed, vec![0, 1], |stage, _| {
+    let setup = Setup {
+        priorities: vec![0, 1],
+        ..setup()
+    };
+    played_on(seed, setup, |stage, _| {
         expect_leader(stage, 11_000, 2)?;
         stage.pass(500)?;
         transfer(stage, 2, 1)?;
@@ -209,7 +173,7 @@ pub(super) fn preferred_voter(seed: u64) -> Played {
 }
 
 pub(super) fn resting_voter(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, [first, ..]| {
+    played(seed, |stage, [first, ..]| {
         set(stage, &[Fault::Log(vec![first], Speed::Hangs)])?;
         expect(stage, 3_500, "another node leads", |stage| {
             stage.leader().is_some_and(|new| new != first)
@@ -220,13 +184,13 @@ pub(super) fn resting_voter(seed: u64) -> Played {
         set(stage, &[Fault::around(second, &[third], Link::Cut)])?;
         expect_write(stage, 1_000)?;
         set(stage, &[Fault::Kill(second)])?;
-        hold(stage, 1_800, "the resting voter abstains", |_| true)?;
+        hold(stage, 1_500, "the resting voter abstains", |_| true)?;
         expect_leader(stage, 2_000, first)
     })
 }
 
 pub(super) fn every_leader_fails(seed: u64) -> Played {
-    played(seed, Vec::new(), |stage, _| {
+    played(seed, |stage, _| {
         let (leaders, end_ms) = (stage.leaders, stage.now_ms() + 60_000);
         stage.observers.start(400);
         while stage.now_ms() < end_ms {

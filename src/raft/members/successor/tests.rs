@@ -25,6 +25,7 @@ fn judged(fitness: Fitness, causes: &[Cause], report: &MemberReport, reason: Rea
     let leader = Leader {
         reason,
         has_room: true,
+        linked_voters: 2,
         delay: Duration::from_secs(2),
         disk_delay_max: Duration::from_millis(100),
     };
@@ -175,4 +176,48 @@ fn a_trial_counts_instead_of_the_contacts_of_the_leader() {
     assert_eq!(after_trial(behind, Ability::Gone, &[2, 3]), (false, true));
     assert_eq!(after_trial(able(), full(), &[1, 2]), (true, false));
     assert_eq!(after_trial(able(), full(), &[2]), (false, false));
+}
+
+#[test]
+fn no_leader_resigns_for_a_voter_whose_heartbeats_would_be_late() {
+    let (mut poll, seen) = poll(&[able(), Ability::Gone]);
+    for (late, can_elect) in [(None, true), (Some(3), false)] {
+        poll.voters.get_mut(&2).unwrap().support = Some(Support {
+            voters: [2, 3].into(),
+            late: late.into_iter().collect(),
+            ..Support::default()
+        });
+        assert_eq!(poll.can_others_elect(&seen), can_elect);
+    }
+}
+
+#[test]
+fn an_unreachable_voter_succeeds_an_unreachable_leader_only_with_more_links() {
+    let is_able = |voters: &[u64]| {
+        let support = Some(Support {
+            voters: voters.iter().copied().collect(),
+            ..Support::default()
+        });
+        let report = MemberReport {
+            support,
+            ..MemberReport::default()
+        };
+        let reason = Reason::Failure(Cause::Unreachable);
+        matches!(
+            judged(Fitness::Current, &[Cause::Unreachable], &report, reason),
+            Ability::Able(_)
+        )
+    };
+    assert!(is_able(&[1, 2, 3]));
+    assert!(!is_able(&[2, 3]));
+}
+
+#[test]
+fn only_a_stalled_leader_resigns_for_a_voter_that_catches_up() {
+    let resigns = |reason| {
+        let (poll, seen) = poll(&[with_fitness(Fitness::CatchesUp, reason), full()]);
+        poll.can_others_elect(&seen)
+    };
+    assert!(resigns(HUNG));
+    assert!(!resigns(Reason::Failure(Cause::Unreachable)));
 }

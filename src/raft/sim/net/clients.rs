@@ -38,7 +38,7 @@ impl Net {
         if there.holds(PACKET_BYTES + 1) || back.is_partitioned || door == Door::Dark {
             return Fate::Lost;
         }
-        if door == Door::Shut || inner.closed_ports.contains(&to) {
+        if door == Door::Shut || there.is_rejected || inner.closed_ports.contains(&to) {
             return Fate::Refused;
         }
         let round_trip_ns = inner.latency(from, to) + inner.latency(to, from);

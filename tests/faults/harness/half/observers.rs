@@ -9,10 +9,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use quorate_checkers::availability::Sight;
+use quorate_checkers::history::export::SETUP;
 use quorate_test_support::endpoint::Endpoint;
 use quorate_test_support::http::Connection;
 
-use crate::applied::SETUP;
 use crate::watch::term_of_leader;
 use crate::world::lock;
 

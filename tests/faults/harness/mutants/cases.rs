@@ -55,7 +55,7 @@ pub(super) const INVARIANT: &str = "invariant";
 /// Released names of bugs that cannot be injected, because openraft has no such behavior.
 pub(super) const IMPOSSIBLE: &[Mutant] = &[Mutant::LeaderRestored];
 
-const RECOVERY: By = By::Sim(Some("recovery"), 2000);
+const RECOVERY: By = By::Sim(Some("recovery"), 4000);
 const MARKET: By = By::Run("market", "kill", 8);
 const MARKET_MODEL: By = By::Test("machine::payments::deals_have_the_effects_of_the_model");
 
@@ -88,7 +88,7 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         Mutant::NoVoteGate,
-        By::Sim(Some("bridge-restart"), 20),
+        By::Sim(Some("shorter-lease"), 20),
         IN_SIM,
     ),
     case(

@@ -1,8 +1,8 @@
 //! The ledger in the words of the API, of an export and of the history.
 
+use quorate_checkers::history::export::translate;
 use quorate_checkers::history::{Call, Level};
 use quorate_fault_harness::api::{Asked, Said, said};
-use quorate_fault_harness::applied::translate;
 use serde_json::{Value, json};
 
 use super::response;

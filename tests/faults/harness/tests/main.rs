@@ -3,9 +3,9 @@
 
 mod ledger;
 
+use quorate_checkers::history::export::translate;
 use quorate_checkers::history::{Answer, Call, Level, Membership};
 use quorate_fault_harness::api::{Asked, Said, said};
-use quorate_fault_harness::applied::translate;
 use quorate_fault_harness::collectors::{Piece, holes};
 use quorate_fault_harness::mutants;
 use quorate_fault_harness::operator::membership;

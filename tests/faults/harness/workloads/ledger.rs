@@ -9,11 +9,11 @@ use quorate_checkers::history::books::{
     Accounts, CREDITS_LIMITED, DEBITS_LIMITED, Item, LOOKS, Look, NewAccount, NewLedger, Past,
     Transfers, WRITES, What, Write,
 };
+use quorate_checkers::history::export::BOOKS;
 use quorate_checkers::history::{Call, Level};
 use quorate_checkers::statistics::{again, refused};
 use quorate_test_support::random::Random;
 
-use crate::applied::BOOKS;
 use crate::known::Known;
 use crate::workloads::{Planned, Workload, any_level, bank, reads_at_every_level};
 use crate::world::World;

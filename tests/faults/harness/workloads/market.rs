@@ -2,6 +2,7 @@
 //! read the sums of open and closed days.
 
 use quorate_checkers::history::Call;
+use quorate_checkers::history::export::DEALS;
 use quorate_checkers::history::reports::Report;
 use quorate_checkers::market::draw::date;
 use quorate_checkers::market::{ACCOUNTS, Deal, LEDGER, Side};
@@ -10,7 +11,6 @@ use quorate_test_support::random::Random;
 use serde_json::{Value, json};
 
 use super::{Planned, Workload, any_level};
-use crate::applied::DEALS;
 use crate::world::World;
 
 /// The workload `market`.

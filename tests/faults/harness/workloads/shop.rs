@@ -6,10 +6,10 @@ use quorate_checkers::history::Level;
 use quorate_checkers::history::books::{
     CreditLimit, DEBITS_LIMITED, Item, Kind, NewAccount, NewLedger, SET_CREDIT, STEPS, What, Write,
 };
+use quorate_checkers::history::export::BOOKS;
 use quorate_checkers::statistics::{SWEPT, again, refused};
 use quorate_test_support::random::Random;
 
-use crate::applied::BOOKS;
 use crate::known::Known;
 use crate::workloads::ledger::{self, named};
 use crate::workloads::{Planned, Workload};

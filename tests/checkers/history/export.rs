@@ -1,28 +1,34 @@
 //! Translates the output of `quorate log export` to the applied log that the checkers read.
 //!
 //! An unconditional put becomes a write. A conditional put becomes a compare-and-set that expects
-//! the value of its tag. A put of `s1/12` adds 12 to the set `s1`. [`ledger_entry`] translates the
+//! the value of its tag. A put of `s1/12` adds 12 to the set `s1`. `ledger_entry` translates the
 //! commands of the ledger. The setup before the history is left out.
 
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use quorate_checkers::history::applied::{DONE, Entry, REFUSED, UNSAID};
-use quorate_checkers::history::books::{self, CREATED, EXISTS, STEPS, Write};
-use quorate_checkers::history::operation::DEAL;
-use quorate_checkers::market::Posting;
-use quorate_machine::ACCESS_KEY;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::api;
+use crate::history::applied::{DONE, Entry, REFUSED, UNSAID};
+use crate::history::books::{self, CREATED, EXISTS, STEPS, Write};
+use crate::history::operation::DEAL;
+use crate::market::Posting;
+
+/// The key with the access list.
+const ACCESS_KEY: &str = "\0quorate.access";
 
 /// The prefix of operations before the history.
 pub const SETUP: &str = "setup-";
 
+/// Whether a key is that of a set.
+pub fn is_set(key: &str) -> bool {
+    key.starts_with('s')
+}
+
 /// A line of the export.
 #[derive(Deserialize)]
-pub(crate) struct Line {
+pub struct Line {
     index: u64,
     term: u64,
     #[serde(default)]
@@ -44,10 +50,10 @@ pub(crate) struct Line {
 }
 
 /// The value that each tag of a key stands for.
-pub(crate) type Tags<'a> = BTreeMap<(&'a str, &'a str), i64>;
+pub type Tags<'a> = BTreeMap<(&'a str, &'a str), i64>;
 
 /// The lines of an export, except those about the access list, which the harness writes before the history begins.
-pub(crate) fn parse(export: &str) -> anyhow::Result<Vec<Line>> {
+pub fn parse(export: &str) -> anyhow::Result<Vec<Line>> {
     let lines = export.lines().map(serde_json::from_str);
     let lines = lines.collect::<Result<Vec<Line>, _>>();
     let mut lines = lines.context("a line of the export")?;
@@ -57,7 +63,7 @@ pub(crate) fn parse(export: &str) -> anyhow::Result<Vec<Line>> {
 
 /// Marks the first use of each idempotency key in the lines of all nodes. A transfer that already
 /// exists at that point was created by another command, which its line does not show.
-pub(crate) fn find_first<'a>(lines: impl IntoIterator<Item = &'a mut Line>) {
+pub fn find_first<'a>(lines: impl IntoIterator<Item = &'a mut Line>) {
     let mut lines: Vec<&mut Line> = lines.into_iter().collect();
     let mut first: BTreeMap<String, (u64, u64)> = BTreeMap::new();
     for line in &lines {
@@ -97,7 +103,7 @@ pub fn translate(export: &str) -> anyhow::Result<String> {
 }
 
 /// Translates a piece of an export, with the tags of all pieces.
-pub(crate) fn translate_piece(lines: &[Line], tags: &Tags<'_>) -> anyhow::Result<String> {
+pub fn translate_piece(lines: &[Line], tags: &Tags<'_>) -> anyhow::Result<String> {
     let mut text = String::new();
     for command in lines.chunk_by(|one, next| one.at == next.at) {
         let command: Vec<&Line> = command.iter().collect();
@@ -119,7 +125,7 @@ pub(crate) fn translate_piece(lines: &[Line], tags: &Tags<'_>) -> anyhow::Result
 }
 
 /// The value that each tag stands for, from lines of any nodes: a tag is given once.
-pub(crate) fn tags<'a>(lines: impl IntoIterator<Item = &'a Line>) -> anyhow::Result<Tags<'a>> {
+pub fn tags<'a>(lines: impl IntoIterator<Item = &'a Line>) -> anyhow::Result<Tags<'a>> {
     let puts = lines.into_iter();
     let puts = puts.filter(|line| line.f == "put" && line.result == Some(true) && !line.dup);
     puts.map(|line| Ok(((line.key.as_str(), line.at.as_str()), number(&line.value)?)))
@@ -145,7 +151,7 @@ fn entry(line: &Line, tags: &Tags<'_>) -> anyhow::Result<Option<Entry>> {
             });
             ("transfer", None, transfer, result)
         }
-        ("put", None) if api::is_set(&line.key) => {
+        ("put", None) if is_set(&line.key) => {
             let (set, _) = line
                 .key
                 .split_once('/')
@@ -199,14 +205,14 @@ fn number(value: &Value) -> anyhow::Result<i64> {
 // Clients choose names that keep both apart.
 
 /// The prefix of operations on the ledger and of their transfers.
-pub(crate) const BOOKS: &str = "q";
+pub const BOOKS: &str = "q";
 
 /// The code of a command whose key stands for another one.
 const KEY_REUSED: &str = "idempotency_key_reused";
 
 /// Whether lines that share their place are about the books; those of the bank, and what was there before the history began,
 /// are not.
-pub(super) fn is_of_books(lines: &[&Line]) -> bool {
+fn is_of_books(lines: &[&Line]) -> bool {
     let first = lines[0];
     let name = first.op.as_deref().unwrap_or(&first.key);
     (["ledger", "account", "change"].contains(&first.f.as_str()) || first.is_transfer())
@@ -214,7 +220,7 @@ pub(super) fn is_of_books(lines: &[&Line]) -> bool {
 }
 
 /// Translates the lines of one command.
-pub(super) fn ledger_entry(lines: &[&Line]) -> anyhow::Result<Entry> {
+fn ledger_entry(lines: &[&Line]) -> anyhow::Result<Entry> {
     let first = lines[0];
     let is_transfer = first.is_transfer();
     let key = match is_transfer {
@@ -286,7 +292,7 @@ fn said(line: &Line, has_key: bool, is_retry: bool) -> String {
 }
 
 /// The prefix of the names of deals in the marketplace.
-pub(crate) const DEALS: &str = "deal-";
+pub const DEALS: &str = "deal-";
 
 /// Returns the name of the deal that begins with `line`, if there is one.
 fn deal_name(line: &Line) -> Option<String> {

@@ -1,0 +1,81 @@
+//! Before a change of the members, the leader tests those on which the new majority would depend.
+//!
+//! A member with a narrow link or a very slow disk is up to date whenever the writes pause. It still could not
+//! keep the lease of its leader, and a change that depends on it cannot be taken back.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::timeout;
+
+use crate::core::{Member, MemberChange, MemberError, RaftMetrics, times};
+use crate::health::fitness::is_clearly_faster;
+use crate::health::{Fitness, PeerContext, overview};
+use crate::members::plan::{self, Plan};
+use crate::network::call_member;
+use crate::network::unary::{CallError, UnaryCall};
+use crate::wire::{Call, LeaderReport, padding};
+
+/// Plans `change` with the healthy members that pass the test. The call ends as soon as enough of them have.
+pub async fn plan(
+    context: &PeerContext,
+    call: &UnaryCall,
+    seen: &RaftMetrics,
+    change: &MemberChange,
+) -> Result<Plan, MemberError> {
+    // The responses in `seen` grow old during the tests, so each member is judged once.
+    let ids = seen.membership_config.nodes().map(|(id, _)| *id);
+    let judgements = BTreeMap::from_iter(ids.map(|id| (id, overview::fitness(context, seen, id))));
+    let fitness = |id| judgements.get(&id).copied().unwrap_or(Fitness::Silent);
+    let untested = plan::plan(seen, change, fitness)?;
+    if !matches!(untested, Plan::Propose(_)) {
+        return Ok(untested);
+    }
+    let members = seen.membership_config.nodes();
+    let others = members.filter(|(id, member)| **id != seen.id && !member.replica);
+    let mut tests = FuturesUnordered::new();
+    for (&id, member) in others {
+        tests.push(async move { passes(context, call, id, member).await.then_some(id) });
+    }
+    let mut passed = BTreeSet::from([seen.id]);
+    loop {
+        let planned = plan::plan(seen, change, |id| match fitness(id) {
+            judged if judged.counts() && !passed.contains(&id) => Fitness::TooSlow,
+            judged => judged,
+        });
+        if planned.is_ok() {
+            return planned;
+        }
+        match tests.next().await {
+            Some(id) => passed.extend(id),
+            None => return planned,
+        }
+    }
+}
+
+/// Returns whether member `id` keeps pace with the disk of this leader, and exchanges a large message within a lease.
+async fn passes(context: &PeerContext, call: &UnaryCall, id: u64, member: &Member) -> bool {
+    if has_slower_disk(context, id) {
+        return false;
+    }
+    let request = LeaderReport {
+        trial_padding: Some(padding()),
+        ..LeaderReport::default()
+    };
+    let body = request.encode();
+    let asking = call_member(&context.dir, call, Call::CanLead, id, member, &body);
+    let response = timeout(times::lease(&context.options), asking).await;
+    // The first release does not know the request, but has received it.
+    matches!(response, Ok(Ok(_) | Err(CallError::Unsupported)))
+}
+
+fn has_slower_disk(context: &PeerContext, id: u64) -> bool {
+    let facts = context.health.condition.lock();
+    facts.report_of(id, &context.options).is_some_and(|report| {
+        let delay = Duration::from_millis(report.disk_delay_ms);
+        delay > times::flush_hang(&context.options)
+            && is_clearly_faster(facts.disk_delay.get(), delay)
+    })
+}
