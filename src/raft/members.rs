@@ -355,7 +355,12 @@ impl Members {
 fn leads_without_a_vote(now: &RaftMetrics) -> bool {
     let committed = &now.committed_membership_config;
     let leads = now.state == ServerState::Leader;
+    // The committed membership also lacks a voter that was elected before its promotion was committed.
     leads
+        && now
+            .membership_config
+            .voter_ids()
+            .all(|voter| voter != now.id)
         && committed.get_joint_config().len() == 1
         && committed.voter_ids().all(|voter| voter != now.id)
 }

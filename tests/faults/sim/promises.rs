@@ -31,7 +31,7 @@ pub(crate) struct Promises {
     healed_ms: u64,
     /// The time in which the majority must get its snapshots.
     catching_up_ms: u64,
-    /// The last time at which a node of the majority has received a snapshot, or else `healed_ms`.
+    /// The last time at which the writes have waited for a snapshot, or else `healed_ms`.
     has_entries_ms: u64,
     /// The number of leaders until the first write.
     leaders: Option<u64>,
@@ -133,8 +133,7 @@ impl Promises {
             .filter_map(|id| Some((id, stage.world.view(id)?)))
             .collect();
         self.describe(stage, &views);
-        let mut of_majority = self.majority.iter().filter_map(|id| views.get(id));
-        if of_majority.any(|(status, _)| status.receiving.is_some()) {
+        if self.waits_for_snapshot(stage, &views) {
             self.has_entries_ms = now_ms;
             self.wrong_since.clear();
         }
@@ -147,6 +146,20 @@ impl Promises {
             note_wrong_probe(stage, since_ms, what);
         }
         Ok(())
+    }
+
+    /// Returns whether a node of the majority receives a snapshot, or another voter without which the leader commits nothing.
+    fn waits_for_snapshot(&self, stage: &Stage, views: &Views) -> bool {
+        let of_leader = stage.leader().and_then(|leader| views.get(&leader));
+        let is_awaited = |id: &u64| {
+            self.voter_sets.iter().any(|voters| voters.contains(id))
+                && of_leader.is_some_and(|(_, health)| {
+                    health.spare_voters.is_none() && health.catching_up.contains(id)
+                })
+        };
+        views.iter().any(|(id, (status, _))| {
+            status.receiving.is_some() && (self.majority.contains(id) || is_awaited(id))
+        })
     }
 
     /// Checks that a node that is ready serves writes, unless they wait for a snapshot.
