@@ -98,13 +98,6 @@ impl Invariants {
         Ok(())
     }
 
-    /// Returns the number of committed entries.
-    pub(crate) fn committed(&self) -> u64 {
-        self.committed
-            .last_key_value()
-            .map_or(0, |(index, _)| index + 1)
-    }
-
     fn note_memberships(&mut self, node: &Running) {
         let metrics = node.handle.node.raft.metrics();
         let metrics = metrics.borrow_watched();

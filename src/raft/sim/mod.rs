@@ -253,11 +253,6 @@ impl World {
         member(id)
     }
 
-    /// Returns the number of committed entries.
-    pub fn committed(&self) -> u64 {
-        self.invariants.committed()
-    }
-
     /// Returns the status of a running node, and its view of the health of the cluster.
     pub fn view(&self, id: u64) -> Option<(Status, Health)> {
         self.running(id).map(node::Running::view)

@@ -22,6 +22,12 @@ const PROBED_EVERY_MS: u64 = 500;
 
 type Views = BTreeMap<u64, (Status, Health)>;
 
+struct KnownCommit {
+    at_ms: u64,
+    term: u64,
+    index: Option<u64>,
+}
+
 /// Watches a cluster from the moment at which a majority is healthy.
 pub(crate) struct Promises {
     majority: BTreeSet<u64>,
@@ -36,8 +42,8 @@ pub(crate) struct Promises {
     /// The number of leaders until the first write.
     leaders: Option<u64>,
     probed_ms: u64,
-    /// The number of committed entries at each round of probes within the promised time.
-    committed: VecDeque<(u64, u64)>,
+    /// The commits that the present leader has known at each round of probes within the promised time.
+    commits: VecDeque<KnownCommit>,
     /// Since when each of these statements has been true, though it should not be.
     wrong_since: BTreeMap<String, u64>,
     /// For each node that is ready, since when.
@@ -76,7 +82,7 @@ impl Promises {
             has_entries_ms: stage.now_ms(),
             leaders: None,
             probed_ms: 0,
-            committed: VecDeque::new(),
+            commits: VecDeque::new(),
             wrong_since: BTreeMap::new(),
             ready_since: BTreeMap::new(),
             described: BTreeMap::new(),
@@ -182,23 +188,24 @@ impl Promises {
         }
     }
 
-    /// Checks that a member that the leader calls healthy has the entries which were committed the promised time ago.
+    /// Checks that a member that the leader calls healthy has the entries which were committed the promised time ago. A new
+    /// leader learns only with its first commit which of the earlier entries are committed, so its knowledge counts.
     fn check_judgement(&mut self, stage: &Stage, views: &Views) -> Result<(), String> {
         let now_ms = stage.now_ms();
-        self.committed.push_back((now_ms, stage.world.committed()));
-        let (at_ms, committed) = self.committed[0];
-        if now_ms - at_ms < PROMISED_MS {
-            return Ok(());
-        }
-        self.committed.pop_front();
         let of_leader = stage.leader().and_then(|leader| views.get(&leader));
         let Some((leader, health)) = of_leader else {
             return Ok(());
         };
-        // Before its first commit, a leader does not know which of the earlier entries are committed.
-        if leader.committed_index.is_none_or(|own| own + 1 < committed) {
+        self.commits.retain(|known| known.term == leader.term);
+        self.commits.push_back(KnownCommit {
+            at_ms: now_ms,
+            term: leader.term,
+            index: leader.committed_index,
+        });
+        if now_ms - self.commits[0].at_ms < PROMISED_MS {
             return Ok(());
         }
+        let committed = self.commits.pop_front().and_then(|known| known.index);
         // A new leader, and one with a new member, does not know all logs yet.
         let known = leader.members.iter().filter(|of| of.matched.is_some());
         for id in known
@@ -206,7 +213,7 @@ impl Promises {
             .filter(|id| health.healthy.contains(id))
         {
             let last = views.get(&id).and_then(|(status, _)| status.last_log_index);
-            if last.is_some_and(|last| last + 1 < committed) {
+            if last.is_some() && last < committed {
                 let promise = Measure::WrongProbeMs.promise();
                 return Err(format!("{promise}: node {id} counts as healthy, but lags"));
             }

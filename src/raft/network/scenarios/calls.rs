@@ -22,7 +22,8 @@ pub async fn a_pre_vote_and_a_vote_are_decided_by_the_peer(serve: Serve) {
         .unwrap();
     let response = candidate.pre_vote(request(5), ttl()).await.unwrap();
     assert!(!response.vote_granted);
-    assert_eq!(response.last_log_id.map(|id| id.index), Some(2));
+    // The core would delay its next attempt if it learned of the longer log.
+    assert_eq!(response.last_log_id, request(5).last_log_id);
     let response = candidate.vote(request(6), ttl()).await.unwrap();
     assert!(!response.vote_granted);
     assert_eq!(response.vote, leader_vote(1, 1));
