@@ -210,7 +210,7 @@ impl ProgressWatch {
 
     fn is_commit_stalled(&self, seen: &RaftMetrics) -> bool {
         let (condition, options) = (&self.context.health.condition, &self.context.options);
-        // A leader that has resigned commits nothing, so no probe may pass.
+        // A leader that has resigned commits nothing, so `/readyz` must fail.
         if self.context.health.silence.has_resigned(seen.current_term) {
             return true;
         }

@@ -42,7 +42,7 @@ pub async fn written(write: impl FnOnce(Done)) -> io::Result<()> {
 #[derive(Clone)]
 pub struct LogStore {
     log: Log,
-    /// Only tests have none.
+    /// The state that must be durable before a purge. A store in a test can have none.
     state: Option<Arc<dyn StateStore>>,
     /// Id of this node, and the counters for the votes that it saves. `None` if votes are not counted.
     counted: Option<(u64, Arc<Counters>)>,

@@ -1,4 +1,4 @@
-//! What could lose or hide an acknowledged write.
+//! These tests check that restarts and elections neither lose nor hide an acknowledged write.
 
 use std::time::{Duration, Instant};
 

@@ -59,7 +59,7 @@ pub fn padding() -> String {
 pub struct Support {
     /// The voters that could elect it.
     pub voters: BTreeSet<u64>,
-    /// Those of them whose responses would be too late for heartbeats.
+    /// The voters whose responses would be too late for heartbeats.
     pub late: BTreeSet<u64>,
     /// The voters that could forward requests to it.
     pub forwarders: BTreeSet<u64>,
@@ -82,7 +82,7 @@ pub struct MemberReport {
     pub disk_delay_ms: u64,
     /// How long the oldest committed entry has waited to be applied.
     pub apply_lag_ms: u64,
-    /// Its term. Older releases report none, which counts as zero.
+    /// The term of the member. Older releases report none, which counts as zero.
     pub term: u64,
     /// For a voter that seeks a leader: set if the lease of one keeps this member from voting.
     pub has_leader: bool,

@@ -14,7 +14,7 @@ const PATIENCE_FACTOR: u64 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Measure {
     OutageMs,
-    /// The same if the majority has slow disks or closed client ports.
+    /// The outage of a majority with slow disks or closed client ports.
     WeakOutageMs,
     LeaderChanges,
     WrongProbeMs,
