@@ -9,9 +9,9 @@ use tokio_util::codec::Decoder;
 use crate::core::{RaftStoredMembership, convert};
 use crate::wire::{
     AdoptRequest, AdoptResponse, Append, Call, Candidacy, Cursor, FetchReply, FetchRequest, Header,
-    HelloRequest, HelloResponse, LeaderReport, PeerResponse, ReadIndexAsked, ReadIndexGiven,
-    Readiness, Segments, SnapshotMessage, SnapshotReply, TransferAsked, TransferGiven, VoteAsked,
-    VoteGiven, codec, rare, translate,
+    HelloRequest, HelloResponse, PeerResponse, Question, ReadIndexAsked, ReadIndexGiven, Readiness,
+    Segments, SnapshotMessage, SnapshotReply, TransferAsked, TransferGiven, VoteAsked, VoteGiven,
+    codec, rare, translate,
 };
 
 /// The fuzz targets of this crate.
@@ -95,7 +95,7 @@ fn response(bytes: &[u8]) {
         plain::<VoteGiven>(given);
         plain::<TransferGiven>(given);
         plain::<Readiness>(given);
-        drop((Candidacy::decode(given), LeaderReport::decode(given)));
+        drop((Candidacy::decode(given), Question::decode(given)));
         plain::<ReadIndexGiven>(given);
         plain::<SnapshotReply>(given);
         plain::<FetchReply>(given);

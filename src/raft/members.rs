@@ -477,6 +477,9 @@ impl Members {
         faults: Faults,
     ) {
         let silence_max = times::silence_max(&self.context.options);
+        // The core publishes the members before it answers a request. Without them, the first look would ask no node, and
+        // a process on a copy of this directory could be heard first. The watchdog reports a core that has stopped.
+        let _ = self.raft.is_initialized().await;
         let began = now();
         loop {
             let is_new = now().duration_since(began) < silence_max;

@@ -352,10 +352,7 @@ where
         call: call.clone(),
     };
     faults.supervise("reporting", reporter.run(raft.clone()));
-    let trial = Trial {
-        context: context.clone(),
-        call: call.clone(),
-    };
+    let trial = Trial::new(context.clone(), call.clone());
     health.trial.get_or_init(|| trial.on_request());
     faults.supervise("trials", trial.run(raft.clone()));
     let succession = Succession::new(context.clone(), raft.clone(), hand_over.clone());

@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use quorate_test_support::cluster::{Cluster, PATIENCE};
+use quorate_test_support::cluster::{Cluster, PATIENCE, metric};
 use quorate_test_support::http::{Connection, Response};
 use quorate_test_support::load::{Book, Load, Verdict, verdict};
 use quorate_test_support::wait::wait_for;
@@ -147,6 +147,32 @@ fn a_cluster_is_formed_once_however_often_and_from_wherever_it_is_asked_for() {
         .collect();
     assert_eq!(cluster_ids.len(), 1, "one cluster: {cluster_ids:?}");
     assert!(!cluster_ids.contains(""), "and it has an id");
+}
+
+#[test]
+fn a_write_waits_for_a_leader_that_is_without_its_lease_for_a_moment() {
+    let lease = Duration::from_secs(4);
+    let mut cluster = Cluster::formed_with(2, &["--election-min", "3s", "--election-max", "4s"]);
+    let leader = cluster.wait_leader(&cluster.ids());
+    let follower = 3 - leader;
+    cluster.pause(follower);
+    cluster.pause(leader);
+    // Paused nodes show no condition to wait for.
+    thread::sleep(lease);
+    cluster.resume(leader);
+    let mut connection = Connection::open(cluster.addr(leader)).unwrap();
+    connection.send_with("PUT", "/v1/kv/a", "", b"1").unwrap();
+    wait_for("the core to refuse the write", PATIENCE, || {
+        metric(
+            &cluster,
+            leader,
+            r#"quorate_proposals_total{outcome="not_leader"}"#,
+        )
+        .filter(|count| *count > 0.0)
+    });
+    cluster.resume(follower);
+    let response = connection.receive().unwrap();
+    assert_eq!(response.status, 201, "{}", response.text());
 }
 
 #[test]

@@ -365,7 +365,8 @@ fn member_routes() -> Routes {
                 "demoteMember",
                 "Remove the vote of a member",
                 "The member stays in the cluster and keeps receiving the log. If it is the leader, another voter becomes the \
-                 leader first. The request is refused if too few of the remaining voters answer, unless `force` is true.",
+                 leader first. The request is refused if too few of the remaining voters are healthy and answer a large message in time, \
+                 unless `force` is true.",
             )
             .takes(describe(|fields| read_demotion(0, fields)), json!({})),
         )
@@ -415,7 +416,8 @@ fn member_routes() -> Routes {
                 "removeMember",
                 "Remove a member permanently",
                 "The node stops, and its id can never be used again. If the member is the leader, another voter becomes the leader \
-                 first. The request is refused if too few of the remaining voters answer, unless `force` is true.",
+                 first. The request is refused if too few of the remaining voters are healthy and answer a large message in time, \
+                 unless `force` is true.",
             )
             .query(
                 "force",

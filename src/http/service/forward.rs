@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use quorate_client::answer::parsed;
 use quorate_client::{Content, SendError};
-use quorate_raft::{Delivery, Member};
+use quorate_raft::{Delivery, Member, Role};
 use serde_json::Value;
 
 use crate::core::peers::Undelivered;
@@ -89,6 +89,10 @@ impl ClientService {
                 Err(ApiError::NotLeader { leader, check }) => (leader, check),
                 answered => return answered,
             };
+            if leader.is_none() && !call.is_safe() && Box::pin(self.regains_lease(call)).await {
+                why = "a majority answers it too late".to_owned();
+                continue;
+            }
             if call.is_forwarded() {
                 let detail =
                     "the request was forwarded to this node, but this node is not the leader";
@@ -133,6 +137,29 @@ impl ClientService {
         }
         let detail = format!("the leader cannot be reached: {why}");
         Err(ApiError::new(Code::NoLeader, detail))
+    }
+
+    /// Waits while this node leads without a lease, and returns whether it has one again. Under overload, a majority can answer
+    /// late for a moment, and no other node could serve the write. The wait ends as soon as `/readyz` would fail.
+    async fn regains_lease(&self, call: &ClientRequest) -> bool {
+        let silence_max = self.app.silence_max;
+        loop {
+            let (status, health) = self.app.raft.status_and_health();
+            let is_ready =
+                status.leader_missing(silence_max).is_none() && health.obstacle.is_none();
+            let has_time = Instant::now() + PAUSE * ATTEMPTS < deadline(call);
+            if status.role != Role::Leader || !is_ready || !has_time {
+                return false;
+            }
+            // The longest silence is two leases.
+            if status
+                .quorum_ack_age
+                .is_some_and(|age| age < silence_max / 2)
+            {
+                return true;
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
     }
 
     /// Sends the request to the leader. Returns the leader's answer, or an error for the client if the leader is too old for the

@@ -22,6 +22,26 @@ pub struct Observation {
     /// How long its oldest committed entry has waited to be applied.
     pub apply_lag: Duration,
     pub receives_snapshot: bool,
+    /// Set for a permanent replica, which may be farther away than a lease allows.
+    pub is_replica: bool,
+    /// How long its disk has lately needed for one write.
+    pub disk_delay: Delays,
+    /// The longest recent wait for its disk or its state.
+    pub delay: Delays,
+}
+
+/// The times that a member and its leader need for the same step.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Delays {
+    pub member: Duration,
+    pub leader: Duration,
+}
+
+impl Delays {
+    /// Returns whether the member is clearly the slower one. Up to `harmless`, no difference matters.
+    fn is_member_slower(self, harmless: Duration) -> bool {
+        self.member > harmless && is_clearly_faster(self.leader, self.member)
+    }
 }
 
 /// The judgement of a member, from worst to best.
@@ -31,7 +51,7 @@ pub enum Fitness {
     Silent,
     /// The member answers, but does not store or apply entries.
     Impaired(Cause),
-    /// The member has failed the test of its link and its disk before a change of the members.
+    /// The member could not keep pace under load, even if it is up to date while the writes pause.
     TooSlow,
     /// The member makes progress, but a commit would have to wait for it.
     CatchesUp,
@@ -43,11 +63,15 @@ pub enum Fitness {
 
 impl Observation {
     pub fn judge(&self, options: &Options) -> Fitness {
-        if self.silence.is_none_or(|ago| ago >= times::lease(options)) {
+        let silence_max = times::for_member(times::lease(options), self.is_replica);
+        if self.silence.is_none_or(|ago| ago >= silence_max) {
             return Fitness::Silent;
         }
         if let Some(cause) = self.causes.iter().find(|cause| impairs(**cause)) {
             return Fitness::Impaired(*cause);
+        }
+        if self.disk_delay.is_member_slower(times::flush_hang(options)) {
+            return Fitness::TooSlow;
         }
         if mutants::on(Mutant::LagIgnored) {
             return Fitness::Current;
@@ -63,6 +87,13 @@ impl Observation {
         } else {
             Fitness::Follows
         }
+    }
+
+    /// Returns whether the member would lead as well as its leader. Only then is a priority worth a transfer.
+    pub fn is_flawless(&self, options: &Options) -> bool {
+        self.judge(options).counts()
+            && self.causes.is_empty()
+            && !self.delay.is_member_slower(times::successor_disk(options))
     }
 }
 
@@ -145,6 +176,23 @@ mod tests {
         assert_eq!(judged(|of| of.receives_snapshot = true), CatchesUp);
         assert_eq!(judged(|of| of.silence = Some(ms(700))), Silent);
         assert_eq!(judged(|of| of.silence = None), Silent);
+    }
+
+    #[test]
+    fn a_replica_has_more_time_to_answer() {
+        let after = |silence| judged(|of| (of.is_replica, of.silence) = (true, Some(ms(silence))));
+        assert_eq!(
+            (after(4999), after(5000)),
+            (Fitness::Current, Fitness::Silent)
+        );
+    }
+
+    #[test]
+    fn a_disk_is_too_slow_only_beside_a_faster_one() {
+        let with = |member, leader| judged(|of| of.disk_delay = Delays { member, leader });
+        assert_eq!(with(ms(1200), ms(5)), Fitness::TooSlow);
+        assert_eq!(with(ms(1200), ms(600)), Fitness::Current);
+        assert_eq!(with(ms(1000), ms(5)), Fitness::Current);
     }
 
     #[test]

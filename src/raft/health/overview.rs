@@ -9,7 +9,7 @@ use quorate_storage::now;
 use crate::core::{Cause, Health, Problem, Profile, RaftMetrics, is_quorum};
 use crate::health::contact;
 use crate::health::context::PeerContext;
-use crate::health::fitness::{Fitness, Observation, is_clearly_faster};
+use crate::health::fitness::{Delays, Fitness, Observation, is_clearly_faster};
 
 /// Returns the health of the cluster as the node of `context` sees it. `seen` are the metrics of its core.
 pub fn health(context: &PeerContext, seen: &RaftMetrics) -> Health {
@@ -52,6 +52,7 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
     let facts = context.health.condition.lock();
     let matched = contact::matched(seen, id);
     let report = facts.report_of(id, &context.options);
+    let member = seen.membership_config.get_node(&id);
     Observation {
         silence: contact::last_response(seen, id),
         causes,
@@ -59,6 +60,15 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
         commit_lag: matched.map_or(Duration::ZERO, |_| facts.committed.lag(matched, now())),
         apply_lag: Duration::from_millis(report.map_or(0, |report| report.apply_lag_ms)),
         receives_snapshot: sending.iter().any(|transfer| transfer.peer == id),
+        is_replica: member.is_some_and(|member| member.replica),
+        disk_delay: Delays {
+            member: Duration::from_millis(report.map_or(0, |report| report.disk_delay_ms)),
+            leader: facts.disk_delay.get(),
+        },
+        delay: Delays {
+            member: Duration::from_millis(report.and_then(|report| report.delay_ms).unwrap_or(0)),
+            leader: facts.delay(),
+        },
     }
 }
 

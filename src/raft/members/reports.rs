@@ -16,7 +16,7 @@ use crate::health::{PeerContext, overview};
 use crate::network::call_member;
 use crate::network::unary::{CallError, UnaryCall};
 use crate::store::Raft;
-use crate::wire::{Call, Candidacy, LeaderReport};
+use crate::wire::{Call, Candidacy, LeaderReport, Question};
 
 /// Exchanges reports as the leader. Clones share their state.
 #[derive(Clone)]
@@ -58,7 +58,7 @@ impl Reporter {
         report: &LeaderReport,
         limit: Duration,
     ) -> Result<Candidacy, CallError> {
-        let (dir, body) = (&self.context.dir, report.encode());
+        let (dir, body) = (&self.context.dir, Question::Health(report.clone()).encode());
         let asking = call_member(dir, &self.call, Call::CanLead, id, member, &body);
         let (condition, sent) = (&self.context.health.condition, now());
         let response = timeout(limit, asking).await;

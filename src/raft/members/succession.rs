@@ -20,7 +20,6 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{now, pulse};
 
 use crate::core::{Cause, RaftMetrics, times};
-use crate::health::fitness::is_clearly_faster;
 use crate::health::{PeerContext, overview};
 use crate::members::leadership_transfer::{Escape, HandOver, Reason};
 use crate::store::Raft;
@@ -177,14 +176,9 @@ impl Succession {
         let facts = self.context.health.condition.lock();
         let heard = facts.of_member(id, options)?;
         let report = heard.report.as_ref()?;
-        let delay = Duration::from_millis(report.delay_ms.unwrap_or(0));
-        let is_slower =
-            delay > times::successor_disk(options) && is_clearly_faster(facts.delay(), delay);
-        let is_flawless = member.judge(options).counts()
-            && member.causes.is_empty()
+        let is_flawless = member.is_flawless(options)
             && heard.readiness == Readiness::Ready
             && !report.is_slow
-            && !is_slower
             && !report.is_resting;
         is_flawless.then_some(report.profile.priority)
     }

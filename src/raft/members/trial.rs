@@ -20,21 +20,34 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{now, pulse};
 use tokio::time::timeout;
 
-use crate::core::{Cause, RaftStoredMembership, is_quorum, times};
+use crate::core::{Cause, RaftStoredMembership, ReportedProblems, is_quorum, times};
 use crate::health::PeerContext;
 use crate::health::context::TrialOnRequest;
 use crate::network::call_member;
 use crate::network::unary::{CallError, UnaryCall};
 use crate::store::Raft;
-use crate::wire::{Call, Candidacy, LeaderReport, MemberReport, Readiness, Support, padding};
+use crate::wire::{Call, Candidacy, MemberReport, Question, Readiness, Support};
+
+/// The name of these requests in [`ReportedProblems`].
+const LANE: &str = "trial";
 
 /// Makes the trials of this node.
 pub struct Trial {
-    pub context: Arc<PeerContext>,
-    pub call: UnaryCall,
+    context: Arc<PeerContext>,
+    call: UnaryCall,
+    refusals: ReportedProblems,
 }
 
 impl Trial {
+    pub fn new(context: Arc<PeerContext>, call: UnaryCall) -> Trial {
+        let refusals = ReportedProblems::default();
+        Trial {
+            context,
+            call,
+            refusals,
+        }
+    }
+
     /// Returns the function with which this node answers its leader. The context keeps that function,
     /// so a strong reference would never release it.
     pub fn on_request(&self) -> TrialOnRequest {
@@ -43,7 +56,11 @@ impl Trial {
             let (context, call) = (context.upgrade(), call.clone());
             let making = async move {
                 match context {
-                    Some(context) => Trial { context, call }.make(Some(leader), voter_sets).await,
+                    Some(context) => {
+                        Trial::new(context, call)
+                            .make(Some(leader), voter_sets)
+                            .await
+                    }
                     None => Support::default(),
                 }
             };
@@ -115,11 +132,8 @@ impl Trial {
     async fn make(&self, leader: Option<u64>, mut voter_sets: Vec<BTreeSet<u64>>) -> Support {
         let (me, members) = (self.context.dir.identity().node_id, self.members());
         voter_sets.extend_from_slice(members.get_joint_config());
-        let request = LeaderReport {
-            trial_padding: Some(padding()),
-            ..LeaderReport::default()
-        };
-        let (body, limit) = (request.encode(), times::trial(&self.context.options));
+        let body = Question::trial().encode();
+        let limit = times::trial(&self.context.options);
         let mut responses = self.ask_voters(&members, &voter_sets, &body, limit);
         let mut support = Support {
             voters: BTreeSet::from([me]),
@@ -147,11 +161,7 @@ impl Trial {
 
     /// Returns whether a majority could vote for this node. The request is small, and has more time than a pre-vote.
     async fn is_majority_free(&self) -> bool {
-        let request = LeaderReport {
-            seeks_leader: true,
-            ..LeaderReport::default()
-        };
-        let (members, body) = (self.members(), request.encode());
+        let (members, body) = (self.members(), Question::VACANCY.encode());
         let (voter_sets, limit) = (
             members.get_joint_config(),
             times::lease(&self.context.options),
@@ -183,7 +193,11 @@ impl Trial {
             .filter(|(id, _)| **id != me && voter_sets.iter().any(|voters| voters.contains(id)));
         let asked = others.map(|(&id, member)| async move {
             let asking = call_member(dir, &self.call, Call::CanLead, id, member, body);
-            let report = match timeout(limit, asking).await {
+            let response = timeout(limit, asking).await;
+            if let Ok(response) = &response {
+                self.log_refusal(id, response.as_ref().err());
+            }
+            let report = match response {
                 Ok(Ok(response)) => Candidacy::decode(&response)
                     .ok()
                     .filter(|candidacy| candidacy.readiness != Readiness::Gated)
@@ -195,6 +209,17 @@ impl Trial {
             (id, report)
         });
         asked.collect()
+    }
+
+    /// A voter that fails its trials asks for no votes, so no link would log why the others refuse it.
+    fn log_refusal(&self, peer: u64, error: Option<&CallError>) {
+        match error {
+            None => drop(self.refusals.recovered(peer, LANE)),
+            Some(error @ CallError::Refused(_)) if self.refusals.is_new(peer, LANE, "refused") => {
+                tracing::warn!(peer, "node {peer} cannot elect this node: {error}");
+            }
+            Some(_) => {}
+        }
     }
 
     fn members(&self) -> Arc<RaftStoredMembership> {

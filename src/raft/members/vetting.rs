@@ -1,22 +1,20 @@
 //! Before a change of the members, the leader tests those on which the new majority would depend.
 //!
-//! A member with a narrow link or a very slow disk is up to date whenever the writes pause. It still could not
+//! A member with a narrow link is up to date whenever the writes pause. It still could not
 //! keep the lease of its leader, and a change that depends on it cannot be taken back.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
 use crate::core::{Member, MemberChange, MemberError, RaftMetrics, times};
-use crate::health::fitness::is_clearly_faster;
 use crate::health::{Fitness, PeerContext, overview};
 use crate::members::plan::{self, Plan};
 use crate::network::call_member;
 use crate::network::unary::{CallError, UnaryCall};
-use crate::wire::{Call, LeaderReport, padding};
+use crate::wire::{Call, Question};
 
 /// Plans `change` with the healthy members that pass the test. The call ends as soon as enough of them have.
 pub async fn plan(
@@ -55,27 +53,11 @@ pub async fn plan(
     }
 }
 
-/// Returns whether member `id` keeps pace with the disk of this leader, and exchanges a large message within a lease.
+/// Returns whether member `id` exchanges a large message within a lease.
 async fn passes(context: &PeerContext, call: &UnaryCall, id: u64, member: &Member) -> bool {
-    if has_slower_disk(context, id) {
-        return false;
-    }
-    let request = LeaderReport {
-        trial_padding: Some(padding()),
-        ..LeaderReport::default()
-    };
-    let body = request.encode();
+    let body = Question::trial().encode();
     let asking = call_member(&context.dir, call, Call::CanLead, id, member, &body);
     let response = timeout(times::lease(&context.options), asking).await;
     // The first release does not know the request, but has received it.
     matches!(response, Ok(Ok(_) | Err(CallError::Unsupported)))
-}
-
-fn has_slower_disk(context: &PeerContext, id: u64) -> bool {
-    let facts = context.health.condition.lock();
-    facts.report_of(id, &context.options).is_some_and(|report| {
-        let delay = Duration::from_millis(report.disk_delay_ms);
-        delay > times::flush_hang(&context.options)
-            && is_clearly_faster(facts.disk_delay.get(), delay)
-    })
 }

@@ -12,7 +12,7 @@ use crate::core::times;
 use crate::health::condition::{FromLeader, Resigned};
 use crate::health::{PeerContext, forwarding};
 use crate::peer::fence::Refusal;
-use crate::wire::{Candidacy, Cursor, LeaderReport, MemberReport, PeerResponse, padding};
+use crate::wire::{Candidacy, Cursor, LeaderReport, MemberReport, PeerResponse, Question, padding};
 
 /// Answers the request of node `from`, whose body is in `cursor`.
 pub async fn exchange(
@@ -20,10 +20,10 @@ pub async fn exchange(
     from: u64,
     mut cursor: Cursor,
 ) -> Result<PeerResponse, Refusal> {
-    let report = match LeaderReport::decode(&cursor.take_rest())? {
-        Some(trial) if trial.trial_padding.is_some() => Some(assist(context, from).await),
-        Some(request) if request.seeks_leader => Some(vacancy(context)),
-        Some(of_leader) => Some(respond(context, from, of_leader).await),
+    let report = match Question::decode(&cursor.take_rest())? {
+        Some(Question::Trial { .. }) => Some(assist(context, from).await),
+        Some(Question::Vacancy { .. }) => Some(vacancy(context)),
+        Some(Question::Health(of_leader)) => Some(respond(context, from, of_leader).await),
         None => None,
     };
     // The first release does not know this request, so no longer promise is due to its sender.

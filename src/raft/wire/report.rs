@@ -14,6 +14,21 @@ use serde::{Deserialize, Serialize};
 use crate::core::{Cause, Profile};
 use crate::wire::{Readiness, WireError, rare};
 
+/// The body of a request.
+///
+/// Release 0.1.5 reads every body as a [`LeaderReport`], so that variant has no tag. Such a node forgets
+/// the report of its leader when another voter asks, and has the next one half a second later.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Question {
+    /// The sender tests its link to the member, and its own client URL.
+    Trial { trial_padding: String },
+    /// A voter asks whether the member has a leader. Only the name of the field matters.
+    Vacancy { seeks_leader: bool },
+    /// The leader asks for the report of the member. Any object matches this variant, so it is the last one.
+    Health(LeaderReport),
+}
+
 /// Report of the leader to one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -34,10 +49,6 @@ pub struct LeaderReport {
     pub failed_leaders: Option<u32>,
     /// Set while the leader is silent, because it has given up its term.
     pub resignation: Option<Resignation>,
-    /// Set if the sender only tests the link, as a voter on trial does.
-    pub trial_padding: Option<String>,
-    /// Set if the sender is a voter that only asks whether the member has a leader.
-    pub seeks_leader: bool,
 }
 
 /// The silence of a leader that lets the others elect.
@@ -104,13 +115,20 @@ pub struct Candidacy {
     pub report: Option<MemberReport>,
 }
 
-impl LeaderReport {
+impl Question {
+    pub const VACANCY: Question = Question::Vacancy { seeks_leader: true };
+
+    pub fn trial() -> Question {
+        let trial_padding = padding();
+        Question::Trial { trial_padding }
+    }
+
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("plain data into memory")
     }
 
-    /// Decodes the body of a request. An empty one has no report.
-    pub fn decode(body: &[u8]) -> Result<Option<LeaderReport>, WireError> {
+    /// Decodes the body of a request. That of older releases is empty.
+    pub fn decode(body: &[u8]) -> Result<Option<Question>, WireError> {
         decode_unless_empty(body)
     }
 }
@@ -152,6 +170,19 @@ mod tests {
             (Readiness::Gated, &None)
         );
         assert_eq!(decoded.encode(), old);
+    }
+
+    #[test]
+    fn each_question_is_told_from_the_others_and_read_by_older_releases() {
+        let health = Question::Health(LeaderReport {
+            causes: vec![Cause::DiskLow],
+            ..LeaderReport::default()
+        });
+        for question in [Question::trial(), Question::VACANCY, health] {
+            let body = question.encode();
+            assert_eq!(Question::decode(&body).unwrap(), Some(question));
+            serde_json::from_slice::<LeaderReport>(&body).unwrap();
+        }
     }
 
     #[test]
