@@ -131,6 +131,7 @@ simulations() {
   simulate --regressions || verdict=1
   simulate --scenarios --seeds 10 || verdict=1
   simulate --seeds 200 --twice 5 --scenario recovery || verdict=1
+  simulate --seeds 30 --scenario disk-recovery || verdict=1
   # A simulation that finds nothing would pass all of the above.
   QUORATE_MUTANT=no-vote-gate simulate --scenario shorter-lease --seeds 10 >/dev/null || status=$?
   ((status == 1)) || die "the simulation has not found the injected bug no-vote-gate"

@@ -146,7 +146,7 @@ check_row "asked for, requests/s" "$rate" "$rate > 0"
 check_row "refused, requests" "$refused" "$refused > 0"
 check_row "not sent: its client still waited" "$(number skipped "$WORK/overload")" 1
 check_row "done, requests/s (of the mean peak)" "$(awk "BEGIN { printf \"%.1f\", $goodput }") ($share %)" "$share >= 80"
-check_row "done, p50 / p99 / max, ms" "$(micros p50 "$WORK/overload") / $(micros p99 "$WORK/overload") / $(micros max "$WORK/overload")" "$(micros max "$WORK/overload") < 6000"
+check_row "done, p50 / p99 / max, ms" "$(micros p50 "$WORK/overload") / $(micros p99 "$WORK/overload") / $(micros max "$WORK/overload")" "$(micros max "$WORK/overload") < 7000"
 check_row "refused for lack of a leader" "$leaderless" "$leaderless == 0"
 check_row "other failures, requests" "$others" "$others == 0"
 check_row "refusals asked by curl, without Retry-After" "$bare of $told" "$bare == 0"

@@ -148,25 +148,33 @@ fn a_replica_may_be_farther_away_than_the_election_timeouts_of_the_voters_allow(
     });
 
     write_until_done(&cluster, "PUT", "/v1/kv/last", "1");
-    let written_at = Instant::now();
     let read = wait_for("the replica to have the write", PATIENCE, || {
         let path = "/v1/kv/last?max_staleness=5s&route=local&on_stale=error";
         let answer = cluster.ask(4, "GET", path, "").ok()?;
         (answer.status == 200).then_some(answer)
     });
     assert_eq!(read.text(), "1");
+    let replica = || {
+        let seen = cluster
+            .ask(leader, "GET", "/v1/cluster/replication", "")
+            .ok()?
+            .json();
+        let members = seen["members"].as_array()?;
+        members.iter().find(|member| member["id"] == 4).cloned()
+    };
+    // For the leader, the replica catches up until its first acknowledgement after the snapshot arrives.
+    wait_for("the acknowledgement", PATIENCE, || {
+        replica().filter(|seen| seen["lag_entries"] == "0")
+    });
     // Without writes, the replica gets only heartbeats.
-    let quiet = Duration::from_secs(5);
+    let (acknowledged_at, quiet) = (Instant::now(), Duration::from_secs(5));
     wait_for(
         "an idle replica that the leader still reaches",
         PATIENCE,
         || {
-            let seen = cluster.ask(leader, "GET", "/v1/cluster/replication", "");
-            let seen = seen.ok()?.json();
-            let members = seen["members"].as_array()?;
-            let replica = members.iter().find(|member| member["id"] == 4)?;
+            let replica = replica()?;
             assert_eq!(replica["state"], "replicating", "{replica}");
-            (written_at.elapsed() > quiet).then_some(())
+            (acknowledged_at.elapsed() > quiet).then_some(())
         },
     );
 }

@@ -111,10 +111,3 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         succession::every_leader_fails,
     ),
 ];
-
-/// The scenario of that name.
-pub(crate) fn named(name: &str) -> Option<Play> {
-    ALL.iter()
-        .find(|(known, ..)| *known == name)
-        .map(|(.., play)| *play)
-}

@@ -5,8 +5,10 @@ use std::fmt;
 
 use quorate_checkers::availability::LEADER_CHANGES_MAX;
 
-/// Writes resume within this time, and no probe is wrong for longer.
-pub(crate) const PROMISED_MS: u64 = 5_000;
+/// The default times are chosen to replace a failed leader within this time.
+pub(crate) const FAILOVER_MS: u64 = 5_000;
+/// Writes resume within this time, and no probe is wrong for longer. A leader behind narrow links makes some progress, so it is found later.
+const PROMISED_MS: u64 = 5_500;
 /// A run goes on up to this multiple of a limit, so that a late recovery can be told from none.
 const PATIENCE_FACTOR: u64 = 3;
 
@@ -24,7 +26,7 @@ impl Measure {
     fn limit(self) -> u64 {
         match self {
             Measure::OutageMs | Measure::WrongProbeMs => PROMISED_MS,
-            Measure::WeakOutageMs => 2 * PROMISED_MS,
+            Measure::WeakOutageMs => 2 * FAILOVER_MS,
             Measure::LeaderChanges => LEADER_CHANGES_MAX as u64,
         }
     }

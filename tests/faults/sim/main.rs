@@ -124,16 +124,27 @@ impl Played {
 /// From this number of seeds on, a missing kind of event makes the result red.
 const BATCH: u64 = 20;
 
-/// The name and the description of the runs that check progress.
-const RECOVERY: (&str, &str) = (
-    "recovery",
-    "after faults drawn by chance, only a majority is healed: writes must resume, the leader must settle, and the probes must be true",
-);
+/// The runs that check progress, each with its name and its description.
+const RECOVERIES: &[(&str, &str, Play)] = &[
+    (
+        "recovery",
+        "after faults drawn by chance, only a majority is healed: writes must resume, the leader must settle, and the probes must be true",
+        recovery::play,
+    ),
+    (
+        "disk-recovery",
+        "the same with only slow and hanging logs",
+        recovery::play_with_logs,
+    ),
+];
+
+fn named_plays() -> impl Iterator<Item = (&'static str, &'static str, Play)> {
+    catalog::ALL.iter().chain(RECOVERIES).copied()
+}
 
 fn scenarios() -> Vec<PossibleValue> {
-    let all = catalog::ALL.iter().map(|(name, steps, _)| (*name, *steps));
-    let describe = |(name, steps)| PossibleValue::new(name).help(steps);
-    all.chain([RECOVERY]).map(describe).collect()
+    let describe = |(name, steps, _)| PossibleValue::new(name).help(steps);
+    named_plays().map(describe).collect()
 }
 
 /// Plays the seed that it is given.
@@ -141,11 +152,11 @@ type Play = fn(u64) -> Played;
 
 /// How seeds are played: with the steps of a scenario, or else with faults drawn by chance.
 fn play_of(scenario: Option<&str>) -> anyhow::Result<Play> {
-    match scenario {
-        None => Ok(run::play),
-        Some(name) if name == RECOVERY.0 => Ok(recovery::play),
-        Some(name) => catalog::named(name).with_context(|| format!("no scenario {name}")),
-    }
+    let Some(wanted) = scenario else {
+        return Ok(run::play);
+    };
+    let play = named_plays().find_map(|(name, _, play)| (name == wanted).then_some(play));
+    play.with_context(|| format!("no scenario {wanted}"))
 }
 
 /// The sum of all seeds.

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use quorate_raft::sim::Speed;
 use quorate_raft::{Health, Status};
 
-use super::extremes::{Measure, PROMISED_MS};
+use super::extremes::{FAILOVER_MS, Measure};
 use super::faults::{Fault, Link};
 use super::observers::{Probes, sight};
 use super::stage::Stage;
@@ -42,7 +42,7 @@ pub(crate) struct Promises {
     /// The number of leaders until the first write.
     leaders: Option<u64>,
     probed_ms: u64,
-    /// The commits that the present leader has known at each round of probes within the promised time.
+    /// The commits that the present leader has known at each round of probes within [`FAILOVER_MS`].
     commits: VecDeque<KnownCommit>,
     /// Since when each of these statements has been true, though it should not be.
     wrong_since: BTreeMap<String, u64>,
@@ -180,7 +180,7 @@ impl Promises {
             let written_ms = stage.observers.acknowledged_ms.get(&id).copied();
             let since_ms = ready_ms.max(written_ms.unwrap_or(0));
             // The regular writes are too rare to prove the probe wrong.
-            if now_ms - since_ms > PROMISED_MS / 2 {
+            if now_ms - since_ms > FAILOVER_MS / 2 {
                 stage.observers.write_through(&stage.world, id);
             }
             let what = format_args!("node {id} is ready, but serves no write");
@@ -188,7 +188,7 @@ impl Promises {
         }
     }
 
-    /// Checks that a member that the leader calls healthy has the entries which were committed the promised time ago. A new
+    /// Checks that a member that the leader calls healthy has the entries which were committed [`FAILOVER_MS`] ago. A new
     /// leader learns only with its first commit which of the earlier entries are committed, so its knowledge counts.
     fn check_judgement(&mut self, stage: &Stage, views: &Views) -> Result<(), String> {
         let now_ms = stage.now_ms();
@@ -202,7 +202,7 @@ impl Promises {
             term: leader.term,
             index: leader.committed_index,
         });
-        if now_ms - self.commits[0].at_ms < PROMISED_MS {
+        if now_ms - self.commits[0].at_ms < FAILOVER_MS {
             return Ok(());
         }
         let committed = self.commits.pop_front().and_then(|known| known.index);

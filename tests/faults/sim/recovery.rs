@@ -11,7 +11,7 @@ use quorate_test_support::random::Random;
 
 use super::Played;
 use super::clients::Client;
-use super::extremes::PROMISED_MS;
+use super::extremes::FAILOVER_MS;
 use super::faults::{Fault, Link, target};
 use super::nemesis::Nemesis;
 use super::promises::{Promises, SNAPSHOT_SECONDS};
@@ -58,13 +58,23 @@ const KINDS: [Kind; 19] = [
 
 /// Plays a seed.
 pub(crate) fn play(seed: u64) -> Played {
+    play_with(seed, &KINDS)
+}
+
+/// Plays a seed with only the faults of logs. Among all kinds, a leader's hanging disk rarely stays beside slow ones.
+pub(crate) fn play_with_logs(seed: u64) -> Played {
+    let is_of_log = |kind: &Kind| matches!(kind(1, 2, &[]), Fault::Log(..));
+    play_with(seed, &Vec::from_iter(KINDS.into_iter().filter(is_of_log)))
+}
+
+fn play_with(seed: u64, kinds: &[Kind]) -> Played {
     let mut random = Random::new(seed);
     let setup = setup(&mut random);
     let mut stage = match Stage::new(seed, random, setup) {
         Ok(stage) => stage,
         Err(why) => return Played::nothing(why),
     };
-    let outcome = perform(&mut stage);
+    let outcome = perform(&mut stage, kinds);
     stage.played(outcome, true)
 }
 
@@ -93,9 +103,9 @@ fn setup(random: &mut Random) -> Setup {
     setup
 }
 
-fn perform(stage: &mut Stage) -> Result<(), String> {
+fn perform(stage: &mut Stage, kinds: &[Kind]) -> Result<(), String> {
     stage.world.set_tick_ms(5);
-    let mut nemesis = cause_faults(stage)?;
+    let mut nemesis = cause_faults(stage, kinds)?;
     let majority = heal_a_majority(stage, &mut nemesis)?;
 
     stage.clients.iter_mut().for_each(Client::stop);
@@ -110,22 +120,22 @@ fn perform(stage: &mut Stage) -> Result<(), String> {
     stage
         .observers
         .set_pause(ROUND_MS / stage.world.members().len() as u64);
-    promises.watch(stage, OPERATOR_MS - PROMISED_MS)?;
+    promises.watch(stage, OPERATOR_MS - FAILOVER_MS)?;
     // A new leader needs time to learn which of its own links fail.
     let leaders = stage.leaders;
-    promises.watch(stage, PROMISED_MS)?;
+    promises.watch(stage, FAILOVER_MS)?;
     // A link at the limit of the heartbeats comes and goes, so a change that is right at one moment can be wrong at the next.
     let flaps = |fault: &&Fault| matches!(fault, Fault::Links(_, Link::Late(_)));
     if stage.leaders == leaders && !nemesis.faults().iter().any(flaps) {
         change_members(stage);
     }
-    promises.watch(stage, PROMISED_MS)?;
+    promises.watch(stage, FAILOVER_MS)?;
     // An unused spare node would only cost time.
     let spare = stage.world.ids().pop();
     if let Some(id) = spare.filter(|id| !stage.world.members().contains(id)) {
         stage.world.kill(id);
     }
-    promises.watch(stage, WATCHED_MS - OPERATOR_MS - PROMISED_MS)?;
+    promises.watch(stage, WATCHED_MS - OPERATOR_MS - FAILOVER_MS)?;
 
     nemesis.end(stage)?;
     stage.heal()?;
@@ -133,7 +143,7 @@ fn perform(stage: &mut Stage) -> Result<(), String> {
 }
 
 /// Lets clients work under faults, and returns those that are in force at the end.
-fn cause_faults(stage: &mut Stage) -> Result<Nemesis, String> {
+fn cause_faults(stage: &mut Stage, kinds: &[Kind]) -> Result<Nemesis, String> {
     let (reader, writer) = (
         Client::new(stage, None, true),
         Client::new(stage, None, true),
@@ -144,7 +154,7 @@ fn cause_faults(stage: &mut Stage) -> Result<Nemesis, String> {
     stage.say(&Happening::Phase("faults".to_owned()));
     // With only a few kinds in each run, every combination of kinds occurs often.
     let count = stage.random.between(2, 4);
-    let kinds: Vec<Kind> = (0..count).map(|_| *stage.random.pick(&KINDS)).collect();
+    let kinds: Vec<Kind> = (0..count).map(|_| *stage.random.pick(kinds)).collect();
     let (mut nemesis, began_ms) = (Nemesis::new(stage), stage.now_ms());
     while stage.now_ms() < began_ms + FAULTS_MS {
         nemesis.look(stage, |stage, in_force| {
