@@ -6,6 +6,7 @@ use std::fmt;
 use std::time::{Duration, SystemTime};
 
 use quorate_machine::id::named_transfer;
+use quorate_machine::kinds::{Kind, Status};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -41,22 +42,26 @@ pub enum TransferKind {
 
 impl TransferKind {
     fn name(self) -> &'static str {
-        match self {
-            TransferKind::Hold => "hold",
-            TransferKind::Capture => "capture",
-            TransferKind::Void => "void",
-            TransferKind::Refund => "refund",
-            TransferKind::Other => "other",
-        }
+        let mut known = Kind::ALL.into_iter();
+        let known = known.find(|kind| TransferKind::of(*kind) == Some(self));
+        known.map_or("other", Kind::name)
     }
 
     fn from_name(name: &str) -> TransferKind {
-        match name {
-            "hold" => TransferKind::Hold,
-            "capture" => TransferKind::Capture,
-            "void" => TransferKind::Void,
-            "refund" => TransferKind::Refund,
-            _ => TransferKind::Other,
+        Kind::named(name)
+            .and_then(TransferKind::of)
+            .unwrap_or(TransferKind::Other)
+    }
+
+    /// Converts the kind that a node uses. An ordinary transfer has none here.
+    #[doc(hidden)]
+    pub fn of(kind: Kind) -> Option<TransferKind> {
+        match kind {
+            Kind::Transfer => None,
+            Kind::Hold => Some(TransferKind::Hold),
+            Kind::Capture => Some(TransferKind::Capture),
+            Kind::Void => Some(TransferKind::Void),
+            Kind::Refund => Some(TransferKind::Refund),
         }
     }
 }
@@ -83,29 +88,28 @@ pub enum TransferStatus {
 
 impl TransferStatus {
     fn from_name(name: &str) -> TransferStatus {
-        match name {
-            "posted" => TransferStatus::Posted,
-            "refused" => TransferStatus::Refused,
-            "held" => TransferStatus::Held,
-            "captured" => TransferStatus::Captured,
-            "voided" => TransferStatus::Voided,
-            "expired" => TransferStatus::Expired,
-            _ => TransferStatus::Other,
+        Status::named(name).map_or(TransferStatus::Other, TransferStatus::of)
+    }
+
+    /// Converts the status that a node uses.
+    #[doc(hidden)]
+    pub fn of(status: Status) -> TransferStatus {
+        match status {
+            Status::Posted => TransferStatus::Posted,
+            Status::Held => TransferStatus::Held,
+            Status::Captured => TransferStatus::Captured,
+            Status::Voided => TransferStatus::Voided,
+            Status::Expired => TransferStatus::Expired,
+            Status::Refused => TransferStatus::Refused,
         }
     }
 }
 
 impl fmt::Display for TransferStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            TransferStatus::Posted => "posted",
-            TransferStatus::Refused => "refused",
-            TransferStatus::Held => "held",
-            TransferStatus::Captured => "captured",
-            TransferStatus::Voided => "voided",
-            TransferStatus::Expired => "expired",
-            TransferStatus::Other => "other",
-        })
+        let mut known = Status::ALL.into_iter();
+        let known = known.find(|status| TransferStatus::of(*status) == *self);
+        f.pad(known.map_or("other", Status::name))
     }
 }
 
@@ -518,6 +522,7 @@ pub struct TransferQuery {
     prefix: Option<String>,
     author: Option<String>,
     time_zone: Option<String>,
+    at_index: Option<u64>,
     is_forced: bool,
     inherits: bool,
     has_steps: bool,
@@ -572,11 +577,11 @@ impl TransferQuery {
 
     /// Only ordinary transfers, which have no kind.
     pub fn ordinary(mut self) -> TransferQuery {
-        self.kind = Some("transfer");
+        self.kind = Some(Kind::Transfer.name());
         self
     }
 
-    /// Only transfers that have this status now.
+    /// Only transfers that have this status.
     pub fn status(mut self, status: TransferStatus) -> TransferQuery {
         self.status = Some(status);
         self
@@ -631,6 +636,13 @@ impl TransferQuery {
         self
     }
 
+    /// Shows the list after the recent log entry at `index`. With the index of a read of an account, its
+    /// [open holds](TransferQuery::held) add up to its pending sums.
+    pub fn at_index(mut self, index: u64) -> TransferQuery {
+        self.at_index = Some(index);
+        self
+    }
+
     /// Lists the open holds instead.
     pub fn held(self) -> TransferQuery {
         self.status(TransferStatus::Held)
@@ -673,6 +685,10 @@ impl TransferQuery {
             .param(
                 "status",
                 self.status.map(|status| status.to_string()).as_deref(),
+            )
+            .param(
+                "at_index",
+                self.at_index.map(|index| index.to_string()).as_deref(),
             )
             .param("kind", self.kind)
             .param("prefix", self.prefix.as_deref())

@@ -8,12 +8,15 @@ use bytes::Bytes;
 use quorate_client::api::cluster::Joining;
 use quorate_net::laboratory::Laboratory;
 use quorate_net::tls::NodeTls;
+use quorate_raft::Written;
+use quorate_storage::state::{At, Reading};
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
 use crate::access::AccessRules;
 use crate::core::error::no_turn;
 use crate::core::peers::{Addressee, Peers};
+pub use crate::core::reading::blocking;
 use crate::core::{
     ApiError, Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
 };
@@ -164,9 +167,24 @@ impl Served {
             false => Box::pin(self.raft.read_with(&terms.of_raft())).await,
         };
         match permit {
-            Ok(permit) => Ok(Permitted::new(terms.level, permit, asked)),
+            Ok(permit) => Ok(Permitted::new(&self.raft, terms.level, permit, asked)),
             Err(error) => Err(terms.refused(self.raft.standing().node, error)),
         }
+    }
+
+    /// Reads the ledger as the write `written` has left it. If the request is a repetition, this node can have forgotten that
+    /// state, and the result names the present one. See [`blocking_unless`] for `is_small`.
+    pub async fn read_after<T: Send + 'static>(
+        &self,
+        written: &Written,
+        is_small: bool,
+        read: impl FnMut(&Reading<'_>) -> Result<T, quorate_machine::Fault> + Send + 'static,
+    ) -> Result<At<T>> {
+        let (view, index) = (self.raft.view(), written.index);
+        blocking_unless(is_small && !written.replayed, move || {
+            view.read(Some(index), read)
+        })
+        .await
     }
 }
 
@@ -180,21 +198,6 @@ impl std::ops::Deref for Served {
 
 /// The shared state, in the form that the router passes to the handlers.
 pub type Shared = Arc<Served>;
-
-/// Runs `read` on a thread for blocking work, because `read` may wait for the disk.
-pub async fn blocking<T: Send + 'static>(
-    read: impl FnOnce() -> Result<T, quorate_machine::Fault> + Send + 'static,
-) -> Result<T> {
-    // The read continues if its client disconnects, so it must keep the turn.
-    let turn = Turn::current();
-    let read = move || {
-        let _turn = turn;
-        read()
-    };
-    Ok(quorate_raft::run_blocking(read)
-        .await
-        .expect("a read does not panic")?)
-}
 
 /// Runs `read` on this thread if it `is_small`, and as [`blocking`] does otherwise. Two changes of
 /// thread cost more than a few reads of single transfers. If one of these must wait for the disk,

@@ -12,6 +12,7 @@ use quorate_machine::{
 };
 use quorate_net::tls::names::Owner;
 use quorate_raft::Lineage;
+use quorate_storage::state::Listed;
 
 use crate::access::{AccessList, Grant, Tokens};
 use crate::admin::cluster::{read_addition, read_replacement};
@@ -26,7 +27,7 @@ use crate::kv::form::KeyForm;
 use crate::kv::keys::{etag, read_condition, write_condition};
 use crate::kv::txn;
 use crate::ledger::ledgers::new_account;
-use crate::ledger::{batch, changes, draft, ledgers, transactions, transfer_list};
+use crate::ledger::{batch, changes, draft, ledgers, transactions, transfer_list, transfer_query};
 use crate::service::request_log::request_id;
 use crate::service::site::check_host;
 use crate::{Limits, etcd};
@@ -244,17 +245,21 @@ fn checks(call: &ClientRequest) {
 /// Reads the request as the list of transfers and the value of a key do.
 fn read(call: &ClientRequest) {
     let mut params =
-        call.params(&[&list_params(&transfer_list::FILTERS)[..], &["account"]].concat());
+        call.params(&[&list_params(&transfer_query::FILTERS)[..], &["account"]].concat());
     let terms = call.read_terms(&mut params);
     terms.of_raft();
     if let Some(target) = call.uri.path_and_query() {
         let forwarded = terms.forwarded(target);
         Uri::try_from(&forwarded).expect("a forwarded target is valid");
     }
-    let filter = transfer_list::filter(&mut params, |_| String::new());
+    let query = transfer_query::read(&mut params, Listed::Transfers, None, crate::core::JSON);
     let wanted = params.metadata();
     assert!(metadata::pairs(&wanted).count() <= wanted.len());
-    let range = Range::read(&mut params, "transfers", &[&format!("{filter:?}")]);
+    let range = Range::read(
+        &mut params,
+        "transfers",
+        &[&transfer_query::fingerprint(&query)],
+    );
     assert!((1..=LIMIT_MAX).contains(&range.limit));
     let page = range.page_to(1, vec![1], Some("1".to_owned()));
     Response::page(call, &page);

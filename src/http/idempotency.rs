@@ -38,7 +38,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::Object;
 
 use crate::access::{Access, Need, Scope};
-use crate::app::{Served, Shared, blocking};
+use crate::app::{Served, Shared};
 use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
 use crate::core::{
     ACKS, ApiError, ClientRequest, Code, Params, Place, Problems, READ_PARAMS, Response, Result,
@@ -193,14 +193,13 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     }
     params.problems.finish()?;
     let permit = app.permit(terms).await?;
-    let (view, wanted) = (app.raft.view(), without_quotes(&key).to_owned());
+    let wanted = without_quotes(&key).to_owned();
     let quoted = format!("\"{wanted}\"");
-    let found = blocking(move || view.first_answer(&[&wanted, &quoted])).await?;
-    let stored = found.value.ok_or_else(|| {
-        ApiError::absent(Code::IdempotencyKeyNotFound, &key, found.index, &permit)
-    })?;
-    let held = held(key, &stored);
-    Ok(Response::at(found.index, held).read(found.index, &permit))
+    let (stored, shown) = permit
+        .single(move |view| view.first_answer(&[&wanted, &quoted]))
+        .await?;
+    let held = stored.map(|stored| held(key.clone(), &stored));
+    Response::found(held, Code::IdempotencyKeyNotFound, &key, &shown)
 }
 
 fn held(key: String, stored: &ReplyRow) -> Held {

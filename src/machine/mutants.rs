@@ -133,6 +133,8 @@ mutants! {
     FixedDiskLimit "fixed-disk-limit" "A voter is slow above a fixed limit, however long its leader has stalled."
     NoTrial "no-trial" "A voter stands for election although it has failed its trial."
     NoBackoff "no-backoff" "A leader hands over at once, however many leaders have failed before it."
+    LaterValueShown "later-value-shown" "A read shows the present holds and metadata under an earlier log index."
+    LaterSelection "later-selection" "A list of an earlier state lacks the rows that no longer meet its conditions."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data

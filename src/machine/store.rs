@@ -69,7 +69,22 @@ impl From<Archived> for Fault {
 /// it cannot get one for this kind.
 const UNAVAILABLE: &str = "cannot read period file";
 
+/// Description of [`Fault::overtaken`].
+const OVERTAKEN: &str = "writes have replaced the state faster than it was read";
+
 impl Fault {
+    /// Creates the fault for a read whose state the node has forgotten. Only this read fails.
+    #[doc(hidden)]
+    pub fn overtaken() -> Fault {
+        Fault::new(OVERTAKEN)
+    }
+
+    /// Returns whether this is [`Fault::overtaken`].
+    #[doc(hidden)]
+    pub fn is_overtaken(&self) -> bool {
+        self.what == OVERTAKEN
+    }
+
     /// Creates the fault for a period file that may exist, but cannot be read because of `error`.
     #[doc(hidden)]
     pub fn unavailable(archived: Archived, error: impl std::fmt::Display) -> Fault {

@@ -299,7 +299,9 @@ fn a_repeated_change_with_a_key_undoes_nothing() {
         assert_eq!(newer.json()["metadata"]["a"], "2");
         let again = first().await;
         assert_eq!(again.header("idempotency-replayed"), "true");
-        assert_eq!(again.json()["metadata"]["a"], "2");
+        assert_eq!(again.json(), changed.json());
+        let account = nodes.get(1, "/v1/accounts/alice").await;
+        assert_eq!(account.json()["metadata"]["a"], "2");
         let stored = nodes.get(1, "/v1/idempotency/k1").await.json();
         assert_eq!(stored["result"]["result"], "changed");
         nodes.end().await;

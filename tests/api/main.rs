@@ -35,6 +35,7 @@ mod locks;
 mod market;
 mod metrics;
 mod nodes;
+mod one_state;
 mod openapi;
 mod parts;
 mod past;

@@ -201,7 +201,18 @@ fn a_missing_file_is_named_and_never_shortens_a_list() {
             );
         }
         let at = gone.header("quorate-index");
-        is_gap(nodes.get(1, &format!("/v1/accounts/a?at_index={at}")).await);
+        // The next transfer has recorded this balance too.
+        let past = nodes.get(1, &format!("/v1/accounts/a?at_index={at}")).await;
+        let recorded = &gone.json()["balances_after"]["debit"]["debits_posted"];
+        assert_eq!(
+            past.json()["balance"]["debits_posted"].as_str().unwrap(),
+            recorded
+        );
+        let statement = format!(
+            "/v1/accounts/a/statement?from={}",
+            period["to"].as_str().unwrap()
+        );
+        is_gap(nodes.get(1, &statement).await);
         let change = json!({ "metadata": { "note": "late" } }).to_string();
         is_gap(
             nodes

@@ -88,6 +88,12 @@ class Operations:
         with self.fails("Refused", "exceeds_credits"):
             self.q.transfer(f"{self.tid}x", card, self.bank, "5.01")
 
+    def test_a_list_shows_the_open_holds_of_an_earlier_index(self):
+        self.q.hold(self.tid, self.wallet, self.bank, "30.00")
+        index = self.q.keys(self.name)["index"]
+        self.q.void(f"{self.tid}v", self.tid)
+        self.assertEqual(ids(self.q.transfers(self.wallet, status="held", at_index=index)), [self.tid])
+
     def test_all_that_is_available_moves_once(self):
         self.assertEqual(self.q.hold(f"{self.tid}h", self.wallet, self.bank, new("Available", max_amount="30.00"))["amount"], "30.00")
         self.assertEqual(fields([self.pay(self.q, new("Available")) for _ in range(2)], "amount", "created"), [("70.00", True), ("70.00", False)])

@@ -13,12 +13,15 @@ mod identity;
 mod join;
 mod keys;
 mod laboratory;
+mod long_list;
 mod overload;
 mod script;
 mod starting;
+mod states;
 mod tokens;
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -35,6 +38,26 @@ impl Drop for Ending<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
+}
+
+/// Sends a `request` such as `PUT kv/a` to the `nodes` in turn, with an idempotency `key`. Returns the log index of the write.
+fn write_once(nodes: &[SocketAddr], key: &str, request: &str, body: &serde_json::Value) -> u64 {
+    let (method, path) = request.split_once(' ').expect("a method");
+    let (path, body) = (format!("/v1/{path}"), body.to_string());
+    wait_for(request, PATIENCE, || {
+        nodes.iter().find_map(|node| {
+            let response = Connection::open(*node)
+                .ok()?
+                .once(key, method, &path, body.as_bytes())
+                .ok()?;
+            assert!(
+                !(400..429).contains(&response.status),
+                "{request}: {}",
+                response.text()
+            );
+            (response.status < 300).then(|| response.index())
+        })
+    })
 }
 
 /// Sends a write that may be repeated to the nodes in turn until it is done.

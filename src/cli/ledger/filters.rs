@@ -1,7 +1,9 @@
 //! The options that the lists of transfers and of transactions share.
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use quorate_client::transactions::{Side, TransferKind, TransferQuery, TransferStatus};
+use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::zone::Zone;
 
 use crate::cli::arguments::{check_once, checked_id};
@@ -28,11 +30,14 @@ pub struct Filters {
     #[arg(long, value_name = "NAME=VALUE", value_parser = pair)]
     pub metadata: Vec<(String, String)>,
     /// Only those of this kind.
-    #[arg(long, value_enum)]
-    pub kind: Option<ListedKind>,
-    /// Only those that have this status now.
-    #[arg(long, value_enum)]
+    #[arg(long, value_parser = kinds())]
+    pub kind: Option<Kind>,
+    /// Only those that have this status.
+    #[arg(long, value_parser = statuses())]
     pub status: Option<Status>,
+    /// Show the list after this recent log entry, such as the index of an account.
+    #[arg(long, value_name = "INDEX")]
+    at_index: Option<u64>,
     /// Only those that the token with this name has posted.
     #[arg(long, value_name = "NAME")]
     author: Option<String>,
@@ -65,25 +70,13 @@ enum ListedSide {
     Credit,
 }
 
-/// The kind of a transfer.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub enum ListedKind {
-    Transfer,
-    Hold,
-    Capture,
-    Void,
-    Refund,
+fn kinds() -> impl TypedValueParser<Value = Kind> {
+    PossibleValuesParser::new(Kind::NAMES).map(|name| Kind::named(&name).expect("a possible value"))
 }
 
-/// The status of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Status {
-    Posted,
-    Held,
-    Captured,
-    Voided,
-    Expired,
-    Refused,
+fn statuses() -> impl TypedValueParser<Value = Status> {
+    PossibleValuesParser::new(Status::NAMES)
+        .map(|name| Status::named(&name).expect("a possible value"))
 }
 
 impl Filters {
@@ -91,23 +84,16 @@ impl Filters {
     pub fn query(&self) -> Result<TransferQuery> {
         check_once("metadata", self.metadata.iter().map(|(name, _)| name))?;
         let all = TransferQuery::default();
-        let mut query = match self.kind {
+        let mut query = match self.kind.map(TransferKind::of) {
             None => all,
-            Some(ListedKind::Transfer) => all.ordinary(),
-            Some(ListedKind::Hold) => all.kind(TransferKind::Hold),
-            Some(ListedKind::Capture) => all.kind(TransferKind::Capture),
-            Some(ListedKind::Void) => all.kind(TransferKind::Void),
-            Some(ListedKind::Refund) => all.kind(TransferKind::Refund),
+            Some(None) => all.ordinary(),
+            Some(Some(kind)) => all.kind(kind),
         };
         if let Some(status) = self.status {
-            query = query.status(match status {
-                Status::Posted => TransferStatus::Posted,
-                Status::Held => TransferStatus::Held,
-                Status::Captured => TransferStatus::Captured,
-                Status::Voided => TransferStatus::Voided,
-                Status::Expired => TransferStatus::Expired,
-                Status::Refused => TransferStatus::Refused,
-            });
+            query = query.status(TransferStatus::of(status));
+        }
+        if let Some(index) = self.at_index {
+            query = query.at_index(index);
         }
         if let Some(id) = &self.account {
             query = query.account(id);

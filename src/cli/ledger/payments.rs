@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_client::Ask;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_machine::kinds::Kind;
 use serde_json::{Value, json};
 
 use super::layout::{FORCED_CSV, POSTINGS_CSV, ShownTransfer, of_id};
@@ -135,7 +136,7 @@ impl Payment {
             return Vec::from_iter(own.pop());
         }
         // Beside other postings, a void only frees the money for them.
-        let is_void = |row: &ShownTransfer| row.body.kind.as_deref() == Some("void");
+        let is_void = |row: &ShownTransfer| row.body.kind() == Kind::Void;
         if own.iter().any(|row| !is_void(row)) {
             own.retain(|row| !is_void(row));
         }

@@ -7,9 +7,10 @@ use quorate_client::answer::SearchPage;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::path;
 use quorate_client::{Ask, Error};
+use quorate_machine::kinds::Status;
 use quorate_machine::zone::Zone;
 
-use super::filters::{Filters, Status};
+use super::filters::Filters;
 use super::layout::{self, ShownTransfer};
 use super::pay::Pay;
 use super::show::{print_below, print_transfer, shown};

@@ -15,40 +15,17 @@ use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::{Ask, Client, Error, Level};
 use quorate_machine::id::{is_posting, posting};
-use serde::Serialize;
+use quorate_machine::kinds::Kind;
 
 use super::incident::{ID_PREFIX, Incident, undone_author};
 use super::payments::{Grouping, Payment};
 
-/// The kind of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Kind {
-    Transfer,
-    Hold,
-    Capture,
-    Void,
-    Refund,
-}
-
-impl Kind {
-    pub fn of(transfer: &TransferBody) -> Kind {
-        match transfer.kind.as_deref() {
-            Some("hold") => Kind::Hold,
-            Some("capture") => Kind::Capture,
-            Some("void") => Kind::Void,
-            Some("refund") => Kind::Refund,
-            _ => Kind::Transfer,
-        }
-    }
-
-    /// Returns the kind of the step that reverses a transfer of this kind.
-    fn reversed(self) -> Kind {
-        if self == Kind::Hold {
-            Kind::Void
-        } else {
-            Kind::Refund
-        }
+/// Returns the kind of the step that reverses `transfer`.
+fn reversal_of(transfer: &TransferBody) -> Kind {
+    if transfer.kind() == Kind::Hold {
+        Kind::Void
+    } else {
+        Kind::Refund
     }
 }
 
@@ -118,7 +95,7 @@ impl Plan {
             } else {
                 posting(&target.id, 1)
             };
-            (Kind::of(target).reversed(), of)
+            (reversal_of(target), of)
         };
         self.targets.iter().map(step).collect()
     }
@@ -214,13 +191,13 @@ impl<'a> Planner<'a> {
                 .eq(plan.targets.iter().map(|row| &row.id));
         // Voids free money for the refunds.
         plan.targets
-            .sort_by_key(|target| Kind::of(target) != Kind::Hold);
+            .sort_by_key(|target| target.kind() != Kind::Hold);
         Ok(plan)
     }
 
     /// Adds to `plan` what the posting `wrong` needs.
     async fn add(&self, wrong: &TransferBody, plan: &mut Plan) -> Result<(), Error> {
-        let kind = Kind::of(wrong);
+        let kind = wrong.kind();
         match self.cover(wrong).await? {
             Cover::Missing => {}
             Cover::Present => return Ok(()),
@@ -293,7 +270,7 @@ impl<'a> Planner<'a> {
     /// the undo of another period or token has reversed since.
     async fn cover(&self, wrong: &TransferBody) -> Result<Cover, Error> {
         let (mut refund, mut cover) = (wrong.clone(), Cover::Missing);
-        while Kind::of(&refund) == Kind::Refund
+        while refund.kind() == Kind::Refund
             && let Some(earlier) = self.earlier(&refund).await?
             && !self.begins_tree(&refund, &earlier)
         {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow};
 use quorate_client::{Ask, Client, Error, Repeat};
+use quorate_machine::kinds::Kind;
 use serde::Serialize;
 
 use super::incident::{Incident, UNDO_AUTHOR, UNDO_OF};
-use super::plan::{Kind, Plan, Reason};
+use super::plan::{Plan, Reason};
 use crate::cli::Global;
 
 /// What has become of a plan.

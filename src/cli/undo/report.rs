@@ -6,12 +6,13 @@ use std::fs::File;
 use std::io::{BufReader, Seek as _, Write as _};
 
 use quorate_client::api::transfers::TransferBody;
+use quorate_machine::kinds::Kind;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::incident::Incident;
 use super::payments::MissingFile;
-use super::plan::{Kind, Plan, Reason, left_of};
+use super::plan::{Plan, Reason, left_of};
 use super::post::Outcome;
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, Table, optional, show};
@@ -183,7 +184,7 @@ impl<'a> Report<'a> {
     }
 
     async fn count(&mut self, target: &TransferBody) {
-        if Kind::of(target) == Kind::Hold {
+        if target.kind() == Kind::Hold {
             self.voids += 1;
             return;
         }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::refusal;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -157,10 +158,25 @@ pub struct ArchivedIn {
 
 /// The kinds of transfers that are not ordinary ones.
 #[doc(hidden)]
-pub const KINDS: &[&str; 4] = &["hold", "capture", "void", "refund"];
+pub const KINDS: &[&str; 4] = &[
+    Kind::Hold.name(),
+    Kind::Capture.name(),
+    Kind::Void.name(),
+    Kind::Refund.name(),
+];
+
+impl TransferBody {
+    /// Returns the kind of the transfer. One that only a newer node knows counts as ordinary.
+    pub fn kind(&self) -> Kind {
+        self.kind
+            .as_deref()
+            .and_then(Kind::named)
+            .unwrap_or(Kind::Transfer)
+    }
+}
 
 fn statuses() -> Object {
-    schema::one_of(&["posted", "refused", "held", "captured", "voided", "expired"])
+    schema::one_of(Status::NAMES)
 }
 
 fn roles() -> Object {

@@ -114,7 +114,7 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
     let (index, len) = (backup.index(), backup.size());
     tracing::info!(index, bytes = len, "sending a backup");
     let answer = Response::stream(TAR, body(backup)).header(header::CONTENT_LENGTH, len.into());
-    Ok(answer.read(index, &permit))
+    Ok(answer.read(&permit.up_to(index)))
 }
 
 /// Waits until the state of this node is recent enough for `terms`. A leader that runs the first release of the program cannot
@@ -144,7 +144,12 @@ async fn permit(app: &Served, call: &ClientRequest, terms: ReadTerms) -> Result<
         };
         if app.raft.wait_applied(index, deadline).await {
             let permit = app.raft.permit_any().confirmed();
-            return Ok(Permitted::new(terms.level, permit, call.received));
+            return Ok(Permitted::new(
+                &app.raft,
+                terms.level,
+                permit,
+                call.received,
+            ));
         }
         let detail = format!(
             "this node did not apply log index {index}, the latest of the leader, before the deadline"
@@ -252,12 +257,14 @@ async fn applied_log(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     let permit = match terms.level {
         // Applied entries never change, so a node can export them without a leader, and even while it is recovering.
-        ReadLevel::Follower => Permitted::new(terms.level, app.raft.permit_any(), call.received),
+        ReadLevel::Follower => {
+            Permitted::new(&app.raft, terms.level, app.raft.permit_any(), call.received)
+        }
         ReadLevel::Leader | ReadLevel::Lease => app.permit(terms).await?,
     };
     app.take_turn(call).await?;
     let index = app.raft.view().index();
     let raft = app.raft.clone();
     let page = blocking(move || raft.applied_page(from, to)).await?;
-    Ok(Response::bytes(BYTES, page.into()).read(index, &permit))
+    Ok(Response::bytes(BYTES, page.into()).read(&permit.up_to(index)))
 }

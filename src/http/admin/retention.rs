@@ -12,7 +12,7 @@ use quorate_client::api::schema;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::{self, Units};
 use quorate_machine::{Command, Window};
-use quorate_storage::state::{Period, Retention};
+use quorate_storage::state::{At, Period, Retention, View};
 use serde_json::json;
 
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
@@ -158,9 +158,14 @@ fn read(fields: &mut Fields<'_, '_>) -> Window {
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(call.only_read_terms()?).await?;
-    let view = app.raft.view();
-    let retention = blocking(move || view.history()).await?;
-    Ok(Response::json(&retention_body(retention)).read(retention.index, &permit))
+    let read = |view: &View| {
+        view.history().map(|value| At {
+            index: value.index,
+            value,
+        })
+    };
+    let (retention, shown) = permit.single(read).await?;
+    Ok(Response::json(&retention_body(retention)).read(&shown))
 }
 
 async fn set(app: &Shared, call: &ClientRequest) -> Result {

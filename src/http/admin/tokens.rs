@@ -144,14 +144,14 @@ fn absent(name: &str) -> ApiError {
 async fn all(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.only_read_terms()?;
     let permit = app.permit(terms).await?;
-    let found = app.raft.view().kv(ACCESS_KEY)?;
-    let list = found.value.and_then(|row| AccessList::read(&row.value));
+    let (row, state) = permit.single_here(|view| view.kv(ACCESS_KEY))?;
+    let list = row.and_then(|row| AccessList::read(&row.value));
     let list = list.unwrap_or_default();
     let tokens = list.tokens.iter().map(|(name, token)| shown(name, token));
     let tokens = Tokens {
         tokens: tokens.collect(),
     };
-    Ok(Response::at(found.index, tokens).read(found.index, &permit))
+    Ok(Response::at(state.index(), tokens).read(&state))
 }
 
 async fn create(app: &Shared, call: &ClientRequest) -> Result {

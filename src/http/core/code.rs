@@ -119,6 +119,10 @@ codes! {
         "The node no longer has these changes of keys"
         "The changes have left the window of the journal. A watch or a read of the past needs \"oldest_index\" or a later index."
         "List the keys again, and watch them since the index of the list.";
+    StateForgotten "state_forgotten" GONE false
+        "The node no longer has this state of the ledger"
+        "A node keeps earlier holds and metadata only in a limited part of its memory, and not across a restart."
+        "Read the account again, and list the transfers at the index of that response.";
     KeyNotFound "key_not_found" NOT_FOUND false
         "There is no such key"
         "The key does not exist at the index in the answer."

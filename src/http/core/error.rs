@@ -22,7 +22,8 @@ use serde_json::{Map, Value, json};
 use crate::core::budget::Budget;
 use crate::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
 use crate::core::request::ClientRequest;
-use crate::core::response::{Permitted, Response, read_headers};
+use crate::core::response::Response;
+use crate::core::shown::Shown;
 
 /// The content of an error response.
 #[derive(Clone, Debug)]
@@ -96,15 +97,14 @@ impl Problem {
     }
 
     /// Adds the log index of the state that was read, and the headers that every response to a read has.
-    pub fn read(self, index: u64, permit: &Permitted) -> Problem {
-        let (shown, headers) = read_headers(index, permit);
+    pub fn read(self, shown: &Shown) -> Problem {
         let mut timing = Timing::default();
-        timing.add(&permit.stages());
+        timing.add(&shown.stages());
         let problem = self
-            .with("index", index.to_string())
-            .header(INDEX, shown.into())
+            .with("index", shown.index().to_string())
+            .header(INDEX, shown.named_index().into())
             .header(SERVER_TIMING, timing.value());
-        headers.into_iter().fold(problem, |problem, (name, value)| {
+        shown.headers().fold(problem, |problem, (name, value)| {
             problem.header(name, value)
         })
     }
@@ -189,10 +189,10 @@ impl ApiError {
         problems.into()
     }
 
-    /// Creates the error for a read of an object that does not exist. `index` is the log index of the state that was read.
-    pub fn absent(code: Code, id: &str, index: u64, permit: &Permitted) -> ApiError {
+    /// Creates the error for a read of an object that does not exist.
+    pub fn absent(code: Code, id: &str, shown: &Shown) -> ApiError {
         Problem::new(code, format!("{id:?} does not exist"))
-            .read(index, permit)
+            .read(shown)
             .into()
     }
 
@@ -362,6 +362,10 @@ impl From<Fault> for ApiError {
             let detail = format!("this node cannot read the period file {file} at the moment");
             let problem = Problem::new(Code::HistoryUnavailable, detail);
             return problem.with("file", &file[..]).into();
+        }
+        // Such a read is repeated, so its error is logged only if it reaches a client. It may follow a write, whose outcome must stay open.
+        if fault.is_overtaken() {
+            return ApiError::new(Code::Internal, fault.what);
         }
         tracing::error!(%fault, "a read failed");
         // Only operators can use the cause, so it is logged and not sent to the client.

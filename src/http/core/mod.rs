@@ -8,8 +8,10 @@ pub mod limits;
 pub mod page;
 pub mod peers;
 pub mod read_terms;
+pub mod reading;
 pub mod request;
 pub mod response;
+pub mod shown;
 
 pub use budget::{Budget, Purpose, Share, Turn};
 pub use code::{Code, Outcome};
@@ -26,8 +28,10 @@ pub use page::{LIMIT_DEFAULT, LIMIT_MAX, Range, list_params};
 pub use read_terms::{
     ON_STALE, READ_PARAMS, ROUTES, ReadTerms, SESSION, session_index_of, session_token,
 };
+pub use reading::{Download, EarlierState, Permitted};
 pub use request::{
     BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
     TIME_ZONE, choose_media, deadline, parse_duration, values,
 };
-pub use response::{Permitted, Response, created_status, location};
+pub use response::{Response, created_status, location};
+pub use shown::Shown;

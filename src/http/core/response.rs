@@ -1,7 +1,5 @@
 //! The answers that request handlers return: a body, and headers such as the log index and the consistency level of the data.
 
-use std::time::{Duration, Instant};
-
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response as HttpResponse};
@@ -9,16 +7,14 @@ use bytes::Bytes;
 use hyper::body::Body as _;
 use quorate_client::answer::parsed;
 use quorate_client::api::answer::{Created, Existence, Indexed};
-use quorate_machine::mutants::Mutant;
-use quorate_machine::{mutants, reply};
-use quorate_raft::{Permit, ReadLevel, Written};
+use quorate_machine::reply;
+use quorate_raft::Written;
 use quorate_storage::state::At;
 use serde::Serialize;
 
 use crate::core::error::{ApiError, Code, Result};
-use crate::core::headers::{
-    EFFECTIVE, Headers, INDEX, Piece, REPLAYED, REQUESTED, STALENESS, Timing, join_pieces,
-};
+use crate::core::headers::{Headers, INDEX, REPLAYED, Timing};
+use crate::core::shown::Shown;
 
 /// An answer without the headers that every answer has.
 #[derive(Debug)]
@@ -100,15 +96,13 @@ impl Response {
         }
     }
 
-    /// Adds the headers that every answer to a read has ([`read_headers`]).
-    pub fn read(mut self, index: u64, permit: &Permitted) -> Response {
-        self.timing.add(&permit.stages());
-        let (index, headers) = read_headers(index, permit);
-        headers
-            .into_iter()
-            .fold(self.index(index), |answer, (name, value)| {
-                answer.header(name, value)
-            })
+    /// Adds the headers that every answer to a read has.
+    pub fn read(mut self, shown: &Shown) -> Response {
+        self.timing.add(&shown.stages());
+        let answer = self.index(shown.named_index());
+        shown
+            .headers()
+            .fold(answer, |answer, (name, value)| answer.header(name, value))
     }
 
     /// Removes the body, for the answer to a HEAD request. The answer keeps the length of the body, if it is known.
@@ -136,28 +130,6 @@ impl From<HttpResponse> for Response {
     }
 }
 
-/// Returns the log index that every answer to a read shows, even if nothing was found, and the other headers that it has: the age
-/// of the state, and the requested and the effective consistency level.
-pub fn read_headers(index: u64, permit: &Permitted) -> (u64, [(HeaderName, HeaderValue); 3]) {
-    let staleness = match permit.permit.staleness(index) {
-        Some(Duration::ZERO) => HeaderValue::from_static("0ms"),
-        Some(age) => {
-            let millis = age.as_nanos().div_ceil(1_000_000);
-            let millis = u64::try_from(millis).unwrap_or(u64::MAX);
-            join_pieces(&[Piece::Number(millis), Piece::Text("ms")])
-        }
-        None => HeaderValue::from_static("unknown"),
-    };
-    let index = index + u64::from(mutants::on(Mutant::AppliedTooHigh));
-    let level = |level: ReadLevel| HeaderValue::from_static(level.name());
-    let headers = [
-        (STALENESS, staleness),
-        (REQUESTED, level(permit.requested)),
-        (EFFECTIVE, level(permit.permit.effective)),
-    ];
-    (index, headers)
-}
-
 impl Response {
     /// Creates an answer whose JSON body has the fields of `row` and the log index of the state that it shows.
     pub fn at(index: u64, row: impl Serialize) -> Response {
@@ -165,16 +137,9 @@ impl Response {
     }
 
     /// Creates the answer to a read of the object `id`. If there is none, the error has the code `absent`.
-    pub fn found<R, T: Serialize>(
-        found: At<Option<R>>,
-        body: impl FnOnce(R) -> T,
-        absent: Code,
-        id: &str,
-        permit: &Permitted,
-    ) -> Result {
-        let row = found.value;
-        let row = row.ok_or_else(|| ApiError::absent(absent, id, found.index, permit))?;
-        Ok(Response::at(found.index, body(row)).read(found.index, permit))
+    pub fn found(row: Option<impl Serialize>, absent: Code, id: &str, shown: &Shown) -> Result {
+        let row = row.ok_or_else(|| ApiError::absent(absent, id, shown))?;
+        Ok(Response::at(shown.index(), row).read(shown))
     }
 
     /// Creates the answer to a request to create an object. `existence` tells whether the object already existed, and `url` is the
@@ -183,10 +148,10 @@ impl Response {
         existence: reply::Existence,
         written: &Written,
         url: &str,
-        row: impl Serialize,
+        At { index, value: row }: At<impl Serialize>,
     ) -> Response {
         let (status, existence) = created_status(existence);
-        let answer = Response::at(written.index, Created { existence, row });
+        let answer = Response::at(index, Created { existence, row });
         location(answer.status(status).written(written), url)
     }
 }
@@ -209,48 +174,5 @@ impl IntoResponse for Response {
     fn into_response(mut self) -> HttpResponse {
         self.headers.add_to(self.response.headers_mut());
         self.response
-    }
-}
-
-/// A read that this node may serve from its own state. Provides the values for the headers of the answer.
-#[derive(Clone, Debug)]
-pub struct Permitted {
-    requested: ReadLevel,
-    permit: Permit,
-    /// The time when the read began to wait for the permission, and the time when it got the permission.
-    waited: (Instant, Instant),
-}
-
-impl Permitted {
-    /// Records that a read at consistency level `requested` has just got `permit`. `asked` is the time when the read began to
-    /// wait for the permit.
-    pub fn new(requested: ReadLevel, permit: Permit, asked: Instant) -> Permitted {
-        let waited = (asked, Instant::now());
-        Permitted {
-            requested,
-            permit,
-            waited,
-        }
-    }
-
-    /// Returns the duration of each stage of a read that has just ended.
-    pub fn stages(&self) -> [(&'static str, Duration); 3] {
-        let (asked, permitted) = self.waited;
-        let confirmed = self.permit.confirmed_at.unwrap_or(asked);
-        [
-            ("readindex", confirmed.saturating_duration_since(asked)),
-            ("wait", permitted.saturating_duration_since(confirmed)),
-            ("read", permitted.elapsed()),
-        ]
-    }
-
-    /// Returns the permission for a later page of a list. All pages show the state of the first page, so later pages may show old
-    /// data.
-    #[must_use]
-    pub fn of_earlier_state(self) -> Permitted {
-        Permitted {
-            permit: self.permit.of_earlier_state(),
-            ..self
-        }
     }
 }

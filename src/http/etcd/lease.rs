@@ -12,10 +12,10 @@ use tonic::Code;
 use super::error::{error, refusal, too_large};
 use super::method::{
     Applied, EtcdMethod, KEEP, READ, ReadMethod, WRITE, WriteMethod, catch_up, execute, header,
-    unsigned,
+    permit, unsigned,
 };
 use crate::access::{Access, Scope};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{ClientRequest, Result};
 use crate::kv::leases::{Keys, find_lease};
 
@@ -87,15 +87,15 @@ impl ReadMethod for LeaseTimeToLiveRequest {
     const METHOD: EtcdMethod = EtcdMethod::new("/v3/lease/timetolive", READ);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-        let counter = catch_up(app, call, ReadLevel::Leader).await?;
+        let permit = permit(app, call, ReadLevel::Leader).await?;
         let keys = if self.keys {
             Keys::Listed
         } else {
             Keys::Omitted
         };
-        let found = find_lease(app, call, self.id.cast_unsigned(), keys).await?;
+        let (found, _) = find_lease(app, call, permit, self.id.cast_unsigned(), keys).await?;
         let ended = LeaseTimeToLiveResponse {
-            header: header(app, counter.revision),
+            header: header(app, found.revision),
             id: self.id,
             ttl: -1,
             ..Default::default()
@@ -118,23 +118,18 @@ impl ReadMethod for LeaseLeasesRequest {
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         call.check_access(Scope::Keys, Access::Read, "")?;
-        let counter = catch_up(app, call, ReadLevel::Leader).await?;
+        let permit = permit(app, call, ReadLevel::Leader).await?;
         app.take_turn(call).await?;
-        let view = app.raft.view();
-        let leases = blocking(move || {
-            let mut leases = Vec::new();
-            view.scan_leases(&mut |id| {
-                let id = id.cast_signed();
-                leases.push(LeaseStatus { id });
-                leases.len() as u64 <= LEASES_MAX
-            })?;
-            Ok(leases)
-        })
-        .await?;
+        let (found, _) = permit
+            .single(|view| view.first_leases(LEASES_MAX + 1))
+            .await?;
+        let leases = Vec::from_iter(found.value.iter().map(|id| LeaseStatus {
+            id: id.cast_signed(),
+        }));
         if leases.len() as u64 > LEASES_MAX {
             return Err(too_large(&format!("a list can have {LEASES_MAX} leases")));
         }
-        let header = header(app, counter.revision);
+        let header = header(app, found.revision);
         Ok(LeaseLeasesResponse { header, leases })
     }
 }

@@ -2,14 +2,16 @@
 
 use quorate_etcd::{KeyValue, Message, ResponseHeader};
 use quorate_machine::{Counter, KeyCommand, KeyRange, KeyResult, KeyRow, Rejection, Reply};
-use quorate_raft::{ReadLevel, ReadTerms};
+use quorate_raft::{Permit, ReadLevel, ReadTerms};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::error::{invalid, invalid_field};
 use crate::access::{CHANGE_CLUSTER, Need, READ_KEYS, WRITE_KEYS};
 use crate::app::{Served, Shared};
-use crate::core::{ApiError, BodyLimit, ClientRequest, Code, Repeat, Result, Rules, deadline};
+use crate::core::{
+    ApiError, BodyLimit, ClientRequest, Code, Permitted, Repeat, Result, Rules, deadline,
+};
 use crate::idempotency::Terms;
 use crate::kv::key_commands;
 
@@ -149,6 +151,18 @@ pub fn header(app: &Served, revision: u64) -> Option<ResponseHeader> {
 
 /// Waits until this node can serve a read at `level`. Returns the counter of revisions.
 pub async fn catch_up(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Counter> {
+    wait_for_level(app, call, level).await?;
+    counter(app)
+}
+
+/// Does the same as [`catch_up`] for a read that has its own revision.
+pub async fn permit(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Permitted> {
+    let permit = wait_for_level(app, call, level).await?;
+    counter(app)?;
+    Ok(Permitted::new(&app.raft, level, permit, call.received))
+}
+
+async fn wait_for_level(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Permit> {
     let deadline = deadline(call);
     let terms = ReadTerms {
         level,
@@ -160,7 +174,10 @@ pub async fn catch_up(app: &Shared, call: &ClientRequest, level: ReadLevel) -> R
     };
     let permit = app.raft.read_with(&terms).await;
     // The request must not be forwarded, because a stream would not arrive.
-    permit.map_err(|error| ApiError::new(Code::NoLeader, error.to_string()))?;
+    permit.map_err(|error| ApiError::new(Code::NoLeader, error.to_string()))
+}
+
+fn counter(app: &Shared) -> Result<Counter> {
     app.raft.view().counter()?.value.ok_or_else(|| {
         let detail = "keys have no revisions until the upgrade is finished: see `quorate status`";
         ApiError::new(Code::UpgradePending, detail)

@@ -16,7 +16,6 @@ use quorate_machine::{
     LARGE_VALUE_LEN_MAX, ModIndex, Op, Rejection, Relation, Reply, Target, leading_text,
 };
 use quorate_raft::Written;
-use quorate_storage::state::At;
 use utoipa::openapi::Object;
 
 use crate::access::{Access, READ_KEYS, Scope, WRITE_KEYS};
@@ -53,8 +52,11 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, at_index) = (call.read_terms(&mut params), params.index("at_index"));
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
-    let (permit, found) = match at_index {
-        None => (app.permit(terms).await?, app.raft.view().key(&key)?),
+    let (found, shown) = match at_index {
+        None => app
+            .permit(terms)
+            .await?
+            .single_here(|view| view.key(&key))?,
         Some(_) => {
             let query = PageQuery {
                 keys: KeyRange::key(&key),
@@ -62,38 +64,29 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
                 at_index,
                 limit: 1,
             };
-            let (permit, At { index, mut value }) = Box::pin(query.read(app, call, terms)).await?;
-            let value = value.rows.pop();
-            (permit, At { index, value })
+            let (mut page, shown) = Box::pin(query.read(app, call, terms)).await?;
+            (page.rows.pop(), shown)
         }
     };
-    let Some(row) = found
-        .value
-        .and_then(|row| row.convert(|key| form.text(key)))
-    else {
+    let Some(row) = found.and_then(|row| row.convert(|key| form.text(key))) else {
         let key = call.path_tail(KV)?;
-        return Err(ApiError::absent(
-            Code::KeyNotFound,
-            &key,
-            found.index,
-            &permit,
-        ));
+        return Err(ApiError::absent(Code::KeyNotFound, &key, &shown));
     };
     let is_json = choose_media(&call.headers, MADE)? == JSON;
     let tag = etag(row.modified, is_json);
     let (version, created) = (row.version, mod_index_value("", row.created, ""));
     let answer = match read_condition(&call.headers, row.modified, &tag) {
-        ReadCondition::Holds if is_json => Response::at(found.index, Record::from(row)),
+        ReadCondition::Holds if is_json => Response::at(shown.index(), Record::from(row)),
         ReadCondition::Holds => Response::bytes(BYTES, row.value),
         ReadCondition::NotModified => Response::not_modified(),
         ReadCondition::Fails => {
             let current = Some(row.modified);
             let problem = Problem::from(Rejection::PreconditionFailed { current });
-            return Err(problem.read(found.index, &permit).into());
+            return Err(problem.read(&shown).into());
         }
     };
     Ok(answer
-        .read(found.index, &permit)
+        .read(&shown)
         .header(header::ETAG, tag)
         // With `no-cache`, a cache may store the value, but must ask the node before each use whether the value is still current.
         .header(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"))
@@ -119,15 +112,15 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
         at_index,
         limit: range.limit,
     };
-    let (permit, At { index, value }) = query.read(app, call, terms).await?;
+    let (value, shown) = query.read(app, call, terms).await?;
     // `has_more` describes the same state as the rows. Keys that were written later do not count.
     let records = value.rows.into_iter().filter_map(|row| form.record(row));
     let body = KeyPage {
-        page: range.page_to(index, records.collect(), value.continues_after),
+        page: range.page_to(shown.index(), records.collect(), value.continues_after),
         omitted: value.omitted,
     };
     let answer = Response::json(&body).link_next(call, &body.page);
-    Ok(answer.read(index, &permit))
+    Ok(answer.read(&shown))
 }
 
 async fn put(app: &Shared, call: &ClientRequest) -> Result {

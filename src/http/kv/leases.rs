@@ -8,11 +8,11 @@ use std::time::Instant;
 
 use quorate_machine::{Attach, Fault, KeyCommand, Lease, OtherLeases, Owner, Sender, leading_text};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, LeaseRow, View};
+use quorate_storage::state::{At, FoundLease, View};
 
 use crate::access::{Access, Caller, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::core::{ApiError, ClientRequest, Code, Permitted, Result, Shown};
 
 /// Maximum size of the keys that a read of a lease returns, in bytes.
 const LISTED_BYTES_MAX: usize = 16 << 20;
@@ -50,42 +50,53 @@ fn key_outside_scope() -> ApiError {
 pub async fn find_lease(
     app: &Shared,
     call: &ClientRequest,
+    permit: Permitted,
     id: u64,
     keys: Keys,
-) -> Result<At<Option<LeaseRow<Vec<u8>>>>> {
+) -> Result<(FoundLease, Shown)> {
     if keys == Keys::Listed {
         app.take_turn(call).await?;
     }
-    let (view, caller) = (app.raft.view(), call.caller.clone());
-    blocking(move || {
-        let may_read = |start: &str| caller.check_start(Scope::Keys, Access::Read, start).is_ok();
-        if keys == Keys::Omitted && (may_read("") || is_owner(&view, &caller, id)?) {
-            return view.scan_lease(id, &mut |_| false).map(Ok);
+    let caller = call.caller.clone();
+    let (found, shown) = permit
+        .single(move |view| read_lease(view, &caller, id, keys))
+        .await?;
+    Ok((found?, shown))
+}
+
+fn read_lease(
+    view: &View,
+    caller: &Caller,
+    id: u64,
+    keys: Keys,
+) -> Result<At<Result<FoundLease>>, Fault> {
+    let may_read = |start: &str| caller.check_start(Scope::Keys, Access::Read, start).is_ok();
+    if keys == Keys::Omitted && (may_read("") || is_owner(view, caller, id)?) {
+        return Ok(view.scan_lease(id, &mut |_| false)?.map(Ok));
+    }
+    let (mut listed, mut bytes, mut is_in_scope) = (Vec::new(), 0, true);
+    let found = view.scan_lease(id, &mut |key| {
+        is_in_scope = may_read(leading_text(key));
+        if keys == Keys::Listed {
+            bytes += KEY_BYTES + key.len();
+            listed.push(key.to_owned());
         }
-        let (mut listed, mut bytes, mut is_in_scope) = (Vec::new(), 0, true);
-        let At { index, value } = view.scan_lease(id, &mut |key| {
-            is_in_scope = may_read(leading_text(key));
-            if keys == Keys::Listed {
-                bytes += KEY_BYTES + key.len();
-                listed.push(key.to_owned());
-            }
-            is_in_scope && bytes <= LISTED_BYTES_MAX
-        })?;
+        is_in_scope && bytes <= LISTED_BYTES_MAX
+    })?;
+    Ok(found.map(|mut found| {
         if !is_in_scope {
-            return Ok(Err(key_outside_scope()));
+            return Err(key_outside_scope());
         }
         if bytes > LISTED_BYTES_MAX {
             let max = LISTED_BYTES_MAX >> 20;
             let detail = format!("a read of a lease can return {max} MiB of keys: list the keys by their prefix instead");
-            return Ok(Err(ApiError::new(Code::TooManyItems, detail)));
+            return Err(ApiError::new(Code::TooManyItems, detail));
         }
-        let value = value.map(|lease| LeaseRow {
-            keys: listed,
-            ..lease
-        });
-        Ok(Ok(At { index, value }))
-    })
-    .await?
+        if let Some(lease) = &mut found.value {
+            lease.keys = listed;
+        }
+        Ok(found)
+    }))
 }
 
 /// Returns the sender of `command` for the state machine.
@@ -118,13 +129,15 @@ pub async fn sender(
                 continue;
             }
             let (mut has_keys, mut is_in_scope) = (false, true);
-            let found = view.scan_lease(id, &mut |key| {
-                has_keys = true;
-                is_in_scope = caller
-                    .check_start(Scope::Keys, Access::Write, leading_text(key))
-                    .is_ok();
-                is_in_scope
-            })?;
+            let found = view
+                .scan_lease(id, &mut |key| {
+                    has_keys = true;
+                    is_in_scope = caller
+                        .check_start(Scope::Keys, Access::Write, leading_text(key))
+                        .is_ok();
+                    is_in_scope
+                })?
+                .value;
             if found.value.is_none() {
                 continue;
             }

@@ -1,11 +1,11 @@
 //! Reads one page of a list of keys.
 
-use quorate_machine::{KeyRange, KeyRow};
-use quorate_storage::state::{At, Recalled, View, When};
+use quorate_machine::{Counter, Fault, KeyRange, KeyRow};
+use quorate_storage::state::{At, View, When};
 
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
-use crate::core::{ApiError, ClientRequest, Code, Permitted, Problem, ReadTerms, Result};
+use crate::core::{ApiError, ClientRequest, Code, EarlierState, Problem, ReadTerms, Result, Shown};
 use crate::kv::form::KeyForm;
 
 /// Maximum number of keys that one page leaves out.
@@ -34,7 +34,7 @@ pub struct PageRows {
 
 impl PageQuery {
     /// Reads keys and values of at most `bytes_max` bytes. A larger key gets a page of its own.
-    fn scan(&self, view: &View, bytes_max: usize) -> Recalled<At<PageRows>> {
+    fn scan(&self, view: &View, bytes_max: usize) -> Result<At<Result<PageRows>>, Fault> {
         let when = self.at_index.map_or(When::Now, When::Index);
         let (mut page, mut bytes, mut last) = (PageRows::default(), 0, Vec::new());
         let scanned = view.scan_keys(&self.keys, when, &mut |row| {
@@ -52,7 +52,13 @@ impl PageQuery {
             }
             true
         })?;
-        Ok(scanned.map(|At { index, .. }| At { index, value: page }))
+        Ok(match scanned {
+            Ok(present) => At {
+                index: self.at_index.unwrap_or(present.index),
+                value: Ok(page),
+            },
+            Err(_) => view.counter()?.map(|counter| Err(self.missing(counter))),
+        })
     }
 
     pub async fn read(
@@ -60,42 +66,46 @@ impl PageQuery {
         app: &Shared,
         call: &ClientRequest,
         terms: ReadTerms,
-    ) -> Result<(Permitted, At<PageRows>)> {
-        let at_index = self.at_index;
-        let permit = app.permit(terms.after(at_index.unwrap_or(0))).await?;
-        if at_index.is_none() {
+    ) -> Result<(PageRows, Shown)> {
+        let mut permit = app.permit(terms.after(self.at_index.unwrap_or(0))).await?;
+        if let Some(index) = self.at_index {
+            permit = permit.of(EarlierState::Exact(index));
+        } else {
             // A short list, such as the queue of a lock, must not wait behind long ones.
-            let (view, query) = (app.raft.view(), self.clone());
-            let bytes_max = SMALL_BYTES_MAX.min(app.limits.page_bytes_max);
-            if let Ok(page) = blocking(move || query.scan(&view, bytes_max)).await?
-                && (page.value.continues_after.is_none() || page.value.rows.len() == self.limit)
+            let (query, bytes_max) = (self.clone(), SMALL_BYTES_MAX.min(app.limits.page_bytes_max));
+            let attempt = permit
+                .for_attempt()
+                .single(move |view| query.scan(view, bytes_max));
+            if let (Ok(page), shown) = attempt.await?
+                && (page.continues_after.is_none() || page.rows.len() == self.limit)
             {
-                return Ok((permit, page));
+                return Ok((page, shown));
             }
         }
         app.take_turn(call).await?;
-        let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
-        let found = blocking(move || match self.scan(&view, bytes_max)? {
-            Ok(page) => Ok(Ok(page)),
-            Err(_) => Ok(Err(view.counter()?.value)),
-        });
-        match (found.await?, at_index) {
-            (Ok(page), None) => Ok((permit, page)),
-            (Ok(page), Some(index)) => Ok((permit.of_earlier_state(), At { index, ..page })),
-            (Err(None), _) => {
-                let detail = "the past of keys is known only after the upgrade is finished: see `quorate status`";
-                Err(ApiError::new(Code::UpgradePending, detail))
-            }
-            (Err(Some(counter)), _) => {
-                let oldest = counter.oldest_index;
-                let detail = if at_index < Some(oldest) {
-                    format!("the keys are known only from log index {oldest} on")
-                } else {
-                    "a value that was replaced since then has left the journal".to_owned()
-                };
-                let problem = Problem::new(Code::HistoryCompacted, detail);
-                Err(problem.with("oldest_index", oldest.to_string()).into())
-            }
-        }
+        let bytes_max = app.limits.page_bytes_max;
+        let (page, shown) = permit
+            .single(move |view| self.scan(view, bytes_max))
+            .await?;
+        Ok((page?, shown))
+    }
+
+    /// Returns the error for a past state that this node does not have.
+    fn missing(&self, counter: Option<Counter>) -> ApiError {
+        let Some(Counter {
+            oldest_index: oldest,
+            ..
+        }) = counter
+        else {
+            let detail = "the past of keys is known only after the upgrade is finished: see `quorate status`";
+            return ApiError::new(Code::UpgradePending, detail);
+        };
+        let detail = if self.at_index < Some(oldest) {
+            format!("the keys are known only from log index {oldest} on")
+        } else {
+            "a value that was replaced since then has left the journal".to_owned()
+        };
+        let problem = Problem::new(Code::HistoryCompacted, detail);
+        problem.with("oldest_index", oldest.to_string()).into()
     }
 }

@@ -368,8 +368,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, form) = (call.read_terms(&mut params), KeyForm::read(&mut params));
     params.problems.finish()?;
     let permit = app.permit(terms).await?;
-    let found = find_lease(app, call, id, Keys::Listed).await?;
-    let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), found.index, &permit);
+    let (found, shown) = find_lease(app, call, permit, id, Keys::Listed).await?;
+    let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), &shown);
     let row = found.value.ok_or_else(absent)?;
     let lease = LeaseBody {
         id,
@@ -379,7 +379,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
             row.keys.into_iter().filter_map(|key| form.text(key)),
         )),
     };
-    Ok(Response::at(found.index, lease).read(found.index, &permit))
+    Ok(Response::at(shown.index(), lease).read(&shown))
 }
 
 async fn grant(app: &Shared, call: &ClientRequest) -> Result {

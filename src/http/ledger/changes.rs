@@ -12,17 +12,19 @@ use quorate_machine::{
     Rejection, Reply, TRANSACTION_METADATA_MAX, id,
 };
 use quorate_raft::Written;
-use quorate_storage::state::TransferRow;
+use quorate_storage::state::{At, TransferRow};
 use serde_json::json;
 
 use crate::access::{Access, Scope, WRITE_LEDGER};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Code, Repeat, Response, Result, Rules};
 use crate::idempotency::{Terms, write};
 use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::ledgers::{ACCOUNTS, NEEDS_ONE_LIMIT, account_body, resolve_credit_limit};
+use crate::ledger::ledgers::{
+    ACCOUNTS, NEEDS_ONE_LIMIT, account_after, account_body, resolve_credit_limit,
+};
 use crate::ledger::references::{RowDetail, postings, read_named};
 use crate::ledger::scales;
 use crate::ledger::transactions::{TRANSACTIONS, transaction_body};
@@ -51,7 +53,7 @@ pub fn routes() -> Routes {
             .writes()
             .path("id", "The account.", schema::id())
             .takes(describe(of_account), example.clone())
-            .answers::<Indexed<AccountBody>>(200, "The account as it is now."),
+            .answers::<Indexed<AccountBody>>(200, "The account at `index`."),
         )
         .route(
             "PATCH /v1/transfers/{id}",
@@ -69,7 +71,7 @@ pub fn routes() -> Routes {
             .writes()
             .path("id", "The transfer.", schema::transfer_id())
             .takes(describe(of_transfer), example.clone())
-            .answers::<TransferBody>(200, "The transfer, or the first posting, as it is now."),
+            .answers::<TransferBody>(200, "The transfer, or the first posting, at `index`."),
         )
         .route(
             "PATCH /v1/transactions/{id}",
@@ -84,7 +86,7 @@ pub fn routes() -> Routes {
             .writes()
             .path("id", "The transaction.", schema::id())
             .takes(describe(of_transfer), example)
-            .answers::<TransactionBody>(200, "The transaction as it is now."),
+            .answers::<TransactionBody>(200, "The transaction at `index`."),
         )
 }
 
@@ -142,9 +144,8 @@ async fn change_account(app: &Shared, call: &ClientRequest) -> Result {
     };
     let metadata = &metadata;
     let written = change(app, call, &terms, Change { of, metadata }).await?;
-    let account = app.raft.view().account_with_credit(&id)?.value;
-    let account = account.ok_or_else(|| ApiError::lost("account"))?;
-    Ok(Response::at(written.index, account_body(account)).written(&written))
+    let account = account_after(app, &written, &id).await?;
+    Ok(Response::at(account.index, account_body(account.value)).written(&written))
 }
 
 async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
@@ -155,13 +156,14 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let found = find_writable(app, call, &terms, &id).await?;
     let (at, first) = (found[0].position, found[0].id.clone());
     let written = change_postings(app, call, &terms, found, &metadata).await?;
-    let view = app.raft.view();
-    let row = blocking(move || view.transfer_at(at, &first)).await?;
-    let mut transfer = Details::default()
-        .read(app.raft.view(), vec![row.value], row.index)
-        .await?
-        .remove(0);
-    transfer.index = Some(written.index);
+    let read = app.read_after(&written, false, move |reading| {
+        Details::default().bodies(reading, vec![reading.transfer_at(at, &first)?])
+    });
+    let At { index, mut value } = read.await?;
+    let transfer = TransferBody {
+        index: Some(index),
+        ..value.remove(0)
+    };
     Ok(Response::json(&transfer).written(&written))
 }
 
@@ -180,12 +182,11 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     let is_large = found.len() > SHORT_MAX;
     let written = change_postings(app, call, &terms, found, &metadata).await?;
     let answer = async move {
-        let view = app.raft.view();
-        let bodies = blocking(move || {
-            Details::default().bodies(&view, postings(&view, &id)?.value, view.index())
-        })
-        .await?;
-        let transaction = transaction_body(bodies, written.index);
+        let read = app.read_after(&written, false, move |reading| {
+            Details::default().bodies(reading, postings(reading, &id)?)
+        });
+        let At { index, value } = read.await?;
+        let transaction = transaction_body(value, index);
         Ok(Response::json(&transaction).written(&written))
     };
     app.budget.run_if(is_large, answer).await

@@ -15,7 +15,7 @@ use quorate_machine::position::end_of;
 use quorate_machine::zone::Zone;
 use quorate_machine::{Command, Reply};
 use quorate_raft::{ReadLevel, WriteError};
-use quorate_storage::state::Closes;
+use quorate_storage::state::{At, Closes};
 use serde_json::json;
 use tokio::time::timeout_at;
 
@@ -26,7 +26,7 @@ use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::dates::day_schema;
-use crate::ledger::ledgers::{LEDGERS, check_ledger};
+use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::in_time;
 use crate::listener::Phase;
 use crate::openapi::Operation;
@@ -108,10 +108,17 @@ fn body(id: &str, closes: &Closes) -> LedgerClose {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?;
     let permit = app.permit(call.only_read_terms()?).await?;
-    check_ledger(&app.raft.view(), Some(&*id), &permit)?;
-    let closes = closes_of(app, &id).await?;
-    let (index, body) = (closes.index, body(&id, &closes));
-    Ok(Response::at(index, body).read(index, &permit))
+    let wanted = id.to_string();
+    let (closes, shown) = permit
+        .single(move |view| {
+            // Ledgers are never removed, so an absence also holds for an earlier index.
+            let (before, value) = (view.index(), view.closes(&wanted)?);
+            let index = value.as_ref().map_or(before, |closes| closes.index);
+            Ok(At { index, value })
+        })
+        .await?;
+    let body = closes.map(|closes| body(&id, &closes));
+    Response::found(body, Code::LedgerNotFound, &id, &shown)
 }
 
 async fn close(app: &Shared, call: &ClientRequest) -> Result {

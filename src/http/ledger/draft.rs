@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use quorate_client::api::transfers::KINDS;
+use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{PostingTerms, Tie};
 use quorate_machine::units::nanos;
@@ -222,7 +223,7 @@ impl<'a> Draft<'a> {
                 "`hold` reserves the amount. `capture` moves held money, `void` releases it, and `refund` moves money back. Without \
                  this field, the amount moves at once.",
             )
-            .choice("kind", KINDS, |name| KINDS.iter().copied().find(|kind| *kind == name));
+            .choice("kind", KINDS, |name| Kind::named(name).filter(|kind| *kind != Kind::Transfer));
         self.of = fields
             .about(
                 "The earlier transfer that is captured, voided or refunded. Its accounts apply. A transaction stands for all of its \
@@ -238,11 +239,11 @@ impl<'a> Draft<'a> {
         let of = UNKNOWN;
         self.step = match kind {
             None => Step::Transfer,
-            Some("hold") => Step::Hold {
+            Some(Kind::Hold) => Step::Hold {
                 lasts_ns: lasts.map_or(0, nanos),
             },
-            Some("capture") => Step::Capture { of, keep },
-            Some("void") => Step::Void { of },
+            Some(Kind::Capture) => Step::Capture { of, keep },
+            Some(Kind::Void) => Step::Void { of },
             Some(_) => Step::Refund { of },
         };
         let refers = self.step.of().is_some();
@@ -291,12 +292,12 @@ impl<'a> Draft<'a> {
             ),
             (
                 "keep",
-                keep && !matches!(kind, Some("capture")),
+                keep && !matches!(kind, Some(Kind::Capture)),
                 "needs the kind capture",
             ),
             (
                 "expires_in",
-                lasts.is_some() && !matches!(kind, Some("hold")),
+                lasts.is_some() && !matches!(kind, Some(Kind::Hold)),
                 "needs the kind hold",
             ),
         ];
@@ -412,7 +413,7 @@ impl From<quorate_interchange::Transfer> for Draft<'static> {
 
 /// Describes for an error message what a transfer does. `of` is the earlier transfer.
 fn describe_step(step: Step, of: Option<&str>) -> String {
-    let kind = step.name().unwrap_or("transfer");
+    let kind = Kind::of(&step).name();
     let of = of.map(|of| format!(" of {of}")).unwrap_or_default();
     let more = match step {
         Step::Hold { lasts_ns } if lasts_ns != 0 => {
@@ -530,8 +531,7 @@ pub fn mark_shared(drafts: &mut [Draft<'_>]) {
 }
 
 /// Prepares `rows` for the answer to the request that created them from `drafts`. Holds and metadata may have changed since, but a request
-/// that is repeated with its idempotency key must get the first answer. If a transfer existed before the request, the answer shows its
-/// present state: the stored reply does not contain the state at that time.
+/// that is repeated with its idempotency key must get the first answer.
 pub fn show_as_made(rows: &mut [TransferRow], drafts: &[Draft<'_>]) {
     for (row, draft) in rows.iter_mut().zip(drafts) {
         (row.metadata, row.lacks_metadata) = (draft.metadata.to_string(), false);

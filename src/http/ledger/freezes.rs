@@ -12,7 +12,7 @@ use crate::core::{ApiError, ClientRequest, Repeat, Response, Result, Rules};
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::ledgers::{ACCOUNTS, account_body};
+use crate::ledger::ledgers::{ACCOUNTS, account_after, account_body};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -35,7 +35,7 @@ pub fn routes() -> Routes {
         .writes()
         .path("id", "The account.", schema::id())
         .takes(describe(read), json!({ "frozen": "none" }))
-        .answers::<Indexed<AccountBody>>(200, "The account as it is now."),
+        .answers::<Indexed<AccountBody>>(200, "The account at `index`."),
     )
 }
 
@@ -66,7 +66,6 @@ async fn freeze(app: &Shared, call: &ClientRequest) -> Result {
     if written.reply != Reply::Changed {
         return Err(ApiError::refused(&written));
     }
-    let account = app.raft.view().account_with_credit(&id)?.value;
-    let account = account.ok_or_else(|| ApiError::lost("account"))?;
-    Ok(Response::at(written.index, account_body(account)).written(&written))
+    let account = account_after(app, &written, &id).await?;
+    Ok(Response::at(account.index, account_body(account.value)).written(&written))
 }

@@ -10,13 +10,14 @@ use quorate_machine::{
     ASSET_LEN_MAX, Balance, Command, Limits, NewAccount, NewLedger, Rejection, Reply, SCALE_MAX,
     decimal, reply,
 };
-use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, View};
+use quorate_raft::Written;
+use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, Reading};
 use serde_json::json;
 
 use crate::access::{Access, Need, READ_ALL_LEDGERS, Scope, WRITE_LEDGER};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Permitted, Place, Range, Repeat, Response, Result, Rules,
+    ApiError, ClientRequest, Code, Place, Range, Repeat, Response, Result, Rules, Shown,
     list_params,
 };
 use crate::idempotency::write;
@@ -119,7 +120,10 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
                 existence,
                 &written,
                 &url,
-                Ledger::from(row),
+                At {
+                    index: written.index,
+                    value: Ledger::from(row),
+                },
             ))
         }
         Reply::Rejected(Rejection::ExistsWithDifferentFields { .. }) => {
@@ -165,18 +169,20 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     let permit = app.permit(terms).await?;
     app.take_turn(call).await?;
-    let (view, after, limit) = (app.raft.view(), range.after.clone(), range.limit + 1);
-    let rows = blocking(move || view.ledgers(after.as_deref(), limit)).await?;
-    let page = range.page(rows.index, rows.value, |row| row.id.clone(), Ledger::from);
-    Ok(Response::page(call, &page).read(rows.index, &permit))
+    let (after, limit) = (range.after.clone(), range.limit + 1);
+    let (rows, shown) = permit
+        .single(move |view| view.ledgers(after.as_deref(), limit))
+        .await?;
+    let page = range.page(shown.index(), rows, |row| row.id.clone(), Ledger::from);
+    Ok(Response::page(call, &page).read(&shown))
 }
 
 async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?;
     let terms = call.only_read_terms()?;
     let permit = app.permit(terms).await?;
-    let found = app.raft.view().ledger(&id)?;
-    Response::found(found, Ledger::from, Code::LedgerNotFound, &id, &permit)
+    let (row, shown) = permit.single_here(|view| view.ledger(&id))?;
+    Response::found(row.map(Ledger::from), Code::LedgerNotFound, &id, &shown)
 }
 
 pub const ACCOUNTS: &str = "/v1/accounts/";
@@ -304,24 +310,29 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
         .await
         .map_err(|error| error.check(|| format!("{ACCOUNTS}{id}")))?;
     match written.reply {
-        Reply::Account { existence, balance } => {
-            let account = app.raft.view().account_with_credit(&id)?.value;
-            let mut account = account.ok_or_else(|| ApiError::lost("account"))?;
-            let row = &mut account.row;
-            // The stored balance may already include later writes, so the balance comes from the reply to this write.
-            row.balance = balance;
+        Reply::Account { existence, .. } => {
+            let mut account = account_after(app, &written, &id).await?;
             if existence == reply::Existence::Created {
-                // A request that is repeated with its idempotency key gets the first answer, although the account may have changed.
-                row.metadata = metadata.to_string();
-                (row.pending, row.is_closed) = (Balance::default(), false);
-                account.credit_limit = credit_limit;
+                // The request describes a new account completely, so a repetition always gets the first answer.
+                let row = AccountRow {
+                    balance: Balance::default(),
+                    pending: Balance::default(),
+                    metadata: metadata.to_string(),
+                    is_closed: false,
+                    ..account.value.row
+                };
+                account.value = AccountWithCredit {
+                    credit_limit,
+                    ..row.into()
+                };
+                account.index = written.index;
             }
             let url = format!("{ACCOUNTS}{id}");
             Ok(Response::created(
                 existence,
                 &written,
                 &url,
-                account_body(account),
+                account.map(account_body),
             ))
         }
         Reply::Rejected(rejection) => {
@@ -343,6 +354,20 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
         }
         _ => Err(ApiError::refused(&written)),
     }
+}
+
+/// Returns the account `id` for the response to a write that has found it.
+pub async fn account_after(
+    app: &Shared,
+    written: &Written,
+    id: &str,
+) -> Result<At<AccountWithCredit>> {
+    let id = id.to_owned();
+    let At { index, value } = app
+        .read_after(written, true, move |reading| reading.account(&id))
+        .await?;
+    let value = value.ok_or_else(|| ApiError::lost("account"))?;
+    Ok(At { index, value })
 }
 
 /// Describes the differences between the request `new` and the existing account. They are in `fields`, as bits of `reply::fields`.
@@ -451,13 +476,13 @@ fn limits(fields: &mut Fields<'_, '_>) -> Limits {
 }
 
 /// Checks that the ledger in the filter of a list exists. A misspelt id must not look like an empty ledger.
-pub fn check_ledger(view: &View, id: Option<&str>, permit: &Permitted) -> Result<()> {
-    let Some(id) = id else {
-        return Ok(());
-    };
-    let At { index, value } = view.ledger(id)?;
-    let absent = || ApiError::absent(Code::LedgerNotFound, id, index, permit);
-    value.map(drop).ok_or_else(absent)
+pub fn check_ledger(reading: &Reading<'_>, id: Option<&str>, shown: &Shown) -> Result<()> {
+    match id {
+        Some(id) if reading.unit(id)?.is_none() => {
+            Err(ApiError::absent(Code::LedgerNotFound, id, shown))
+        }
+        _ => Ok(()),
+    }
 }
 
 #[cfg(test)]

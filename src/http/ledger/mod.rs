@@ -22,7 +22,7 @@
 //! | [`parts`] | the fields of a fee or a split |
 //! | [`prepare`] | turns the transfers of a request into those of its command |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
-//! | [`transfer_scan`], [`narrowing`], [`steps`] | find the transfers of a list |
+//! | [`transfer_query`], [`steps`] | select the transfers of a list |
 //! | [`transfer_stream`] | sends a whole list as CSV or NDJSON |
 //! | [`references`] | finds the earlier transfer that a request names |
 //! | [`scales`] | finds the scale for a decimal amount |
@@ -30,12 +30,10 @@
 //! | [`metadata`] | metadata in requests and responses |
 //! | [`past`] | finds the state at a past moment |
 //! | [`dates`] | the date of a transfer |
-//! | [`calendars`] | the time zone and the closed days of each ledger in a list |
 //! | [`spreadsheet`] | the CSV layout for people |
 
 pub mod account_reads;
 pub mod batch;
-pub mod calendars;
 pub mod changes;
 pub mod closes;
 pub mod dates;
@@ -43,7 +41,6 @@ pub mod draft;
 pub mod freezes;
 pub mod ledgers;
 pub mod metadata;
-pub mod narrowing;
 pub mod parts;
 pub mod past;
 pub mod prepare;
@@ -57,8 +54,8 @@ pub mod sums;
 pub mod transaction_list;
 pub mod transactions;
 pub mod transfer_list;
+pub mod transfer_query;
 pub mod transfer_row;
-pub mod transfer_scan;
 pub mod transfer_stream;
 pub mod transfers;
 pub mod turnover;

@@ -8,8 +8,8 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, BalanceReader, Span, View};
 
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, Code, Params, Permitted, ReadTerms, Result, TIME_ZONE};
+use crate::app::Shared;
+use crate::core::{ApiError, Code, EarlierState, Params, Permitted, ReadTerms, Result, TIME_ZONE};
 use crate::ledger::dates::{self, BY};
 use crate::openapi::Operation;
 
@@ -74,14 +74,16 @@ pub async fn permit(
     let Some(moment) = moment else {
         return Ok((permit, None));
     };
-    let mut past = find(app, terms, moment, page).await?;
+    let mut past = find(app, &permit, terms, moment, page).await?;
     past.index += u64::from(mutants::on(Mutant::PastOffByOne));
-    Ok((permit.of_earlier_state(), Some(past)))
+    Ok((permit.of(EarlierState::Report(past.index)), Some(past)))
 }
 
-/// Returns the state at `moment`, or the state that the earlier pages show. This node must already have a permit for the read.
+/// Returns the state at `moment`, or the state that the earlier pages show. The search uses the database of `permit`,
+/// because a snapshot can replace that one at any time.
 pub async fn find(
     app: &Shared,
+    permit: &Permitted,
     terms: ReadTerms,
     moment: Moment,
     page: Option<u64>,
@@ -96,15 +98,20 @@ pub async fn find(
     if terms.level == ReadLevel::Leader {
         app.raft.pass(time_ns, terms.deadline).await;
     }
-    let view = app.raft.view();
-    blocking(move || {
+    let search = permit.for_attempt().single(move |view| {
         let At { index, value } = view.entry_since(time_ns)?;
-        let index = page.unwrap_or(value.map_or(index, |later| later - 1));
+        let end = value
+            .map(|later| view.last_ledger_entry(later - 1))
+            .transpose()?;
+        let index = page.or(end).unwrap_or(index);
         // An entry after the earlier pages may still have belonged to the moment.
-        let is_final = view.time_after(index)? >= Some(time_ns);
-        Ok(Past { index, is_final })
-    })
-    .await
+        let is_final = end.is_some_and(|end| end <= index);
+        Ok(At {
+            index,
+            value: Past { index, is_final },
+        })
+    });
+    Ok(search.await?.0)
 }
 
 /// Names of the parameters of a [`Cutoff`].
@@ -171,13 +178,12 @@ impl Cutoff {
         }))
     }
 
-    /// Returns a reader of the balances. `past` is the state that [`permit`] has found.
-    pub fn reader(&self, view: &View, past: Option<Past>) -> Result<BalanceReader, Fault> {
-        let mut reader = view.balances(past.map(|past| past.index))?;
+    /// Limits `reader` to the transfers that count.
+    pub fn select(&self, mut reader: BalanceReader) -> BalanceReader {
         if let Some(span) = self.span {
             reader.select(span, self.code);
         }
-        Ok(reader)
+        reader
     }
 }
 

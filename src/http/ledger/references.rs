@@ -8,7 +8,7 @@ use std::time::Instant;
 use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting, split_name};
 use quorate_machine::{Fault, refusal};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, SimpleHold, TransferRow, View};
+use quorate_storage::state::{Reading, SimpleHold, TransferRow};
 
 use crate::app::{Shared, blocking, blocking_unless};
 use crate::core::{Code, Problem, Result};
@@ -23,7 +23,7 @@ const READ_MAX: usize = 20_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowDetail {
     Whole,
-    /// See [`View::earlier_transfers`].
+    /// See [`Reading::earlier_transfers`].
     ForStep,
 }
 
@@ -124,35 +124,37 @@ async fn look_up(
 ) -> Result<Vec<Vec<Referable>>> {
     if names.len() <= LIGHT_MAX {
         let (view, names) = (app.raft.view(), names.clone());
-        let unless_long = blocking_unless(names.len() == 1, move || {
+        let is_small = names.len() == 1;
+        let unless_long = move |reading: &Reading<'_>| {
             for name in names.iter() {
-                if view
-                    .transfer(&posting(name, LIGHT_MAX + 1))?
-                    .value
-                    .is_some()
-                {
+                if reading.transfer(&posting(name, LIGHT_MAX + 1))?.is_some() {
                     return Ok(None);
                 }
             }
-            rows_of(&view, &names, detail).map(Some)
-        });
-        if let Some(found) = unless_long.await? {
+            rows_of(reading, &names, detail).map(Some)
+        };
+        let read = blocking_unless(is_small, move || view.read(None, unless_long));
+        if let Some(found) = read.await?.value {
             return Ok(found);
         }
     }
     let read = async move {
         let view = app.raft.view();
-        blocking(move || rows_of(&view, &names, detail)).await
+        blocking(move || view.read(None, |reading| rows_of(reading, &names, detail))).await
     };
-    app.budget.run_if(true, read).await
+    Ok(app.budget.run_if(true, read).await?.value)
 }
 
 /// Returns the result of [`read_named`] as far as this node has applied the log.
-fn rows_of(view: &View, names: &[String], detail: RowDetail) -> Result<Vec<Vec<Referable>>, Fault> {
+fn rows_of(
+    reading: &Reading<'_>,
+    names: &[String],
+    detail: RowDetail,
+) -> Result<Vec<Vec<Referable>>, Fault> {
     let ids: Vec<&str> = names.iter().map(|name| named_transfer(name)).collect();
     let firsts = match detail {
-        RowDetail::Whole => ids.iter().map(|id| Ok(view.transfer(id)?.value)).collect(),
-        RowDetail::ForStep => view.earlier_transfers(&ids),
+        RowDetail::Whole => ids.iter().map(|id| reading.transfer(id)).collect(),
+        RowDetail::ForStep => reading.earlier_transfers(&ids),
     }?;
     let (mut all, mut counts) = (Vec::with_capacity(names.len()), Vec::new());
     for (name, first) in names.iter().zip(firsts) {
@@ -160,9 +162,9 @@ fn rows_of(view: &View, names: &[String], detail: RowDetail) -> Result<Vec<Vec<R
             .as_ref()
             .is_some_and(|row| row.linked && row.refusal == 0)
             && !name.contains('/')
-            && view.transfer(&posting(name, 2))?.value.is_some();
+            && reading.transfer(&posting(name, 2))?.is_some();
         let mut rows = if is_transaction {
-            postings(view, name)?.value
+            postings(reading, name)?
         } else {
             Vec::from_iter(first)
         };
@@ -175,7 +177,7 @@ fn rows_of(view: &View, names: &[String], detail: RowDetail) -> Result<Vec<Vec<R
             break;
         }
     }
-    let mut all = view
+    let mut all = reading
         .notes(&all)?
         .into_iter()
         .zip(all)
@@ -187,11 +189,9 @@ fn rows_of(view: &View, names: &[String], detail: RowDetail) -> Result<Vec<Vec<R
 }
 
 /// Returns the postings of the transaction `id`. A transfer is a transaction with one posting. The result is empty if there is neither.
-pub fn postings(view: &View, id: &str) -> Result<At<Vec<TransferRow>>, Fault> {
-    let At { mut index, value } = view.transfer(id)?;
-    let Some(first) = value else {
-        let value = Vec::new();
-        return Ok(At { index, value });
+pub fn postings(reading: &Reading<'_>, id: &str) -> Result<Vec<TransferRow>, Fault> {
+    let Some(first) = reading.transfer(id)? else {
+        return Ok(Vec::new());
     };
     // Of a refused transaction, the state contains only the first posting and the one that caused the refusal.
     let is_partial = first.refusal == refusal::CHAIN_FAILED;
@@ -201,9 +201,7 @@ pub fn postings(view: &View, id: &str) -> Result<At<Vec<TransferRow>>, Fault> {
         if is_last {
             break;
         }
-        let found = view.transfer(&posting(id, number))?;
-        index = index.max(found.index);
-        match found.value {
+        match reading.transfer(&posting(id, number))? {
             Some(row) => {
                 is_last = !row.linked || row.refusal != 0;
                 rows.push(row);
@@ -211,5 +209,5 @@ pub fn postings(view: &View, id: &str) -> Result<At<Vec<TransferRow>>, Fault> {
             None => is_last = !is_partial,
         }
     }
-    Ok(At { index, value: rows })
+    Ok(rows)
 }

@@ -54,7 +54,9 @@ async fn differences(
 ) -> Result<Option<String>> {
     let (view, id) = (app.raft.view(), draft.id.clone().into_owned());
     let found = blocking(move || view.transfer(&id)).await?;
-    let seen = found.value.filter(|row| check_seen(call, row).is_ok());
+    let seen = found
+        .value
+        .filter(|row| check_seen(&call.caller, row).is_ok());
     Ok(seen.map(|row| draft.differences(&row, fields)))
 }
 

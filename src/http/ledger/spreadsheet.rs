@@ -10,7 +10,7 @@ use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
 use quorate_machine::day::Day;
 use quorate_machine::{Fault, decimal};
-use quorate_storage::state::{TransferRow, View};
+use quorate_storage::state::{Reading, TransferRow};
 
 use crate::core::{ClientRequest, Code, JSON, Params, Result, choose_media};
 use crate::ledger::metadata::metadata_pairs;
@@ -125,16 +125,20 @@ pub struct TransferColumns {
 
 impl TransferColumns {
     /// Adds the columns that `rows` need.
-    pub fn add(&mut self, view: &View, rows: Vec<TransferRow>) -> Result<(), Fault> {
+    pub fn with(
+        mut self,
+        reading: &Reading<'_>,
+        rows: Vec<TransferRow>,
+    ) -> Result<TransferColumns, Fault> {
         rows.iter().for_each(|row| self.metadata.add(&row.metadata));
         if !self.has_details {
-            let bodies = Details::AUTHORS.bodies(view, rows, view.index())?;
+            let bodies = Details::AUTHORS.bodies(reading, rows)?;
             self.has_details = bodies
                 .iter()
                 .flat_map(detail_cells)
                 .any(|cell| !cell.is_empty());
         }
-        Ok(())
+        Ok(self)
     }
 
     pub fn header(&self) -> String {
@@ -149,16 +153,16 @@ impl TransferColumns {
     /// Returns the lines for `rows`, which have these `dates`.
     pub fn lines(
         &self,
-        view: &View,
+        reading: &Reading<'_>,
         mut rows: Vec<TransferRow>,
         dates: Vec<Day>,
     ) -> Result<String, Fault> {
         let metadata = rows.iter_mut().map(|row| std::mem::take(&mut row.metadata));
         let dated = Vec::from_iter(dates.into_iter().zip(metadata));
-        let bodies = Details::AUTHORS.bodies(view, rows, view.index())?;
+        let bodies = Details::AUTHORS.bodies(reading, rows)?;
         let line = |(body, (date, metadata)): (TransferBody, (Day, String))| {
             let details = self.has_details.then(|| detail_cells(&body));
-            let cells = transfer_cells(view, date, body)?
+            let cells = transfer_cells(reading, date, body)?
                 .into_iter()
                 .chain(details.into_iter().flatten());
             Ok(self.metadata.row(&Vec::from_iter(cells), &metadata))
@@ -179,15 +183,14 @@ fn detail_cells(body: &TransferBody) -> [String; DETAIL_COLUMNS.len()] {
 }
 
 fn transfer_cells(
-    view: &View,
+    reading: &Reading<'_>,
     date: Day,
     body: TransferBody,
 ) -> Result<[String; TRANSFER_COLUMNS.len()], Fault> {
-    let ledger = body.ledger.as_deref().map(|id| view.ledger(id));
     // A transfer that was refused for an unknown account has no asset.
-    let ledger = ledger.transpose()?.and_then(|found| found.value);
-    let (amount, asset) = ledger
-        .map(|ledger| (decimal::format(body.amount, ledger.scale), ledger.asset))
+    let (amount, asset) = reading
+        .unit(body.ledger.as_deref().unwrap_or_default())?
+        .map(|(asset, scale)| (decimal::format(body.amount, scale), asset))
         .unwrap_or_default();
     Ok([
         date.to_string(),

@@ -7,13 +7,15 @@ use quorate_client::api::transfers::StatementLine;
 use quorate_interchange::record;
 use quorate_machine::calendar::{is_date, rfc3339};
 use quorate_machine::day::Day;
-use quorate_machine::{Balance, Fault, Position, decimal};
-use quorate_storage::state::{AccountRow, Order, TransferRow};
+use quorate_machine::position::end_of;
+use quorate_machine::{Balance, Fault, decimal};
+use quorate_storage::state::{AccountRow, Part, Reading, TransferQuery, TransferRow};
 
 use crate::access::{Access, READ_LEDGER, Scope};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, JSON, Params, Response, Result, Rules, TIME_ZONE,
+    ApiError, ClientRequest, Code, EarlierState, JSON, Params, Response, Result, Rules, Shown,
+    TIME_ZONE,
 };
 use crate::ledger::dates::describe_zone;
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
@@ -21,8 +23,8 @@ use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::past::{self, Moment};
 use crate::ledger::spreadsheet::{self, CSV, MetadataColumns};
 use crate::ledger::transfer_list::{Asked, MADE, cursor};
-use crate::ledger::transfer_scan::{Filter, Found, Scan, Search, step};
-use crate::ledger::transfer_stream::{Layout, NDJSON, answer_stream, survey};
+use crate::ledger::transfer_row::visibility;
+use crate::ledger::transfer_stream::{Layout, List, NDJSON};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -44,6 +46,7 @@ pub fn routes() -> Routes {
         .reads()
         .pages()
         .makes(MADE)
+        .sends(&["Quorate-Metadata-Index"])
         .path("id", "The account.", schema::id())
         .query(
             "from",
@@ -95,46 +98,54 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, (Period { from, to }, zone)) = (asked.terms, asked.filter);
     let page = asked.begin.map(|(index, _)| index);
     let permit = app.permit(terms.after(page.unwrap_or(0))).await?;
-    let permit = permit.of_earlier_state();
-    let end = past::find(app, terms, Moment::Before(to.unwrap_or(u64::MAX)), page).await?;
-    let start = past::find(app, terms, Moment::Before(from.unwrap_or(0)), None).await?;
-    // Log entries may have been applied between the two searches.
-    let start = start.index.min(end.index);
-
-    app.take_turn(call).await?;
-    let (view, wanted) = (app.raft.view(), id.clone());
-    let (found, balances) = blocking(move || {
-        let balance = |index| Ok::<_, Fault>(view.balance_at(&wanted, index)?.unwrap_or_default());
-        Ok((
-            view.account(&wanted)?,
-            [balance(start)?, balance(end.index)?],
-        ))
-    })
+    let end = past::find(
+        app,
+        &permit,
+        terms,
+        Moment::Before(to.unwrap_or(u64::MAX)),
+        page,
+    )
     .await?;
-    let absent = || ApiError::absent(Code::AccountNotFound, &id, found.index, &permit);
-    let account = found.value.ok_or_else(absent)?;
+    app.take_turn(call).await?;
+
+    // An account that is newer than the period has an empty statement, so its fixed fields come from the present.
+    let wanted = id.clone();
+    let read = permit.for_attempt().single(move |view| {
+        let first = view.entry_since(from.unwrap_or(0))?.value;
+        let start = first.map_or(end.index, |first| end.index.min(first - 1));
+        let balance = |index| Ok::<_, Fault>(view.balance_at(&wanted, index)?.unwrap_or_default());
+        let balances = [balance(start)?, balance(end.index)?];
+        Ok(view
+            .account(&wanted)?
+            .map(|account| (account, start, balances)))
+    });
+    let ((account, start, balances), present) = read.await?;
+    let account = account.ok_or_else(|| ApiError::absent(Code::AccountNotFound, &id, &present))?;
     let opening = line(&account, "opening", from, balances[0]);
     let closing = StatementLine {
         is_final: Some(end.is_final),
         ..line(&account, "closing", to, balances[1])
     };
 
-    let filter = Filter {
-        account: id,
-        ..Filter::all(Order::Ascending)
+    let query = TransferQuery {
+        account: Some(id),
+        zone,
+        ..TransferQuery::default()
     };
-    let first = Position {
-        index: start,
-        record: u32::MAX,
+    let (permit, is_seen) = (
+        permit.of(EarlierState::Report(end.index)),
+        visibility(&call.caller),
+    );
+    let scan = move |reading: &Reading<'_>, _: &Shown| {
+        let mut scan = reading.scan(query.clone(), end.index, is_seen.clone())?;
+        scan.after = Some(asked.begin.map_or(end_of(start), |(_, after)| after));
+        Ok(scan)
     };
-    let begin = asked.begin.unwrap_or((end.index, first));
-    let (search, caller) = (Search::default(), call.caller.clone());
-    let scan =
-        Scan::new(app.raft.view(), filter, search, caller, Some(begin)).within(None, zone)?;
     if asked.is_spreadsheet {
-        let columns = survey(scan.clone()).await?.metadata;
+        let list = List::begin(permit, scan).await?;
+        let columns = list.clone().survey().await?.metadata;
         let layout = spreadsheet_layout(account, columns, opening, closing);
-        return answer_stream(scan, layout, call.needs_length, permit).await;
+        return list.answer(layout, call.needs_length).await;
     }
     if asked.media != JSON {
         let media = asked.media;
@@ -144,23 +155,25 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
                 CSV => record(StatementLine::NAMES) + &text(&opening, media),
                 _ => text(&opening, media),
             },
-            lines: Box::new(move |_, rows| {
+            lines: Box::new(move |_, _, rows| {
                 let line = |row| text(&transfer(&account, row), media);
                 Ok(rows.into_iter().map(line).collect())
             }),
             end: text(&closing, media),
         };
-        return answer_stream(scan, layout, call.needs_length, permit).await;
+        let list = List::begin(permit, scan).await?;
+        return list.answer(layout, call.needs_length).await;
     }
-    let (_, found) = step(scan, asked.range.limit).await?;
-    let Found { rows, more } = found.unwrap_or_default();
+    let limit = asked.range.limit;
+    let read = permit.ledger(move |reading, shown| Ok(scan(reading, shown)?.next(reading, limit)?));
+    let (Part { rows, more, .. }, shown) = read.await?;
     let opening = page.is_none().then_some(opening);
     let closing = more.is_none().then_some(closing);
     let transfers = rows.into_iter().map(|row| transfer(&account, row));
     let lines = opening.into_iter().chain(transfers).chain(closing);
     let next = more.map(|after| cursor(end.index, after));
-    let page = asked.range.page_to(end.index, lines.collect(), next);
-    Ok(Response::page(call, &page).read(end.index, &permit))
+    let page = asked.range.page_to(shown.index(), lines.collect(), next);
+    Ok(Response::page(call, &page).read(&shown))
 }
 
 /// Returns a line with a balance of `account`.
@@ -228,8 +241,8 @@ fn spreadsheet_layout(
         media: CSV,
         beginning: columns.header(&SPREADSHEET_COLUMNS) + &columns.row(&cells(opening), ""),
         end: columns.row(&cells(closing), ""),
-        lines: Box::new(move |scan, rows| {
-            let dates = scan.dates(&rows)?;
+        lines: Box::new(move |reading, scan, rows| {
+            let dates = scan.dates(reading, &rows)?;
             let line = |(mut row, date): (TransferRow, Day)| {
                 let metadata = std::mem::take(&mut row.metadata);
                 let line = StatementLine {

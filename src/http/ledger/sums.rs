@@ -7,13 +7,13 @@ use quorate_client::api::schema;
 use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody, net_credit};
 use quorate_interchange::record;
 use quorate_machine::{Balance, decimal, id};
-use quorate_storage::state::{LedgerRow, TrialBalance};
+use quorate_storage::state::{At, LedgerRow, TrialBalance};
 
 use crate::access::{Access, READ_ALL_LEDGERS, READ_LEDGER, Scope};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Params, Permitted, Place, READ_PARAMS, ReadTerms, Response,
-    Result, Rules,
+    ApiError, ClientRequest, Code, Params, Place, READ_PARAMS, ReadTerms, Response, Result, Rules,
+    Shown,
 };
 use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::{self, CUTOFF, Cutoff, in_time};
@@ -83,13 +83,13 @@ async fn sums(app: &Shared, call: &ClientRequest) -> Result {
     let tree = Tree::read(&mut params);
     params.problems.finish()?;
     call.check_access(Scope::Ledger, Access::Read, tree.prefix())?;
-    let summed = add_up(app, call, terms, &ledger, cutoff, tree).await?;
+    let (summed, shown) = add_up(app, call, terms, &ledger, cutoff, tree).await?;
     let answer = if is_spreadsheet {
         as_spreadsheet(&summed.sums)
     } else {
-        Response::at(summed.index, summed.sums)
+        Response::at(shown.index(), summed.sums)
     };
-    Ok(answer.read(summed.index, &summed.permit))
+    Ok(answer.read(&shown))
 }
 
 async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
@@ -105,17 +105,14 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
     if cutoff.moment.is_none() {
         let permit = app.permit(terms).await?;
         app.take_turn(call).await?;
-        let (view, wanted) = (app.raft.view(), id.clone());
-        let found = blocking(move || view.trial_balance(&wanted)).await?;
-        return Response::found(
-            found,
-            |trial| body(trial, None),
-            Code::LedgerNotFound,
-            &id,
-            &permit,
-        );
+        let wanted = id.clone();
+        let (trial, shown) = permit
+            .single(move |view| view.trial_balance(&wanted))
+            .await?;
+        let body = trial.map(|trial| body(trial, None));
+        return Response::found(body, Code::LedgerNotFound, &id, &shown);
     }
-    let summed = add_up(app, call, terms, &id, cutoff, Tree::new("", 0)).await?;
+    let (summed, shown) = add_up(app, call, terms, &id, cutoff, Tree::new("", 0)).await?;
     let total = &summed.sums.total;
     let totals = Balance {
         debits: total.debits_posted,
@@ -129,8 +126,8 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
         summed: totals,
         accounts: total.accounts,
     };
-    let answer = Response::at(summed.index, body(trial, summed.sums.is_final));
-    Ok(answer.read(summed.index, &summed.permit))
+    let answer = Response::at(shown.index(), body(trial, summed.sums.is_final));
+    Ok(answer.read(&shown))
 }
 
 /// The result of [`add_up`].
@@ -139,8 +136,6 @@ pub struct Summed {
     pub sums: PrefixSums,
     /// The sums of a period by the codes of its transfers.
     pub codes: BTreeMap<u32, Balance>,
-    pub index: u64,
-    pub permit: Permitted,
 }
 
 /// Adds the accounts of the ledger `id` that have the prefix of `tree` to it.
@@ -151,33 +146,37 @@ pub async fn add_up(
     id: &str,
     cutoff: Cutoff,
     mut tree: Tree,
-) -> Result<Summed> {
+) -> Result<(Summed, Shown)> {
     let (permit, past) = past::permit(app, terms, cutoff.moment, None).await?;
     app.take_turn(call).await?;
-    let view = app.raft.view();
-    let found = view.ledger(id)?;
-    let absent = || ApiError::absent(Code::LedgerNotFound, id, found.index, &permit);
-    let ledger = found.value.ok_or_else(absent)?;
-    blocking(move || {
-        let past = cutoff.closed_state(&view, &ledger.id)?.or(past);
-        let mut reader = cutoff.reader(&view, past)?;
+    let wanted = id.to_owned();
+    let read = permit.single(move |view| {
+        let At { index, value } = view.ledger(&wanted)?;
+        let Some(ledger) = value else {
+            return Ok(At { index, value: None });
+        };
+        let past = cutoff.closed_state(view, &ledger.id)?.or(past);
+        let mut reader = cutoff.select(view.balances(past.map(|past| past.index))?);
         let (prefix, proceed) = (tree.root.prefix.clone(), in_time(terms.deadline));
         let added = reader.for_each(&ledger.id, &prefix, &proceed, |id, own| tree.add(id, own));
-        Ok(added.map(|()| Summed {
-            sums: PrefixSums {
-                ledger: ledger.id.clone(),
-                asset: ledger.asset.clone(),
-                scale: ledger.scale,
-                is_final: past.map(|past| past.is_final),
-                total: tree.root.into_group(ledger.scale),
-            },
+        let sums = PrefixSums {
+            ledger: ledger.id.clone(),
+            asset: ledger.asset.clone(),
+            scale: ledger.scale,
+            is_final: past.map(|past| past.is_final),
+            total: tree.root.into_group(ledger.scale),
+        };
+        let (index, codes) = (reader.index(), reader.into_codes());
+        let value = Some(added.map(|()| Summed {
             ledger,
-            index: reader.index(),
-            codes: reader.into_codes(),
-            permit,
-        }))
-    })
-    .await?
+            sums,
+            codes,
+        }));
+        Ok(At { index, value })
+    });
+    let (summed, shown) = read.await?;
+    let absent = || ApiError::absent(Code::LedgerNotFound, id, &shown);
+    Ok((summed.ok_or_else(absent)??, shown))
 }
 
 /// The sums for a prefix and its groups, while accounts are being added.

@@ -3,20 +3,16 @@
 use quorate_client::api::answer::SearchPage;
 use quorate_client::api::transfers::TransactionBody;
 use quorate_machine::{Fault, Position, id};
-use quorate_storage::state::TransferRow;
+use quorate_storage::state::{Listed, Reading, TransferRow, TransferScan};
 
 use crate::access::{Caller, READ_LEDGER};
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, JSON, Response, Result, Rules, choose_media};
-use crate::ledger::narrowing::Listed;
+use crate::app::Shared;
+use crate::core::{ClientRequest, JSON, Result, Rules, choose_media};
 use crate::ledger::references::postings;
 use crate::ledger::transactions::transaction_body;
-use crate::ledger::transfer_list::{
-    account_in_query, cursor, describe_filters, describe_scope, select,
-};
+use crate::ledger::transfer_list::select;
+use crate::ledger::transfer_query::{describe_filters, describe_scope};
 use crate::ledger::transfer_row::{Details, is_seen};
-use crate::ledger::transfer_scan::Scan;
-use crate::ledger::transfer_stream::with_start;
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -44,40 +40,22 @@ pub fn routes() -> Routes {
 
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
     choose_media(&call.headers, &[JSON])?;
-    let (asked, mut scan, permit) = select(
-        app,
-        call,
-        Listed::Transactions,
-        &["account", "ledger"],
-        account_in_query,
-    )
-    .await?;
-    let (limit, caller) = (asked.range.limit, call.caller.clone());
-    let (found, scan) = blocking(move || Ok((read_page(&mut scan, limit, &caller)?, scan))).await?;
-    let pin = scan.pin();
-    let found = found
-        .ok_or_else(|| ApiError::absent(Code::AccountNotFound, scan.account(), pin, &permit))?;
-    // Postings are completed together, because they share entries.
-    let mut bodies = Details::ALL
-        .read(scan.view().clone(), found.postings, pin)
-        .await?
-        .into_iter();
-    let transactions = found
-        .transactions
-        .into_iter()
-        .map(|(id, count)| TransactionBody {
+    let asked = select(call, Listed::Transactions, &["account", "ledger"], None)?;
+    let caller = call.caller.clone();
+    let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
+        let found = read_page(reading, scan, limit, &caller)?;
+        // Postings are completed together, because they share entries.
+        let mut bodies = Details::ALL.bodies(reading, found.postings)?.into_iter();
+        let transaction = |(id, count)| TransactionBody {
             id,
-            ..transaction_body(bodies.by_ref().take(count).collect(), pin)
-        });
-    let next = found.more.map(|after| cursor(pin, after));
-    let page = SearchPage {
-        page: asked.range.page_to(pin, transactions.collect(), next),
-        complete_from: scan.complete_from(),
+            ..transaction_body(bodies.by_ref().take(count).collect(), reading.index())
+        };
+        Ok((
+            found.transactions.into_iter().map(transaction).collect(),
+            found.more,
+        ))
     };
-    let answer = Response::json(&page)
-        .link_next(call, &page.page)
-        .read(pin, &permit);
-    Ok(with_start(answer, page.complete_from))
+    asked.answer_page(app, call, read).await
 }
 
 #[derive(Default)]
@@ -89,16 +67,21 @@ struct Found {
     more: Option<Position>,
 }
 
-/// Returns up to `limit` further transactions, or `None` if the account does not exist.
-fn read_page(scan: &mut Scan, limit: usize, caller: &Caller) -> Result<Option<Found>, Fault> {
+/// Returns up to `limit` further transactions.
+fn read_page(
+    reading: &Reading<'_>,
+    scan: &mut TransferScan,
+    limit: usize,
+    caller: &Caller,
+) -> Result<Found, Fault> {
     let (mut page, mut count) = (Found::default(), 0);
+    let order = scan.query().order;
     loop {
         let wanted = limit - page.transactions.len();
-        let matches = match scan.next(wanted) {
-            Ok(Some(matches)) => matches,
+        let matches = match scan.next(reading, wanted) {
             // The page ends before a missing period file, and the next one names it.
-            Err(fault) if fault.archived.is_some() && page.more.is_some() => return Ok(Some(page)),
-            other => return other.map(|_| None),
+            Err(fault) if fault.archived.is_some() && page.more.is_some() => return Ok(page),
+            matches => matches?,
         };
         let is_short = matches.rows.len() < wanted;
         for row in matches.rows {
@@ -111,28 +94,26 @@ fn read_page(scan: &mut Scan, limit: usize, caller: &Caller) -> Result<Option<Fo
                 continue;
             }
             let mut rows = if row.linked || id::is_posting(&row.id) {
-                postings(scan.view(), &id)?.value
+                postings(reading, &id)?
             } else {
                 vec![row]
             };
             count += rows.len();
-            page.more = scan.last_of(rows.iter().map(|row| row.position));
+            page.more = order.last(rows.iter().map(|row| row.position));
             rows.retain(|row| is_seen(caller, row));
             page.transactions.push((id, rows.len()));
             page.postings.append(&mut rows);
             if count >= POSTINGS_MAX {
-                return Ok(Some(page));
+                return Ok(page);
             }
         }
         // The scan may have stopped within the last transaction.
         page.more = matches
             .more
-            .and_then(|after| scan.last_of(page.more.into_iter().chain([after])));
+            .and_then(|after| order.last(page.more.into_iter().chain([after])));
         match page.more {
-            Some(after) if !is_short && page.transactions.len() < limit => {
-                scan.continue_after(after)
-            }
-            _ => return Ok(Some(page)),
+            Some(after) if !is_short && page.transactions.len() < limit => scan.after = Some(after),
+            _ => return Ok(page),
         }
     }
 }

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
 
 use crate::access::{READ_LEDGER, WRITE_LEDGER};
-use crate::app::{Shared, blocking, blocking_unless};
+use crate::app::Shared;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Response, Result, Rules,
     ValidationErrors, created_status, location,
@@ -232,13 +232,15 @@ async fn posted(
         .iter()
         .filter_map(TransferResult::position)
         .collect();
-    let view = app.raft.view();
     let is_small = positions.len() <= SMALL_POSTINGS_MAX;
-    let (notes, mut postings) = blocking_unless(is_small, move || {
-        let rows = view.transfers_at(&positions)?;
-        Ok((view.notes(&rows)?, rows))
-    })
-    .await?;
+    let read = app.read_after(written, is_small, move |reading| {
+        let rows = reading.transfers_at(&positions)?;
+        Ok((reading.notes(&rows)?, rows))
+    });
+    let At {
+        mut index,
+        value: (notes, mut postings),
+    } = read.await?;
     for (posting, draft) in postings.iter_mut().zip(chain) {
         if posting.archived.is_some() {
             posting.id = draft.id.to_string();
@@ -246,12 +248,13 @@ async fn posted(
     }
     if existence == reply::Existence::Created {
         show_as_made(&mut postings, chain);
+        index = written.index;
     }
     let postings = postings
         .into_iter()
         .zip(notes)
         .map(|(row, note)| transfer_body(row, note));
-    let mut transaction = transaction_body(postings.collect(), written.index);
+    let mut transaction = transaction_body(postings.collect(), index);
     let (status, result) = created_status(existence);
     transaction.result = Some(result);
     Ok(Response::json(&transaction).status(status).written(written))
@@ -301,29 +304,20 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(TRANSACTIONS)?.into_owned();
     let permit = app.permit(call.only_read_terms()?).await?;
     app.take_turn(call).await?;
-    let (view, wanted) = (app.raft.view(), id.clone());
-    let details = Details::preferred_by(call);
-    let (bodies, At { index, value }) = blocking(move || {
-        let mut rows = postings(&view, &wanted)?;
-        // A capture, a void or a change of metadata may be applied between two postings. An absence
-        // must keep its log index, because the transaction may exist by now.
-        if !rows.value.is_empty() {
-            rows = view.in_one_state(rows.value)?;
+    let (details, caller) = (Details::preferred_by(call), call.caller.clone());
+    let read = permit.ledger(move |reading, shown| {
+        let rows = postings(reading, &id)?;
+        let absent = || ApiError::absent(Code::TransferNotFound, &id, shown);
+        let first = rows.first().ok_or_else(absent)?;
+        rows.iter().try_for_each(|row| check_seen(&caller, row))?;
+        if first.linked && first.refusal == 0 && rows.len() == 1 {
+            let detail = format!(
+                "{id} is not a transaction, but a transfer of a batch: read /v1/transfers/{id}"
+            );
+            return Err(absent().explained(detail));
         }
-        Ok((details.bodies(&view, rows.value.clone(), rows.index)?, rows))
-    })
-    .await?;
-    let absent = || ApiError::absent(Code::TransferNotFound, &id, index, &permit);
-    let first = value.first().ok_or_else(absent)?;
-    for row in &value {
-        check_seen(call, row)?;
-    }
-    if first.linked && first.refusal == 0 && value.len() == 1 {
-        let detail = format!(
-            "{id} is not a transaction, but a transfer of a batch: read /v1/transfers/{id}"
-        );
-        return Err(absent().explained(detail));
-    }
-    let transaction = transaction_body(bodies, index);
-    Ok(Response::json(&transaction).read(index, &permit))
+        Ok(details.bodies(reading, rows)?)
+    });
+    let (bodies, shown) = read.await?;
+    Ok(Response::json(&transaction_body(bodies, shown.index())).read(&shown))
 }

@@ -6,35 +6,30 @@
 use quorate_client::api::answer::SearchPage;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
-use quorate_machine::zone::Zone;
-use quorate_machine::{Position, id, position};
-use quorate_storage::state::{Order, Recorded};
+use quorate_machine::calendar::rfc3339;
+use quorate_machine::{Fault, Position, id, position};
+use quorate_storage::state::{Listed, Reading, TransferQuery, TransferScan};
+use serde::Serialize;
 
-use crate::access::{Access, READ_LEDGER, Scope};
-use crate::app::{Shared, blocking};
+use crate::access::{Access, Caller, READ_LEDGER, Scope};
+use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, JSON, METADATA, Params, Permitted, READ_PARAMS, Range,
-    ReadTerms, Response, Result, Rules, TIME_ZONE, choose_media, list_params,
+    ApiError, ClientRequest, Code, EarlierState, JSON, Params, Permitted, READ_PARAMS, Range,
+    ReadTerms, Response, Result, Rules, Shown, choose_media, list_params,
 };
-use crate::ledger::dates::{self, BY};
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
-use crate::ledger::narrowing::{INHERIT, Listed, NARROWING, Narrowing};
 use crate::ledger::spreadsheet::{self, CSV, LAYOUT};
-use crate::ledger::steps::{self, STEPS};
-use crate::ledger::transfer_row::Details;
-use crate::ledger::transfer_scan::{Days, Filter, Scan, Search, Side};
-use crate::ledger::transfer_stream::{Layout, NDJSON, answer_stream, survey, with_start};
+use crate::ledger::steps;
+use crate::ledger::transfer_query::{
+    self, FILTERS, INHERIT, STEPS, describe_filters, describe_scope,
+};
+use crate::ledger::transfer_row::{Details, visibility};
+use crate::ledger::transfer_stream::{Layout, List, NDJSON, with_start};
 use crate::ledger::transfers::TRANSFERS;
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const MADE: &[&str] = &[JSON, CSV, NDJSON];
-/// Valid values of the parameter `sort`.
-const SORTS: &[&str; 2] = &["created_at", "-created_at"];
-const SIDES: &[&str; 3] = &["debit", "credit", "any"];
-pub const FILTERS: [&str; 8] = [
-    "sort", "side", "code", "from", "to", TIME_ZONE, BY, METADATA,
-];
 
 pub fn routes() -> Routes {
     let of_account = about("listAccountTransfers", "List the transfers of an account");
@@ -98,7 +93,8 @@ fn about_list(id: &'static str, summary: &'static str, description: &'static str
 
 fn about(id: &'static str, summary: &'static str) -> Operation {
     let description = "By default, the list has the posted transfers, sorted by log time. All pages show the state at the log index of the \
-        first page, so transfers that are posted later are not included. A page scans a limited number of rows for the filters, so \
+        first page, so transfers that are posted later are not included. If a node has forgotten the holds or the metadata of that \
+        state, its page shows and names a later one. A page scans a limited number of rows for the filters, so \
         it can be short or empty even if more pages follow. As CSV or NDJSON, the answer is the whole list at one log index, \
         and `limit` and `cursor` are not allowed. If the body ends without its last chunk, the list is not complete. \
         Spreadsheets cannot mistake a CSV cell for a formula, because ids begin with a letter or a digit, and metadata begins \
@@ -106,197 +102,87 @@ fn about(id: &'static str, summary: &'static str) -> Operation {
     describe_filters(Details::describe(about_list(id, summary, description)))
 }
 
-/// Describes the parameters `account` and `ledger` of a list.
-pub fn describe_scope(list: Operation) -> Operation {
-    list.query("account", "Only transfers of this account.", schema::id())
-        .query("ledger", "Only transfers of this ledger.", schema::id())
-        .sends(&["Quorate-Complete-From"])
-}
-
-/// Describes the parameters in [`FILTERS`] and [`NARROWING`].
-pub fn describe_filters(list: Operation) -> Operation {
-    let time = "The format is RFC 3339, or a date, which means midnight.";
-    dates::describe(Narrowing::describe(list), "`from` and `to`")
-        .query(
-            "sort",
-            "The order: `created_at` starts with the oldest transfer, `-created_at` with the newest.",
-            schema::one_of(SORTS),
-        )
-        .query(
-            "side",
-            "Only transfers that debit the account, or only those that credit it. The default is `any`.",
-            schema::one_of(SIDES),
-        )
-        .query("code", "Only transfers with this code.", schema::small())
-        .query(
-            METADATA,
-            "Only transfers whose metadata has the value for NAME, such as `metadata.order=77`. Several names narrow the list. A value has \
-             at most 64 bytes.",
-            schema::text(),
-        )
-        .query(
-            "from",
-            &format!("Only transfers at or after this log time. {time}"),
-            schema::moment(),
-        )
-        .query(
-            "to",
-            &format!("Only transfers before this log time. {time}"),
-            schema::moment(),
-        )
-}
-
 async fn of_path(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(ACCOUNTS)?.into_owned();
-    answer_list(app, call, &[], |_| id).await
+    select(call, Listed::Transfers, &[], Some(id))?
+        .answer(app, call)
+        .await
 }
 
 async fn of_query(app: &Shared, call: &ClientRequest) -> Result {
-    answer_list(
-        app,
-        call,
-        &["account", "ledger", STEPS, INHERIT],
-        account_in_query,
-    )
-    .await
-}
-
-pub fn account_in_query(params: &mut Params<'_>) -> String {
-    params.id("account").unwrap_or_default().into_owned()
+    let own = ["account", "ledger", STEPS, INHERIT];
+    select(call, Listed::Transfers, &own, None)?
+        .answer(app, call)
+        .await
 }
 
 async fn of_payment(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
-    let mut asked = Asked::read(call, STEPS, &[], |_, _| ((), id.clone()))?;
-    asked.show_steps();
-    let permit = asked.permit(app, call).await?;
-    let (all, caller) = (Filter::all(Order::Ascending), call.caller.clone());
-    let scan = Scan::new(app.raft.view(), all, Search::default(), caller, asked.begin);
-    let page = asked.begin.map(|(index, _)| index);
-    let scan = steps::of_transfer(scan, &id, page, call, &permit).await?;
-    asked.answer(scan, call, permit).await
+    let asked = Asked::read(call, STEPS, &[], |_, _| {
+        (Selection::Payment(id.clone()), id)
+    })?;
+    asked.answer(app, call).await
 }
 
-/// The parameters that select the transfers of a list.
+/// The transfers of a list.
 #[derive(Clone)]
-pub struct Selection {
-    filter: Filter,
-    narrowing: Narrowing,
-    zone: Option<Zone>,
-    search: Search,
-    days: Option<Days>,
-    has_steps: bool,
+pub enum Selection {
+    Matches(Box<TransferQuery>),
+    /// The steps of the payment that contains this transfer.
+    Payment(String),
 }
 
-impl Selection {
-    fn read(params: &mut Params<'_>, filter: Filter, listed: Listed, media: &str) -> Selection {
-        let mut narrowing = Narrowing::read(params, listed);
-        let search = Search::read(params, &filter, &mut narrowing);
-        if media == CSV
-            && params.get(LAYOUT).is_none()
-            && (search.is_held || narrowing.recorded() == Recorded::All)
-        {
-            // A program that posts the file again would move their money.
-            params.wrong(
-                "status",
-                "holds, voids and refusals are listed as JSON, NDJSON or a spreadsheet",
-            );
-        }
-        if listed == Listed::Transfers && narrowing.inherits && search.metadata.is_empty() {
-            params.wrong(INHERIT, "\"inherit\" needs a search by metadata.NAME");
-        }
-        let steps = params.choice(STEPS, Code::InvalidValue, &["false", "true"], [false, true]);
-        let has_steps = steps.unwrap_or(false);
-        if has_steps && search.metadata.is_empty() {
-            params.wrong(STEPS, "\"steps\" needs a search by metadata.NAME");
-        }
-        if has_steps && narrowing != Narrowing::default() {
-            params.wrong(STEPS, "these filters need \"inherit\" instead of \"steps\"");
-        }
-        let days = dates::is_asked(params).then(|| Days {
-            from: dates::day(params, "from").map(|day| day.to_string()),
-            to: dates::day(params, "to").map(|day| day.to_string()),
-        });
-        Selection {
-            filter,
-            narrowing,
-            zone: params.zone(),
-            search,
-            days,
-            has_steps,
-        }
-    }
-
-    /// Returns a text that identifies the selection. Unused parts add nothing to it, so that the
-    /// cursors of older nodes stay valid.
-    fn fingerprint(&self) -> String {
-        let parts = [
-            Some(format!("{:?}", self.filter)),
-            (self.search != Search::default()).then(|| format!("{:?}", self.search)),
-            self.days.as_ref().map(|days| format!("{days:?}")),
-            self.has_steps.then(|| STEPS.to_owned()),
-            (self.narrowing != Narrowing::default()).then(|| format!("{:?}", self.narrowing)),
-            self.zone.map(|zone| zone.name().to_owned()),
-        ];
-        parts.into_iter().flatten().collect()
-    }
-}
-
-async fn answer_list(
-    app: &Shared,
-    call: &ClientRequest,
-    own: &[&'static str],
-    account: impl FnOnce(&mut Params<'_>) -> String,
-) -> Result {
-    let (mut asked, mut scan, permit) = select(app, call, Listed::Transfers, own, account).await?;
-    asked.details.authors |= asked.filter.narrowing.author.is_some();
-    if asked.filter.has_steps {
-        asked.show_steps();
-        scan = steps::of_matches(scan, &permit).await?;
-    }
-    asked.answer(scan, call, permit).await
-}
-
-/// Reads a request for a list that has the common filters and its `own`, and begins the scan.
-pub async fn select(
-    app: &Shared,
+/// Reads a request for a list that has the common filters and its `own`. `account` is that in the path.
+pub fn select(
     call: &ClientRequest,
     listed: Listed,
     own: &[&'static str],
-    account: impl FnOnce(&mut Params<'_>) -> String,
-) -> Result<(Asked<Selection>, Scan, Permitted)> {
+    account: Option<String>,
+) -> Result<Asked<Selection>> {
     let asked = Asked::read(
         call,
         "transfers",
-        &[own, &FILTERS, &NARROWING].concat(),
+        &[own, &FILTERS].concat(),
         |params, media| {
-            let filter = filter(params, account);
-            let selection = Selection::read(params, filter, listed, media);
-            let fingerprint = selection.fingerprint();
-            (selection, fingerprint)
+            let query = transfer_query::read(params, listed, account, media);
+            let fingerprint = transfer_query::fingerprint(&query);
+            (Selection::Matches(Box::new(query)), fingerprint)
         },
     )?;
-    let Selection {
-        filter,
-        search,
-        narrowing,
-        days,
-        zone,
-        ..
-    } = asked.filter.clone();
     // Without an account, each transfer is checked.
-    if !filter.account.is_empty() {
-        call.check_access(Scope::Ledger, Access::Read, &filter.account)?;
+    if let Selection::Matches(query) = &asked.filter
+        && let Some(account) = &query.account
+    {
+        call.check_access(Scope::Ledger, Access::Read, account)?;
     }
-    let permit = asked.permit(app, call).await?;
-    let view = app.raft.view();
-    check_ledger(&view, search.ledger.as_deref(), &permit)?;
-    let mut scan =
-        Scan::new(view, filter, search, call.caller.clone(), asked.begin).narrowed(narrowing);
-    if days.is_some() || asked.media == CSV {
-        scan = blocking(move || scan.within(days, zone)).await?;
+    Ok(asked)
+}
+
+impl Selection {
+    /// Begins the list of the transfers up to the entry `last`.
+    fn scan(
+        &self,
+        reading: &Reading<'_>,
+        shown: &Shown,
+        last: u64,
+        caller: &Caller,
+    ) -> Result<TransferScan> {
+        let query = match self {
+            Selection::Matches(query) => &**query,
+            Selection::Payment(id) => return steps::of_transfer(reading, shown, id, last, caller),
+        };
+        check_ledger(reading, query.ledger.as_deref(), shown)?;
+        if let Some(id) = &query.account
+            && !reading.has_account(id)?
+        {
+            return Err(ApiError::absent(Code::AccountNotFound, id, shown));
+        }
+        let scan = reading.scan(query.clone(), last, visibility(caller))?;
+        if query.listed == Listed::Steps {
+            return steps::of_matches(reading, scan, last);
+        }
+        Ok(scan)
     }
-    Ok((asked, scan, permit))
 }
 
 /// A request for a list of an account's transfers, or for a statement, which has the same pages and formats.
@@ -305,12 +191,13 @@ pub struct Asked<F> {
     pub media: &'static str,
     /// Set if a list in CSV has the layout for people.
     pub is_spreadsheet: bool,
-    details: Details,
+    /// The state that the client has chosen.
+    at_index: Option<u64>,
     /// Conditions for the read.
     pub terms: ReadTerms,
     /// The requested page.
     pub range: Range,
-    /// Log index that all pages show, and the position where the previous page ended. `None` for the first page.
+    /// Log index of the first page, and the position where the previous page ended. `None` for the first page.
     pub begin: Option<(u64, Position)>,
     /// Parameters of this kind of list.
     pub filter: F,
@@ -338,7 +225,9 @@ impl<F> Asked<F> {
         let mut params = call.params(&allowed);
         let terms = call.read_terms(&mut params);
         let is_spreadsheet = spreadsheet::is_asked(&mut params, media);
-        let (filter, fingerprint) = read(&mut params, media);
+        let (filter, mut fingerprint) = read(&mut params, media);
+        let at_index = params.index("at_index");
+        fingerprint.extend(at_index.map(|index| format!("@{index}")));
         let range = Range::read(&mut params, name, &[&fingerprint]);
         let begin = range.after.as_deref().map(parse_cursor);
         if begin == Some(None) {
@@ -348,80 +237,102 @@ impl<F> Asked<F> {
         Ok(Asked {
             media,
             is_spreadsheet,
-            details: Details::preferred_by(call),
+            at_index,
             terms,
             range,
             begin: begin.flatten(),
             filter,
         })
     }
+}
 
-    /// Selects the form for the steps of payments.
-    fn show_steps(&mut self) {
-        self.details.refunds = true;
-        // Plain CSV cannot show holds and voids: a program that posts the file again would move
-        // their money.
-        self.is_spreadsheet = self.media == CSV;
-    }
+/// The elements of a page, and the position after which the next page begins.
+pub type Elements<T> = (Vec<T>, Option<Position>);
 
+impl Asked<Selection> {
     /// Waits until this node may read the requested page.
     async fn permit(&self, app: &Shared, call: &ClientRequest) -> Result<Permitted> {
-        let page = self.begin.map_or(0, |(index, _)| index);
-        let mut permit = app.permit(self.terms.after(page)).await?;
-        if self.begin.is_some() {
-            // A later page shows the same state as the first page, which may be old by now.
-            permit = permit.of_earlier_state();
-        }
+        let page = self.begin.map(|(index, _)| index);
+        let permit = app
+            .permit(self.terms.after(self.at_index.or(page).unwrap_or(0)))
+            .await?;
         app.take_turn(call).await?;
-        Ok(permit)
+        Ok(
+            match self
+                .at_index
+                .map(EarlierState::Exact)
+                .or(page.map(EarlierState::Page))
+            {
+                Some(earlier) => permit.of(earlier),
+                None => permit,
+            },
+        )
     }
 
-    /// Answers with the transfers of `scan` in the requested format.
-    async fn answer(&self, scan: Scan, call: &ClientRequest, permit: Permitted) -> Result {
-        let (scan, layout) = match self.media {
-            JSON => return answer_page(scan, &self.range, self.details, call, &permit).await,
-            CSV if self.is_spreadsheet => {
-                let columns = survey(scan.clone()).await?;
-                (scan, Layout::of_spreadsheet(columns))
+    /// Answers with the transfers in the requested format.
+    async fn answer(self, app: &Shared, call: &ClientRequest) -> Result {
+        let (has_steps, has_author) = match &self.filter {
+            Selection::Matches(query) => (query.listed == Listed::Steps, query.author.is_some()),
+            Selection::Payment(_) => (true, false),
+        };
+        let mut details = Details::preferred_by(call);
+        details.refunds |= has_steps;
+        details.authors |= has_author;
+        if self.media == JSON {
+            let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
+                let found = scan.next(reading, limit)?;
+                Ok((details.bodies(reading, found.rows)?, found.more))
+            };
+            return self.answer_page(app, call, read).await;
+        }
+        let (permit, caller) = (self.permit(app, call).await?, call.caller.clone());
+        let list = List::begin(permit, move |reading, shown| {
+            self.filter.scan(reading, shown, reading.index(), &caller)
+        })
+        .await?;
+        let layout = match self.media {
+            // Plain CSV cannot show holds and voids: a program that posts the file again would move their money.
+            CSV if self.is_spreadsheet || has_steps => {
+                Layout::of_spreadsheet(list.clone().survey().await?)
             }
-            CSV => Layout::of_csv(scan).await?,
-            _ => (scan, Layout::of_json_lines(self.details)),
+            CSV => Layout::of_csv(list.clone().may_have_steps().await?),
+            _ => Layout::of_json_lines(details),
         };
-        answer_stream(scan, layout, call.needs_length, permit).await
+        list.answer(layout, call.needs_length).await
+    }
+
+    /// Answers with the page that `read` takes from the list. Its last argument is the limit.
+    pub async fn answer_page<T: Serialize + Send + 'static>(
+        self,
+        app: &Shared,
+        call: &ClientRequest,
+        read: impl Fn(&Reading<'_>, &mut TransferScan, usize) -> Result<Elements<T>, Fault>
+        + Send
+        + 'static,
+    ) -> Result {
+        let (permit, caller) = (self.permit(app, call).await?, call.caller.clone());
+        let read_page = move |reading: &Reading<'_>, shown: &Shown| {
+            // Even a page of a later state has no later transfers, so that every list ends.
+            let (first_page, after) = self.begin.unzip();
+            let last = first_page.unwrap_or(reading.index());
+            let mut scan = self.filter.scan(reading, shown, last, &caller)?;
+            scan.after = after;
+            let (rows, more) = read(reading, &mut scan, self.range.limit)?;
+            let next = more.map(|after| cursor(last, after));
+            Ok(SearchPage {
+                page: self.range.page_to(shown.index(), rows, next),
+                complete_from: scan.complete_ns().map(rfc3339),
+            })
+        };
+        let (page, shown) = permit.ledger(read_page).await?;
+        let answer = Response::json(&page)
+            .link_next(call, &page.page)
+            .read(&shown);
+        Ok(with_start(answer, page.complete_from))
     }
 }
 
-async fn answer_page(
-    mut scan: Scan,
-    range: &Range,
-    details: Details,
-    call: &ClientRequest,
-    permit: &Permitted,
-) -> Result {
-    let limit = range.limit;
-    let (scan, found) = blocking(move || {
-        let Some(found) = scan.next(limit)? else {
-            return Ok((scan, None));
-        };
-        let rows = details.bodies(scan.view(), found.rows, scan.pin())?;
-        Ok((scan, Some((rows, found.more))))
-    })
-    .await?;
-    let absent = || ApiError::absent(Code::AccountNotFound, scan.account(), scan.pin(), permit);
-    let (rows, more) = found.ok_or_else(absent)?;
-    let pin = scan.pin();
-    let next = more.map(|after| cursor(pin, after));
-    let page = SearchPage {
-        page: range.page_to(pin, rows, next),
-        complete_from: scan.complete_from(),
-    };
-    let answer = Response::json(&page)
-        .link_next(call, &page.page)
-        .read(pin, permit);
-    Ok(with_start(answer, page.complete_from))
-}
-
-/// Parses a cursor. Returns the log index that all pages show, and the position where the previous page ended.
+/// Parses a cursor. Returns the log index of the first page, and the position where the previous page ended.
 pub fn parse_cursor(text: &str) -> Option<(u64, Position)> {
     let (pin, after) = text.split_once(':')?;
     Some((pin.parse().ok()?, position::parse(after).ok()?))
@@ -430,32 +341,6 @@ pub fn parse_cursor(text: &str) -> Option<(u64, Position)> {
 /// Formats the output of [`parse_cursor`].
 pub fn cursor(pin: u64, after: Position) -> String {
     format!("{pin}:{after}")
-}
-
-/// Reads the filters of the list. `account` returns the account whose transfers are listed.
-pub fn filter(params: &mut Params<'_>, account: impl FnOnce(&mut Params<'_>) -> String) -> Filter {
-    let order = params.choice(
-        "sort",
-        Code::UnsupportedSort,
-        SORTS,
-        [Order::Ascending, Order::Descending],
-    );
-    let side = params.choice(
-        "side",
-        Code::InvalidValue,
-        SIDES,
-        [Side::Debit, Side::Credit, Side::Any],
-    );
-    // With `by`, the limits are days and do not restrict the log time.
-    let is_by_time = params.get(BY).is_none();
-    Filter {
-        account: account(params),
-        order: order.unwrap_or(Order::Ascending),
-        side: side.unwrap_or(Side::Any),
-        code: params.number("code"),
-        from: is_by_time.then(|| params.time("from")).flatten(),
-        to: is_by_time.then(|| params.time("to")).flatten(),
-    }
 }
 
 #[cfg(test)]

@@ -1,17 +1,17 @@
 //! A stored transfer: its form in responses, and the clients that may see or change it.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::notes::Note;
-use quorate_machine::{Ending, Fault, Step, refusal};
-use quorate_storage::state::{TransferRow, View};
+use quorate_machine::{Fault, Step, refusal};
+use quorate_storage::state::{Reading, TransferRow, Visibility};
 
 use crate::access::{Access, Caller, Scope};
-use crate::app::blocking;
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
 use crate::openapi::Operation;
@@ -49,25 +49,25 @@ impl Details {
         operation.reads_header("Prefer", about, schema::text())
     }
 
-    /// Returns transfers as reads show them at the log index `index`. It may wait for the disk.
+    /// Returns transfers as reads show them.
     pub fn bodies(
         self,
-        view: &View,
+        reading: &Reading<'_>,
         rows: Vec<TransferRow>,
-        index: u64,
     ) -> Result<Vec<TransferBody>, Fault> {
         let refunded = if self.refunds {
-            view.refunded(&rows, index)?
+            reading.refunded(&rows)?
         } else {
             Vec::new()
         };
         let authors = if self.authors {
-            view.authors(&Vec::from_iter(rows.iter().map(|row| row.position)))?
+            reading.authors(&rows)?
         } else {
             Vec::new()
         };
         let mut bodies = Vec::from_iter(
-            view.notes(&rows)?
+            reading
+                .notes(&rows)?
                 .into_iter()
                 .zip(rows)
                 .map(|(note, row)| transfer_body(row, note)),
@@ -81,56 +81,6 @@ impl Details {
         }
         Ok(bodies)
     }
-
-    /// Does the same as [`Details::bodies`] on a thread for blocking work.
-    pub async fn read(
-        self,
-        view: View,
-        rows: Vec<TransferRow>,
-        index: u64,
-    ) -> Result<Vec<TransferBody>> {
-        blocking(move || self.bodies(&view, rows, index)).await
-    }
-}
-
-/// The status of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    Posted,
-    Held,
-    Captured,
-    Voided,
-    Expired,
-    Refused,
-}
-
-impl Status {
-    pub const ALL: [Status; 6] = [
-        Status::Posted,
-        Status::Held,
-        Status::Captured,
-        Status::Voided,
-        Status::Expired,
-        Status::Refused,
-    ];
-    /// The names that clients see, in the order of the variants.
-    pub const NAMES: &[&str; 6] = &["posted", "held", "captured", "voided", "expired", "refused"];
-
-    pub fn of(row: &TransferRow) -> Status {
-        match row
-            .step
-            .as_ref()
-            .and_then(|step| step.left)
-            .map(|left| left.ended)
-        {
-            _ if row.refusal != 0 => Status::Refused,
-            None if row.is_posted() => Status::Posted,
-            Some(None) => Status::Held,
-            Some(Some(Ending::Captured)) => Status::Captured,
-            None | Some(Some(Ending::Voided)) => Status::Voided,
-            Some(Some(Ending::Expired)) => Status::Expired,
-        }
-    }
 }
 
 /// Returns a transfer without its [`Details`].
@@ -138,7 +88,7 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
     let step = row.step.as_ref();
     let left = step.and_then(|step| step.left);
     let expires = step.filter(|step| left.is_some() && step.ends_ns != 0);
-    let status = Status::NAMES[Status::of(&row) as usize];
+    let status = row.status().name();
     let part_of = note.part_of.map(|number| {
         let transaction = row.id.split('/').next().unwrap_or_default();
         named_transfer(&posting(transaction, number)).to_owned()
@@ -206,10 +156,10 @@ pub fn check_accounts_writable(call: &ClientRequest, id: &str, accounts: [&str; 
 }
 
 /// Checks that the client may see the transfer in `row`. Access to one of its accounts is enough.
-pub fn check_seen(call: &ClientRequest, row: &TransferRow) -> Result<()> {
+pub fn check_seen(caller: &Caller, row: &TransferRow) -> Result<()> {
     // The error must not name an account of a hidden transfer.
     let hidden = || ApiError::new(Code::Forbidden, "the token permits neither account");
-    is_seen(&call.caller, row).then_some(()).ok_or_else(hidden)
+    is_seen(caller, row).then_some(()).ok_or_else(hidden)
 }
 
 /// Returns whether `caller` may see the transfer in `row`.
@@ -220,6 +170,12 @@ pub fn is_seen(caller: &Caller, row: &TransferRow) -> bool {
             .check_start(Scope::Ledger, Access::Read, account)
             .is_ok()
     })
+}
+
+/// Returns [`is_seen`] for the lists of `caller`.
+pub fn visibility(caller: &Caller) -> Visibility {
+    let caller = caller.clone();
+    Arc::new(move |row| is_seen(&caller, row))
 }
 
 #[cfg(test)]

@@ -6,12 +6,12 @@ use std::slice;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{PostedBody, TransferBody};
 use quorate_machine::notes::Note;
-use quorate_machine::{Position, Reply, TransferResult, id, reply};
-use quorate_storage::state::{At, TransferRow};
+use quorate_machine::{Reply, TransferResult, id, reply};
+use quorate_storage::state::At;
 use serde_json::{Value, json};
 
 use crate::access::{READ_LEDGER, WRITE_LEDGER};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Repeat, Response, Result, Rules, created_status,
     location,
@@ -108,62 +108,53 @@ async fn post(
         Reply::Transfers(results) if results.len() == 1 => results[0],
         _ => return Err(ApiError::refused(&written)),
     };
-    let (existence, row) = match result {
-        // The transfer was just applied, so it is still in memory, and reading it does not block.
-        TransferResult::Created(at) if !written.replayed => (
-            reply::Existence::Created,
-            app.raft.view().transfer_at(at, &draft.id)?,
-        ),
-        TransferResult::Created(at) => (reply::Existence::Created, old(app, at, &draft.id).await?),
-        TransferResult::Exists(at) => (reply::Existence::Existed, old(app, at, &draft.id).await?),
+    let (existence, at) = match result {
+        TransferResult::Created(at) => (reply::Existence::Created, at),
+        TransferResult::Exists(at) => (reply::Existence::Existed, at),
         TransferResult::Skipped => return Err(ApiError::lost("transfer")),
         TransferResult::Refused(rejection) => {
             return Err(refused(app, call, &mut draft, rejection, &written).await?);
         }
     };
-    let mut row = row.value;
-    if existence == reply::Existence::Created {
+    // A transfer that was just applied is still in memory, and has a note only if the request has terms.
+    let is_new = existence == reply::Existence::Created;
+    let (id, is_plain) = (draft.id.to_string(), is_new && !draft.has_terms());
+    let read = app.read_after(&written, is_plain, move |reading| {
+        let row = reading.transfer_at(at, &id)?;
+        let note = if is_plain {
+            Note::default()
+        } else {
+            reading.notes(slice::from_ref(&row))?.remove(0)
+        };
+        Ok((row, note))
+    });
+    let At {
+        mut index,
+        value: (mut row, note),
+    } = read.await?;
+    if is_new {
         show_as_made(slice::from_mut(&mut row), slice::from_ref(&draft));
+        index = written.index;
     }
-    let mut transfer = if draft.has_terms() || existence == reply::Existence::Existed {
-        Details::default()
-            .read(app.raft.view(), vec![row], written.index)
-            .await?
-            .remove(0)
-    } else {
-        transfer_body(row, Note::default())
-    };
+    let mut transfer = transfer_body(row, note);
     let (status, result) = created_status(existence);
     transfer.result = Some(result);
-    transfer.index = Some(written.index);
+    transfer.index = Some(index);
     let answer = Response::json(&transfer).status(status).written(&written);
     Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
-}
-
-/// Reads a transfer on a thread for blocking work, because the transfer may no longer be in memory.
-async fn old(app: &Shared, at: Position, id: &str) -> Result<At<TransferRow>> {
-    let (view, id) = (app.raft.view(), id.to_owned());
-    blocking(move || view.transfer_at(at, &id)).await
 }
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
     let permit = app.permit(call.only_read_terms()?).await?;
-    let (view, wanted) = (app.raft.view(), id.clone());
-    let details = Details::preferred_by(call);
-    let (mut bodies, row) = blocking(move || {
-        let row = view.transfer(id::named_transfer(&wanted))?;
-        Ok((
-            details.bodies(&view, row.value.as_slice().to_vec(), row.index)?,
-            row,
-        ))
-    })
-    .await?;
-    let found = row
-        .value
-        .ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, row.index, &permit))?;
-    check_seen(call, &found)?;
-    let mut transfer = bodies.remove(0);
-    transfer.index = Some(row.index);
-    Ok(Response::json(&transfer).read(row.index, &permit))
+    let (details, caller) = (Details::preferred_by(call), call.caller.clone());
+    let read = permit.ledger(move |reading, shown| {
+        let row = reading.transfer(id::named_transfer(&id))?;
+        let row = row.ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, shown))?;
+        check_seen(&caller, &row)?;
+        Ok(details.bodies(reading, vec![row])?.remove(0))
+    });
+    let (mut transfer, shown) = read.await?;
+    transfer.index = Some(shown.index());
+    Ok(Response::json(&transfer).read(&shown))
 }

@@ -89,7 +89,7 @@ async fn turnover(app: &Shared, call: &ClientRequest) -> Result {
     let (period, tree) = (read_period(&mut params), Tree::read(&mut params));
     params.problems.finish()?;
     call.check_access(Scope::Ledger, Access::Read, tree.prefix())?;
-    let summed = add_up(app, call, terms, &ledger, period, tree).await?;
+    let (summed, shown) = add_up(app, call, terms, &ledger, period, tree).await?;
     let answer = if is_spreadsheet {
         as_spreadsheet(&summed.sums)
     } else if summed.codes.len() > CODES_MAX {
@@ -102,7 +102,7 @@ async fn turnover(app: &Shared, call: &ClientRequest) -> Result {
             .codes
             .into_iter()
             .map(|(code, sums)| CodeSums::new(code, sums, summed.ledger.scale));
-        Response::at(summed.index, Turnover::new(summed.sums, codes.collect()))
+        Response::at(shown.index(), Turnover::new(summed.sums, codes.collect()))
     };
-    Ok(answer.read(summed.index, &summed.permit))
+    Ok(answer.read(&shown))
 }

@@ -116,6 +116,11 @@ const HEADERS: &[(&str, &str)] = &[
          because they are from before an upgrade. Absent if nothing is missing.",
     ),
     (
+        "Quorate-Metadata-Index",
+        "The later log index whose `metadata` and `closed` a report of the past shows, because the node has forgotten those at \
+         `Quorate-Index`. Absent otherwise.",
+    ),
+    (
         "X-Accel-Buffering",
         "`no` in a stream of events, so that nginx passes each event on at once.",
     ),

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use quorate_client::api::ledgers::Ledger;
 use quorate_machine::{Fault, KeyRange, Position};
-use quorate_storage::state::{AccountRow, At, ByteKeyChange, StateChange, View};
+use quorate_storage::state::{AccountRow, At, ByteKeyChange, Reading, StateChange, View};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
 
@@ -43,23 +43,13 @@ pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<B
 
 /// Reads the changes of the ledgers in `subjects` after the entry at `after`.
 pub async fn of_ledgers(view: View, after: u64, subjects: Subjects) -> Result<Batch> {
-    blocking(move || {
-        let applied = view.index();
-        let found = view.changes_of_ledgers(after, subjects.as_ref())?;
-        Ok(Batch {
-            subjects,
-            ..batch(&view, after, applied, found)?
-        })
-    })
-    .await
+    let read = move |reading: &Reading<'_>| batch(reading, after, &subjects);
+    Ok(blocking(move || view.read(None, read)).await?.value)
 }
 
-fn batch(
-    view: &View,
-    after: u64,
-    applied: u64,
-    found: At<Vec<(Position, StateChange)>>,
-) -> Result<Batch, Fault> {
+/// All objects in the batch have the state of `reading`.
+fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch, Fault> {
+    let found = reading.changes_of_ledgers(after, subjects.as_ref())?;
     // Transfers are completed together, because they share entries.
     let transfers = found.value.iter().filter_map(|(_, change)| match change {
         StateChange::Transfer(row)
@@ -68,7 +58,7 @@ fn batch(
         _ => None,
     });
     let mut bodies = Details::AUTHORS
-        .bodies(view, transfers.collect(), found.index)?
+        .bodies(reading, transfers.collect())?
         .into_iter();
     let mut events = Vec::with_capacity(found.value.len());
     for (at, change) in found.value {
@@ -80,12 +70,8 @@ fn batch(
                 ..event
             }
         };
-        // Events show the present state of an account, all from one read.
         let of_account = |name, row: AccountRow| {
-            let account = view
-                .account_with_credit(&row.id)?
-                .value
-                .unwrap_or_else(|| row.into());
+            let account = reading.account(&row.id)?.unwrap_or_else(|| row.into());
             Ok::<_, Fault>(ledger_event(
                 at,
                 name,
@@ -101,11 +87,7 @@ fn batch(
             }
             StateChange::Account(row) => of_account("account", row)?,
             StateChange::AccountChanged(row) => of_account("account_changed", row)?,
-            StateChange::Transfer(row) => of_transfer(
-                row.step
-                    .and_then(|step| step.step.name())
-                    .unwrap_or("transfer"),
-            ),
+            StateChange::Transfer(row) => of_transfer(row.kind().name()),
             StateChange::TransferChanged(_) => of_transfer("transfer_changed"),
             StateChange::Expired(_) => of_transfer("expired"),
         });
@@ -113,7 +95,8 @@ fn batch(
     Ok(Batch {
         after,
         last: found.index,
-        has_more: found.index < applied,
+        has_more: found.index < reading.index(),
+        subjects: subjects.clone(),
         events,
         ..Batch::default()
     })

@@ -19,6 +19,7 @@ use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{KeyRange, KeyRow, Position, leading_text};
 use quorate_raft::ReadLevel;
+use quorate_storage::state::At;
 use quorate_storage::state::ByteKeyChange;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
@@ -216,7 +217,11 @@ async fn follow(
         && let Some(id) = interest.as_deref()
         && view.ledger(id)?.value.is_none()
     {
-        return Err(ApiError::absent(Code::LedgerNotFound, id, index, &permit));
+        return Err(ApiError::absent(
+            Code::LedgerNotFound,
+            id,
+            &permit.up_to(index),
+        ));
     }
     let at = match since {
         Since::Now => end_of(index),
@@ -255,7 +260,7 @@ async fn follow(
             since: last.to_string(),
             has_more: last < index,
         };
-        return Ok(Response::json(&page).read(index, &permit));
+        return Ok(Response::json(&page).read(&permit.up_to(index)));
     }
     let first = event_text(&events, last);
     let lot = app
@@ -271,7 +276,7 @@ async fn follow(
             ))
         },
     );
-    Ok(endless(app, EVENTS, first, rest).read(index, &permit))
+    Ok(endless(app, EVENTS, first, rest).read(&permit.up_to(index)))
 }
 
 /// Returns an answer with the piece `first` and then the `rest`. It ends when this node stops.
@@ -402,23 +407,27 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
     let permit = app.permit(terms).await?;
     app.take_turn(call).await?;
-    let (view, bytes_max) = (app.raft.view(), app.limits.page_bytes_max);
+    let bytes_max = app.limits.page_bytes_max;
     let wants_authors = call.prefers("authors");
-    let (log, index) = blocking(move || {
-        let found = view.key_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
-        let (changes, since) = found.value;
-        let mut events = Vec::with_capacity(changes.len());
-        for (at, change) in changes {
-            let mut event = event_body(&key_event(at, change), None, form);
-            if wants_authors && let Some(provenance) = view.provenance(at)? {
-                event.time = Some(rfc3339(provenance.time_ns));
-                event.author = provenance.author;
+    let (log, shown) = permit
+        .single(move |view| {
+            let found = view.key_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
+            let (changes, since) = found.value;
+            let mut events = Vec::with_capacity(changes.len());
+            for (at, change) in changes {
+                let mut event = event_body(&key_event(at, change), None, form);
+                if wants_authors && let Some(provenance) = view.provenance(at)? {
+                    event.time = Some(rfc3339(provenance.time_ns));
+                    event.author = provenance.author;
+                }
+                events.push(event);
             }
-            events.push(event);
-        }
-        let since = since.to_string();
-        Ok((KeyLog { events, since }, found.index))
-    })
-    .await?;
-    Ok(Response::json(&log).read(index, &permit))
+            let since = since.to_string();
+            Ok(At {
+                index: found.index,
+                value: KeyLog { events, since },
+            })
+        })
+        .await?;
+    Ok(Response::json(&log).read(&shown))
 }

@@ -42,6 +42,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::hold_state::Sequel;
+use super::kinds::{Kind, Status};
 use super::notes::ByPosition;
 use super::timers::Timer;
 use super::transfers::{Waiver, account};
@@ -105,11 +106,7 @@ pub enum Ending {
 impl Ending {
     /// Returns the name of the ending, as clients see it.
     pub fn name(self) -> &'static str {
-        match self {
-            Ending::Captured => "captured",
-            Ending::Voided => "voided",
-            Ending::Expired => "expired",
-        }
+        Status::from(self).name()
     }
 }
 
@@ -458,13 +455,8 @@ pub(super) const STEP_LEN: usize = 14;
 impl Step {
     /// Returns the name of the step, as clients see it. An ordinary transfer has none.
     pub fn name(&self) -> Option<&'static str> {
-        match self {
-            Step::Transfer | Step::Sweep => None,
-            Step::Hold { .. } | Step::SweepHold { .. } => Some("hold"),
-            Step::Capture { .. } => Some("capture"),
-            Step::Void { .. } => Some("void"),
-            Step::Refund { .. } => Some("refund"),
-        }
+        let kind = Kind::of(self);
+        (kind != Kind::Transfer).then(|| kind.name())
     }
 
     /// Returns the position of the earlier transfer that the step refers to.

@@ -46,6 +46,8 @@ pub mod hold_state;
 mod holds;
 mod key_range;
 mod keys;
+#[doc(hidden)]
+pub mod kinds;
 mod leases;
 mod ledgers;
 pub mod notes;

@@ -2,6 +2,7 @@
 //! else. [`engine`](super::engine) gives the order of the locks.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -76,6 +77,8 @@ pub struct Core {
     pub shown: Mutex<HashMap<u64, AccountFixed>>,
     /// Numbers of keys in the ranges that readers have counted lately.
     pub key_counts: Mutex<KeyCounts>,
+    /// Log indexes of consecutive entries of which a reader has found that only the first one has ledger records.
+    pub ledger_pause: Mutex<Range<u64>>,
     /// First fault that occurred, if any. After a fault, the node must stop.
     fault: OnceLock<Fault>,
     /// Set when nothing more may be written to the database, because the last handle was dropped or the database was replaced.
@@ -129,6 +132,7 @@ impl Core {
             path: path.to_owned(),
             counters,
             names: Mutex::new(BoundedCache::new(seed, tuning.names_max, |_, _| 1)),
+            ledger_pause: Mutex::default(),
             shown: Mutex::default(),
             key_counts: Mutex::new(KeyCounts::new(seed)),
             written: Mutex::new(log_id),

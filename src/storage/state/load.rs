@@ -28,6 +28,7 @@ use super::memory::accounts::slot;
 use super::memory::filter::load_filter;
 use super::memory::holds::Holds;
 use super::memory::live::{LedgerState, Live, Reach};
+use super::memory::old_values::OldValues;
 use super::options::Tuning;
 use super::write::index_flush::{BalancePages, FlushState};
 use crate::Applied;
@@ -121,6 +122,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     roll_forward(db, &stamps, &mut loaded, &mut flush_state)?;
     load_marks(db, &mut loaded.live)?;
     loaded.live.index = stamps.applied.log_id.map_or(0, |id| id.index);
+    loaded.live.old = OldValues::new(loaded.live.index, tuning.old_values_bytes);
     loaded.live.access = load_access(db)?;
     check(db, &loaded.live)?;
     let BalancesTally(wanted) = meta::get(db)?.unwrap_or_default();

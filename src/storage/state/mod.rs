@@ -28,7 +28,7 @@
 //! | `load` | restoring the live state when a database is opened |
 //! | `engine` | the core with its flusher and its archiver; the order of all locks |
 //! | `handle` | [`State`]: opening, checkpoints, and installing a snapshot |
-//! | `read` | [`View`] and all its reads |
+//! | `read` | [`View`], [`Reading`] and all their reads |
 //! | `verify` | checks, and access to the journal for tools |
 
 mod archive;
@@ -55,20 +55,22 @@ pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
 pub use handle::State;
 pub use options::{StateOptions, StateSettings};
+pub use read::accounts::{AccountPage, AccountQuery, ListedAccount, Standing};
 pub use read::balances::BalanceReader;
 pub use read::changes::{StateChange, StateChanges};
 pub use read::closes::{ClosedPart, Closes};
 pub use read::holds::SimpleHold;
-pub use read::inheritance::Inheritance;
 pub use read::key_history::{KeyChanges, KeyLog};
 pub use read::key_ranges::{CountedKeys, When};
-pub use read::keys::LeaseRow;
+pub use read::keys::{FoundLease, LeaseRow, Revised};
 pub use read::links::{ByteKeyChange, KeyChange, Recalled};
 pub use read::provenance::Provenance;
-pub use read::search::{Part, Query, Recorded};
+pub use read::query::{Dates, Listed, Side, TransferQuery};
+pub use read::reading::Reading;
+pub use read::released::Query;
+pub use read::scan::{TransferScan, Visibility};
+pub use read::search::{Part, Recorded};
 pub use read::selection::{CODES_MAX, Span};
-pub use read::sources::{Source, Stretch};
-pub use read::standing::Standing;
 pub use read::steps::PaymentSteps;
 pub use read::text_keys::KvPage;
 pub use read::{AccountRow, AccountWithCredit, At, Order, ReplyRow, StepRow, TransferRow, View};

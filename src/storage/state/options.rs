@@ -89,6 +89,8 @@ pub struct Tuning {
     pub lease_cache_bytes: usize,
     /// Size of the cache for credit limits, in bytes.
     pub amount_cache_bytes: usize,
+    /// Memory for the values that recent entries have overwritten, in bytes.
+    pub old_values_bytes: usize,
     /// Number of accounts whose pending sums stay in memory although they are in the tables.
     pub pending_max: usize,
     /// Size of RocksDB's block cache, in bytes.
@@ -117,16 +119,22 @@ impl Tuning {
         const FIRST_IDS: usize = 4 << 20;
         /// Approximate memory that a cached account id takes, in bytes.
         const NAME_BYTES: u64 = 64;
+        /// With less, a single large batch would replace all old values, and no list could be read beside such batches.
+        const OLD_VALUES_BYTES_MIN: usize = 32 << 20;
         let settings: StateSettings = settings.into();
         let options = settings.base;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
         let lease_cache_bytes = options.cache_bytes / 16;
+        let old_values_bytes = options.cache_bytes / 16;
         let amount_cache_bytes = (options.cache_bytes / 32).min(1 << 30);
         let name_cache_bytes = (options.cache_bytes / 8).min(1 << 30);
         // Blocks are read by any thread, and each arena of the allocator keeps the memory of its peak. A block cache that changes all the
         // time therefore takes about twice its size.
-        let others_bytes =
-            key_cache_bytes + lease_cache_bytes + amount_cache_bytes + name_cache_bytes;
+        let others_bytes = key_cache_bytes
+            + lease_cache_bytes
+            + amount_cache_bytes
+            + name_cache_bytes
+            + old_values_bytes;
         let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
             index_flush_journal_bytes: options.seal_journal_bytes,
@@ -145,6 +153,7 @@ impl Tuning {
             key_cache_bytes: as_index(key_cache_bytes),
             lease_cache_bytes: as_index(lease_cache_bytes),
             amount_cache_bytes: as_index(amount_cache_bytes),
+            old_values_bytes: as_index(old_values_bytes).max(OLD_VALUES_BYTES_MIN),
             pending_max: as_index(options.accounts_bytes / 4) / SUMS_BYTES,
             cache_bytes: block_cache_bytes,
             accounts_bytes: options.accounts_bytes,

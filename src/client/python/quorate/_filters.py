@@ -60,6 +60,8 @@ class TransactionFilter(TurnoverFilter, total=False):
     author: str | None
     forced: Literal[True] | None
     newest_first: bool
+    #: Shows the list after this recent log entry, such as the `index` of an account.
+    at_index: str | None
 
 
 class TransferFilter(TransactionFilter, total=False):

@@ -166,6 +166,8 @@ class Account:
     final: bool | None = field(default=None, compare=False)
     #: The frozen sides. None if there are none, and for a past balance.
     frozen: Literal["debits", "credits", "both"] | None = field(default=None, compare=False)
+    #: The log index of this state. None in a list or an event.
+    index: str | None = field(default=None, compare=False, repr=False)
 
 
 @dataclass(frozen=True)
@@ -365,7 +367,7 @@ def to_account(row: Json) -> Account:
     names = ("available", "debits_pending", "credits_pending", "credit_limit", "spendable")
     amounts = {name: to_optional_decimal(row.get(name), scale_of(row)) for name in names}
     return Account(
-        row["id"], row["ledger"], row["balance"]["asset"], Decimal(row["balance"]["display"]),
+        row["id"], row["ledger"], row["balance"]["asset"], Decimal(row["balance"]["display"]), index=row.get("index"),
         closed=row["closed"], code=row["code"], metadata=row["metadata"], final=row.get("final"), frozen=row.get("frozen"), **amounts,
     )
 

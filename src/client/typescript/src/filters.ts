@@ -54,6 +54,8 @@ export interface TransactionFilter extends TurnoverFilter {
   author?: string;
   forced?: true;
   newestFirst?: boolean;
+  /** Shows the list after this recent log entry, such as the `index` of an account. */
+  atIndex?: string;
 }
 
 /** The conditions that each listed transfer meets. */
@@ -87,9 +89,10 @@ export function accountQuery({ ledger, prefix, ids, status, code, metadata = {},
 }
 
 function postingQuery(filter: TransactionFilter): Query {
-  const { account, ledger, prefix, metadata = {}, kind, status, side, author, forced, newestFirst, ...rest } = filter;
+  const { account, ledger, prefix, metadata = {}, kind, status, side, author, forced, newestFirst, atIndex, ...rest } = filter;
   const sort = newestFirst ? "-created_at" : undefined;
-  return { account, ledger, prefix, kind, status, side, author, forced, sort, ...metadataQuery(metadata), ...turnoverQuery(rest) };
+  const query = { account, ledger, prefix, kind, status, side, author, forced, sort, at_index: atIndex };
+  return { ...query, ...metadataQuery(metadata), ...turnoverQuery(rest) };
 }
 
 export function transactionList(filter: TransactionFilter): Source {

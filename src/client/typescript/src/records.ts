@@ -136,6 +136,8 @@ export interface Account {
   final?: boolean | null;
   /** The frozen sides. Null if there are none, and for a past balance. */
   frozen?: "debits" | "credits" | "both" | null;
+  /** The log index of this state. Undefined in a list or an event. */
+  readonly index?: string;
 }
 
 /** A transfer, hold, capture, void or refund. `created` is true if this answer made it, and false if it existed. */
@@ -298,7 +300,7 @@ function scaleOf(account: Json): number {
 
 export function toAccount(row: Json): Account {
   const scale = scaleOf(row);
-  return {
+  const account: Account = {
     id: row.id,
     ledger: row.ledger,
     asset: row.balance.asset,
@@ -314,6 +316,8 @@ export function toAccount(row: Json): Account {
     final: row.final ?? null,
     frozen: row.frozen ?? null,
   };
+  // The index is not enumerable, so that two reads of an unchanged account are equal.
+  return Object.defineProperty(account, "index", { value: row.index });
 }
 
 /** The asset of a ledger, and its decimal places. */

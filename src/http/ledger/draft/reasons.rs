@@ -108,7 +108,7 @@ pub async fn find_units(
     let (view, limit) = (app.raft.view(), LATER_MAX / refunds.max(1));
     let find = move |(account, refund): (String, Option<(String, u128)>)| {
         // Both accounts of such a transfer are in one ledger.
-        let account = view.account_with_credit(&account)?.value;
+        let account = view.read(None, |reading| reading.account(&account))?.value;
         let unit = account.map(
             |AccountWithCredit {
                  row, credit_limit, ..

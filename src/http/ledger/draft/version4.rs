@@ -74,12 +74,10 @@ fn is_possible(chain: &[Draft<'_>], is_batch: bool) -> bool {
 fn recorded_without_terms(view: &View, ids: BTreeSet<String>) -> Result<BTreeSet<String>, Fault> {
     let mut recorded = BTreeSet::new();
     for id in ids {
-        let row = view.transfer(&id)?.value;
-        if view
-            .notes(row.as_slice())?
-            .iter()
-            .any(|note| note.request.is_none())
-        {
+        let notes = view.read(None, |reading| {
+            reading.notes(reading.transfer(&id)?.as_slice())
+        })?;
+        if notes.value.iter().any(|note| note.request.is_none()) {
             recorded.insert(id);
         }
     }

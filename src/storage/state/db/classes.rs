@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_machine::id::{AccountNumber, is_posting};
+use quorate_machine::kinds::Kind;
 use quorate_machine::{Position, Record};
 use serde::{Deserialize, Serialize};
 
@@ -14,8 +15,8 @@ use super::table_checksum::Seed;
 /// A class of transfers.
 #[derive(Clone, Copy, Debug)]
 pub enum Class<'a> {
-    /// The holds, captures, voids or refunds, by the name of their step.
-    Kind(&'a str),
+    /// The holds, captures, voids or refunds.
+    Kind(Kind),
     /// The remembered refusals.
     Refused,
     /// The holds, voids and refusals of an account, which its own list lacks.
@@ -30,7 +31,7 @@ impl Class<'_> {
     /// Returns the number of the transfer list.
     pub fn list(self, seed: Seed) -> u64 {
         pair_list(match self {
-            Class::Kind(name) => seed.row(b"kind", name.as_bytes()),
+            Class::Kind(kind) => seed.row(b"kind", kind.name().as_bytes()),
             Class::Refused => seed.row(b"refused", &[]),
             Class::Unposted(account) => seed.row(b"unposted", &account.to_le_bytes()),
             Class::LaterPosting => seed.row(b"posting", &[]),
@@ -54,15 +55,15 @@ impl ClassLists {
     pub fn each_of(self, record: &Record<'_>, at: Position, mut each: impl FnMut(Class<'_>)) {
         let (transfer, kind, moves) = match record {
             _ if !self.0.covers(at) => return,
-            Record::Transfer(transfer) => (transfer, None, true),
-            Record::Step(step) => (&step.transfer, step.step.name(), step.step.moves()),
+            Record::Transfer(transfer) => (transfer, Kind::Transfer, true),
+            Record::Step(step) => (&step.transfer, Kind::of(&step.step), step.step.moves()),
             Record::LedgerAuthors(authors) => {
                 let names: BTreeSet<&str> = authors.items().map(|(_, name)| name).collect();
                 return names.into_iter().map(Class::Author).for_each(each);
             }
             _ => return,
         };
-        if let Some(kind) = kind {
+        if kind != Kind::Transfer {
             each(Class::Kind(kind));
         } else if is_posting(transfer.id) {
             each(Class::LaterPosting);

@@ -61,14 +61,22 @@ impl PositionSet {
 pub struct AccountSet(Vec<u64>);
 
 impl AccountSet {
-    /// Adds or removes the account with this number.
+    /// Adds or removes the account with this number. Returns whether it was a member.
     #[inline]
-    pub fn set(&mut self, number: u64, is_member: bool) {
+    pub fn set(&mut self, number: u64, is_member: bool) -> bool {
         let (word, bit) = (as_index(number / 64), number % 64);
         if word >= self.0.len() {
             self.0.resize(word + 1, 0);
         }
-        self.0[word] = self.0[word] & !(1 << bit) | u64::from(is_member) << bit;
+        let before = self.0[word];
+        self.0[word] = before & !(1 << bit) | u64::from(is_member) << bit;
+        before >> bit & 1 == 1
+    }
+
+    /// Returns whether the account with this number is a member.
+    pub fn contains(&self, number: u64) -> bool {
+        let word = self.0.get(as_index(number / 64));
+        word.is_some_and(|word| word >> (number % 64) & 1 == 1)
     }
 
     /// Returns the members above the number `after`, in order.

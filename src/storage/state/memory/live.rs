@@ -23,6 +23,7 @@ use super::cache::{BoundedCache, Held};
 use super::filter::Filter;
 use super::holds::Holds;
 use super::lease_rows::LeaseRows;
+use super::old_values::OldValues;
 use super::stored_rows::{AuxiliaryRowState, StoredRows};
 use super::transfer_index::TransferIndex;
 use crate::state::db::anchors::{Anchor, ChangeSummary};
@@ -144,6 +145,7 @@ pub struct Live {
     /// The same for the lists of classes.
     pub class_lists: Option<ClassLists>,
     pub holds: Holds,
+    pub old: OldValues,
     /// Log index of the last entry whose transfers are all in the tables.
     pub indexed: u64,
     /// Filter over the ids of the transfers that are in the tables.
@@ -186,6 +188,7 @@ impl Live {
             step_lists: None,
             class_lists: None,
             holds: Holds::new(0),
+            old: OldValues::new(0, 0),
             indexed: 0,
             filter: Filter::default(),
             balanced: 0,
@@ -461,7 +464,12 @@ impl Live {
                 *head = std::mem::replace(&mut account.head, posting);
             }
             let is_below_zero = account.account.is_below_zero();
-            self.accounts.below_zero.set(side.account, is_below_zero);
+            let was_below_zero = self.accounts.below_zero.set(side.account, is_below_zero);
+            if was_below_zero != is_below_zero {
+                self.old
+                    .below_zero
+                    .push(at.index, side.account, was_below_zero, 0);
+            }
         }
         if reach.transfer_index {
             let floor = self

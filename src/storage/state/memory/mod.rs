@@ -9,6 +9,7 @@
 //! | `holds.rs` | the holds in memory |
 //! | `recent_holds.rs` | the holds that have changed since the last index flush |
 //! | `pending_sums.rs` | the cache of pending sums |
+//! | `old_values.rs` | the values that recent entries have overwritten |
 //! | `filter.rs` | Bloom filters over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
 //! | `key_counts.rs` | the numbers of keys in ranges that readers have counted |
@@ -23,6 +24,7 @@ pub mod holds;
 pub mod key_counts;
 pub mod lease_rows;
 pub mod live;
+pub mod old_values;
 pub mod pending_sums;
 pub mod recent_holds;
 pub mod stored_rows;

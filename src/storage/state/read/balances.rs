@@ -6,13 +6,18 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::id::AccountNumber;
-use quorate_machine::{Balance, Fault, Position};
+use quorate_machine::position::end_of;
+use quorate_machine::store::Side;
+use quorate_machine::{Balance, Fault};
 
+use super::accounts::ListedAccount;
 use super::movements::Proceed;
+use super::reading::Reading;
 use super::selection::{Selection, Span};
-use super::transfers::partition_point;
-use super::{Order, View, Wanted, list_tables, overlaid};
+use super::times::partition_point;
+use super::{AccountRow, Order, View, Wanted};
 use crate::state::archive::rows::Found;
+use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
 use crate::state::memory::accounts::slot;
@@ -31,6 +36,31 @@ pub struct BalanceReader {
 }
 
 impl View {
+    /// Returns the log index of the first entry after which the balance of an account is `reached`, or `None` if there is none.
+    /// The debits and the credits of an account never decrease. If a balance is `reached`, every later balance must be as well.
+    pub fn entry_reaching(
+        &self,
+        account: &str,
+        reached: impl Fn(&Balance) -> bool,
+    ) -> Result<Option<u64>, Fault> {
+        let last = self.index();
+        let first = partition_point(last, |index| {
+            Ok(!self
+                .balance_at(account, index)?
+                .is_some_and(|balance| reached(&balance)))
+        })?;
+        Ok((first <= last).then_some(first))
+    }
+
+    /// Returns the balance of an account after the log entry at `index`, as the last transfer until then has recorded it. Returns
+    /// `None` if there was no transfer until then. Fails if this transfer is archived.
+    pub fn balance_at(&self, account: &str, index: u64) -> Result<Option<Balance>, Fault> {
+        let number = self.core.account_number(account)?;
+        number.map_or(Ok(None), |number| {
+            self.core.after_last_transfer(number, index)
+        })
+    }
+
     /// Returns a reader of the balances after the applied entry at `index`, by default the last one.
     #[doc(hidden)]
     pub fn balances(&self, index: Option<u64>) -> Result<BalanceReader, Fault> {
@@ -54,10 +84,25 @@ impl View {
     }
 }
 
+impl Reading<'_> {
+    /// Returns a reader of the balances after the entry at `index`. It needs no old values, so it can outlast this reading.
+    pub fn balances(&self, index: u64) -> Result<BalanceReader, Fault> {
+        self.view.balances(Some(index))
+    }
+}
+
 impl BalanceReader {
     /// Returns the log index of the balances.
     pub fn index(&self) -> u64 {
         self.index
+    }
+
+    /// Returns whether a period file is missing, which a read may need.
+    pub fn lacks_files(&self) -> bool {
+        self.view
+            .periods()
+            .iter()
+            .any(|period| self.view.period_path(period).is_none())
     }
 
     /// Limits the balances to the transfers in `span`, with their dates as of the log index. A read
@@ -94,13 +139,10 @@ impl BalanceReader {
                 after: after.as_deref(),
                 limit: ACCOUNTS_AT_ONCE,
             };
-            let recent = overlaid(&*self.view.core.read()?, wanted);
-            let mut listed = list_tables(&self.view.core, wanted)?;
-            listed.extend(recent);
+            let listed = self.view.core.account_numbers(wanted)?;
             let (ids, numbers): (Vec<&String>, Vec<AccountNumber>) = listed
                 .iter()
-                .take(ACCOUNTS_AT_ONCE)
-                .map(|(id, (number, _))| (id, *number))
+                .map(|(id, number)| (id, *number))
                 .filter(|(_, number)| *number <= self.last_account)
                 .unzip();
             for (id, balance) in ids.into_iter().zip(self.read(&numbers, proceed)?) {
@@ -114,19 +156,19 @@ impl BalanceReader {
         }
     }
 
-    /// Returns the balances of a page of accounts, which must exist.
-    pub fn of<'a, E: From<Fault>>(
+    /// Returns the `accounts` that existed at the log index, with their balances and without pending sums.
+    pub fn of<E: From<Fault>>(
         &mut self,
-        ids: impl Iterator<Item = &'a str>,
+        mut accounts: Vec<ListedAccount>,
         proceed: Proceed<'_, E>,
-    ) -> Result<Vec<Balance>, E> {
-        let core = &self.view.core;
-        let numbers = ids.map(|id| {
-            let number = core.account_number(id)?.value;
-            core.db.intact(Table::AccountIds, id, number)
-        });
-        let numbers = numbers.collect::<Result<Vec<_>, Fault>>()?;
-        self.read(&numbers, proceed)
+    ) -> Result<Vec<AccountRow>, E> {
+        accounts.retain(|account| account.number <= self.last_account);
+        let numbers = Vec::from_iter(accounts.iter().map(|account| account.number));
+        let found = accounts.into_iter().zip(self.read(&numbers, proceed)?);
+        Ok(Vec::from_iter(found.map(|(account, balance)| AccountRow {
+            balance,
+            ..account.row
+        })))
     }
 
     fn read<E: From<Fault>>(
@@ -171,44 +213,70 @@ impl BalanceReader {
             )
         };
         let balances = in_memory.into_iter().map(|(number, cached, is_doubtful)| {
-            if is_doubtful && let Some(earlier) = self.before_next_transfer(number)? {
+            if is_doubtful
+                && let Some(earlier) = self.view.core.before_next_transfer(number, self.index)?
+            {
                 return Ok(earlier);
             }
             cached.map_or_else(|| stored(number), Ok)
         });
         balances.collect()
     }
+}
 
-    /// Returns the balance of an account before its first transfer after the log index, if any.
-    fn before_next_transfer(&self, number: AccountNumber) -> Result<Option<Balance>, Fault> {
-        let core = &self.view.core;
-        let end = Position {
-            index: self.index,
-            record: u32::MAX,
-        };
-        let next = core.positions_of(number, Order::Ascending, Some(end), 1)?;
-        let mut before = None;
-        core.records(&next.value, &mut |at, _, found| {
-            before = Some(match found {
-                Found::Whole(record) => {
-                    let mut sides = record.sides().into_iter().flatten();
-                    let side = sides.find(|side| side.account == number);
-                    core.db.intact(Table::History, at, side)?.before
-                }
-                // The previous transfer has the same balance, and its file may be there.
-                Found::Archived(..) => {
-                    let balance = self.view.balance_at(&core.fixed(number)?.id, self.index)?;
-                    balance.unwrap_or_default()
-                }
-            });
-            Ok(())
+impl Core {
+    /// Returns the balance of an account before its first transfer after the entry at `index`, if any.
+    pub(super) fn before_next_transfer(
+        &self,
+        number: AccountNumber,
+        index: u64,
+    ) -> Result<Option<Balance>, Fault> {
+        match self.side_next_to(number, index, Order::Ascending) {
+            // The previous transfer has the same balance, and its file may be there.
+            Err(fault) if fault.archived.is_some() => Ok(Some(
+                self.after_last_transfer(number, index)?.unwrap_or_default(),
+            )),
+            next => Ok(next?.map(|side| side.before)),
+        }
+    }
+
+    fn after_last_transfer(
+        &self,
+        number: AccountNumber,
+        index: u64,
+    ) -> Result<Option<Balance>, Fault> {
+        Ok(self
+            .side_next_to(number, index, Order::Descending)?
+            .map(|side| side.after))
+    }
+
+    /// Returns the effect on an account of its first transfer in this `order`, beginning at the end of the entry at `index`.
+    fn side_next_to(
+        &self,
+        number: AccountNumber,
+        index: u64,
+        order: Order,
+    ) -> Result<Option<Side>, Fault> {
+        let next = self.positions_of(number, order, Some(end_of(index)), 1)?;
+        let mut side = None;
+        self.records(&next, &mut |at, _, found| match found {
+            Found::Whole(record) => {
+                let own = record
+                    .sides()
+                    .into_iter()
+                    .flatten()
+                    .find(|side| side.account == number);
+                side = Some(self.db.intact(Table::History, at, own)?);
+                Ok(())
+            }
+            Found::Archived(_, period) => Err(period.archived().into()),
         })?;
-        Ok(before)
+        Ok(side)
     }
 }
 
 /// Returns false if the memory shows that an account has no transfer after the entry at `index`.
-fn may_have_changed(live: &Live, number: AccountNumber, index: u64) -> bool {
+pub(super) fn may_have_changed(live: &Live, number: AccountNumber, index: u64) -> bool {
     let newest = || {
         // An account with recent transfers is always in memory.
         let head = live.accounts.cached(number)?.head;

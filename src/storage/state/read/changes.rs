@@ -12,6 +12,7 @@ use quorate_machine::store::{FROZEN, parse_mark};
 use quorate_machine::{Changed, Fault, Position, Record};
 
 use super::links::{KeyChange, PastError};
+use super::reading::Reading;
 use super::{AccountRow, At, TransferRow, View};
 use crate::state::archive::rows::{StubRows, after};
 use crate::state::core::Core;
@@ -53,11 +54,14 @@ impl View {
     /// # Errors
     /// Also if the next changes are in a period file that this node cannot reach.
     pub fn ledger_changes(&self, index: u64) -> Result<StateChanges, Fault> {
-        self.changes_of_ledgers(index, None)
+        Ok(self
+            .read(None, |reading| reading.changes_of_ledgers(index, None))?
+            .value)
     }
+}
 
+impl Reading<'_> {
     /// Does the same as [`View::ledger_changes`]. If `only` names ledgers, it leaves out the new accounts and transfers of the others.
-    #[doc(hidden)]
     pub fn changes_of_ledgers(
         &self,
         index: u64,
@@ -98,8 +102,13 @@ impl View {
             }
             Ok(())
         };
-        let index = self.core.follow_ledger(index, &mut each)?;
-        for row in self.rows(&transfers)? {
+        let last = self.index.max(index);
+        let index = self.core.follow_ledger([index, last], &mut each)?;
+        // This state was archived meanwhile, and lacks the objects of the later changes in its period file.
+        if index > last {
+            return Err(self.give_up());
+        }
+        for row in self.transfers_at(&transfers)? {
             if let Some(archived) = row.archived {
                 return Err((*archived).into());
             }
@@ -111,28 +120,26 @@ impl View {
 
     /// Returns the change of the ledger in a record that is not a transfer.
     fn ledger_change(&self, record: &Record<'_>) -> Result<Option<StateChange>, Fault> {
-        let transfer = |at| self.rows(&[at]).map(|mut rows| rows.pop());
+        let transfer = |at| self.transfers_at(&[at]).map(|mut rows| rows.pop());
+        let account = |id: &str| Ok::<_, Fault>(self.account(id)?.map(|found| found.row));
         Ok(match *record {
-            Record::LedgerCreated(new) => self.ledger(new.id)?.value.map(StateChange::Ledger),
-            Record::AccountCreated(new) => self.account(new.id)?.value.map(StateChange::Account),
+            Record::LedgerCreated(new) => self.view.ledger(new.id)?.value.map(StateChange::Ledger),
+            Record::AccountCreated(new) => account(new.id)?.map(StateChange::Account),
             Record::Ended(ended) => transfer(ended.hold)?.map(StateChange::Expired),
             Record::CreditLimit(limit) if !limit.is_new => {
                 let id = self.core.fixed(limit.account)?.id;
-                self.account(&id)?.value.map(StateChange::AccountChanged)
+                account(&id)?.map(StateChange::AccountChanged)
             }
             Record::LedgerRow(key, _) => match parse_mark(key) {
-                Some((number, FROZEN)) => self
-                    .account(&self.core.fixed(number)?.id)?
-                    .value
-                    .map(StateChange::AccountChanged),
+                Some((number, FROZEN)) => {
+                    account(&self.core.fixed(number)?.id)?.map(StateChange::AccountChanged)
+                }
                 _ => None,
             },
             Record::Changed(change) => match change.of {
                 // The change that creates the account already shows its metadata.
                 Changed::Account { is_new: true, .. } => None,
-                Changed::Account { id, .. } => {
-                    self.account(id)?.value.map(StateChange::AccountChanged)
-                }
+                Changed::Account { id, .. } => account(id)?.map(StateChange::AccountChanged),
                 Changed::Transfer { at, .. } => transfer(at)?.map(StateChange::TransferChanged),
             },
             _ => None,
@@ -141,10 +148,14 @@ impl View {
 }
 
 impl Core {
-    /// Calls `each` with the records of the next entries after `index`, from the journal or from a
+    /// Calls `each` with the records of the next entries after `index`, from the journal up to `last`, or from a
     /// period file. Returns the log index of the last of these entries.
-    pub(super) fn follow_ledger(&self, index: u64, each: &mut Each<'_>) -> Result<u64, Fault> {
-        match self.follow_retained([index, u64::MAX], PART_BYTES, Caching::Fill, each)? {
+    pub(super) fn follow_ledger(
+        &self,
+        [index, last]: [u64; 2],
+        each: &mut Each<'_>,
+    ) -> Result<u64, Fault> {
+        match self.follow_retained([index, last], PART_BYTES, Caching::Fill, each)? {
             Some(last) => Ok(last),
             None => self.follow_archived(index, each),
         }

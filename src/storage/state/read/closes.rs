@@ -14,7 +14,7 @@ use quorate_machine::{Balance, Fault, Position};
 use serde::de::DeserializeOwned;
 
 use super::movements::{Days, Movements, Proceed, Unread, add};
-use super::{View, Wanted, list_tables, overlaid};
+use super::{View, Wanted};
 use crate::state::core::Core;
 use crate::state::db::Table;
 
@@ -37,6 +37,15 @@ pub struct Closes {
 }
 
 impl Closes {
+    /// Leaves out the closes after the entry at `index`. They have transfers that this state lacks, and can have another zone.
+    pub(super) fn until(mut self, index: u64) -> Closes {
+        self.all.retain(|close| close.index <= index);
+        if self.all.is_empty() {
+            self.zone = Zone::default();
+        }
+        self
+    }
+
     /// Returns the complete closes, the earliest first, if they apply to days in `zone`. `None`
     /// stands for the time zone of the ledger.
     pub fn usable(&self, zone: Option<Zone>) -> impl DoubleEndedIterator<Item = &Close> {
@@ -137,10 +146,9 @@ impl View {
             after,
             limit: ACCOUNTS_AT_ONCE,
         };
-        let mut listed = overlaid(&*core.read()?, wanted);
-        listed.extend(list_tables(core, wanted)?);
+        let listed = core.account_numbers(wanted)?;
         let (mut tallies, mut unread) = (BTreeMap::new(), Vec::new());
-        for &(account, _) in listed.values().take(ACCOUNTS_AT_ONCE) {
+        for &account in listed.values() {
             // If an earlier attempt has finished this account, no closed transfer is left.
             let previous = core.opening(account, close.before)?;
             unread.push(core.unread(account, previous)?);

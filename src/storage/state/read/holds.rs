@@ -8,7 +8,7 @@ use quorate_machine::notes::ByPosition;
 use quorate_machine::{Fault, Position, hold_key, holds_key, parse_hold_key};
 
 use super::transfers::recent;
-use super::{At, Order, TransferRow, View};
+use super::{Order, View};
 use crate::state::core::Core;
 use crate::state::db::classes::Class;
 use crate::state::db::hold_rows::{HoldList, read_holds};
@@ -75,35 +75,25 @@ impl View {
         };
         positions.into_iter().map(simple).collect()
     }
-
-    /// Returns up to `limit` open holds of an account, the oldest first, beginning after the journal position `after`. Returns
-    /// `None` if there is no such account.
-    pub fn holds_of(
-        &self,
-        account: &str,
-        after: Option<Position>,
-        limit: usize,
-    ) -> Result<At<Option<Vec<TransferRow>>>, Fault> {
-        let At { index, value } = self.core.account_number(account)?;
-        let Some(number) = value else {
-            return Ok(At { index, value: None });
-        };
-        let from = after.map_or(FIRST, next_position);
-        let At { index, value } = {
-            let live = self.core.read()?;
-            let mut open = self.core.holds_in_rows(&live, number, from, limit)?;
-            let missing = limit - open.len();
-            open.extend(self.core.holds_in_lists(&live, number, from, missing)?);
-            let (missing, listed_max) = (limit - open.len(), self.core.tuning.list_row_max);
-            open.extend(recent_holds(&live, number, after, missing, listed_max));
-            live.at(open)
-        };
-        let value = Some(self.rows(&value)?);
-        Ok(At { index, value })
-    }
 }
 
 impl Core {
+    /// Returns up to `limit` holds of an account that are open now, the oldest first, beginning after the position `after`.
+    pub(super) fn open_holds_of(
+        &self,
+        live: &Live,
+        account: AccountNumber,
+        after: Option<Position>,
+        limit: usize,
+    ) -> Result<Vec<Position>, Fault> {
+        let from = after.map_or(FIRST, next_position);
+        let mut open = self.holds_in_rows(live, account, from, limit)?;
+        open.extend(self.holds_in_lists(live, account, from, limit - open.len())?);
+        let (missing, listed_max) = (limit - open.len(), self.tuning.list_row_max);
+        open.extend(recent_holds(live, account, after, missing, listed_max));
+        Ok(open)
+    }
+
     fn holds_in_rows(
         &self,
         live: &Live,

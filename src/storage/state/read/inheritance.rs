@@ -8,22 +8,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::id::{is_posting, posting};
 use quorate_machine::{Fault, Position, metadata};
 
+use super::reading::Reading;
+use super::search::{Recorded, Stretch};
 use super::sources::Source;
-use super::{Order, TransferRow, View};
+use super::{Order, TransferRow};
 use crate::state::db::layout::next_position;
 
 /// Maximum number of matches and heirs that are found in advance. Beyond it, matches are so frequent
 /// that a list compares all heirs of the cluster instead.
 const LISTED_MAX: usize = 10_000;
 
-impl View {
+impl Reading<'_> {
     /// Returns a source with the accepted transfers that have or inherit `pair`.
-    #[doc(hidden)]
-    pub fn source_of_inherited(&self, pair: &str) -> Result<Source, Fault> {
-        let core = &self.core;
-        let mut unread = core
-            .positions_with(pair, Order::Ascending, None, LISTED_MAX + 1)?
-            .value;
+    pub(super) fn source_of_inherited(&self, pair: &str) -> Result<Source, Fault> {
+        let all = Stretch {
+            entries: 0..=self.index,
+            limit: LISTED_MAX + 1,
+            ledger: None,
+            recorded: Recorded::All,
+            order: Order::Ascending,
+            after: None,
+        };
+        let (core, mut unread) = (self.core, self.with_pair(pair, &all)?.rows);
         let mut found = BTreeSet::from_iter(unread.iter().copied());
         while found.len() <= LISTED_MAX {
             let Some(at) = unread.pop() else {
@@ -32,7 +38,7 @@ impl View {
             if !core.has_steps(at)? {
                 continue;
             }
-            for step in core.later_steps(at, None, LISTED_MAX)? {
+            for step in core.later_steps(at, LISTED_MAX)? {
                 let (mut heir, mut is_linked) = (step.at, step.is_linked);
                 unread.extend(found.insert(heir).then_some(heir));
                 while is_linked
@@ -51,16 +57,16 @@ impl View {
     /// Returns the next posting of the transaction with the transfer at `at`. The next member of a
     /// chain may have existed before, so only the id shows whether a transfer follows.
     fn posting_after(&self, at: Position) -> Result<Option<TransferRow>, Fault> {
-        let id = self.row_at(at, "")?.id;
+        let id = self.transfer_at(at, "")?.id;
         let (transaction, number) = id.split_once('/').unwrap_or((&id, "1"));
         let next = posting(transaction, number.parse().unwrap_or(0) + 1);
-        Ok(self.transfer(&next)?.value)
+        self.transfer(&next)
     }
 }
 
 /// Tells which transfers have or inherit some metadata.
 pub struct Inheritance<'a> {
-    view: &'a View,
+    reading: &'a Reading<'a>,
     /// The wanted pairs, as a canonical JSON object.
     wanted: &'a str,
     /// Tells whether the client may know the metadata of a transfer.
@@ -72,12 +78,12 @@ pub struct Inheritance<'a> {
 impl<'a> Inheritance<'a> {
     /// Prepares the search for the pairs in `wanted`, a canonical JSON object.
     pub fn new(
-        view: &'a View,
+        reading: &'a Reading<'a>,
         wanted: &'a str,
         is_seen: &'a dyn Fn(&TransferRow) -> bool,
     ) -> Inheritance<'a> {
         Inheritance {
-            view,
+            reading,
             wanted,
             is_seen,
             inherits: BTreeMap::new(),
@@ -96,14 +102,14 @@ impl<'a> Inheritance<'a> {
             }
             path.push(row.position);
             if let Some(of) = row.step.as_ref().and_then(|step| step.step.of()) {
-                row = self.view.row_at(of, "")?;
+                row = self.reading.transfer_at(of, "")?;
                 if (self.is_seen)(&row) && self.has_pairs(&row)? {
                     break true;
                 }
             } else if row.step.is_none() && row.refusal == 0 && is_posting(&row.id) {
                 // The postings of an accepted transaction have consecutive positions.
                 let record = row.position.record - 1;
-                row = self.view.row_at(
+                row = self.reading.transfer_at(
                     Position {
                         record,
                         ..row.position
@@ -124,11 +130,9 @@ impl<'a> Inheritance<'a> {
             let has_pair = if row.lacks_metadata {
                 // The list of the pair has outlasted the period file.
                 let end = Some(next_position(row.position));
-                self.view
-                    .core
-                    .positions_with(pair, Order::Descending, end, 1)?
-                    .value
-                    == [row.position]
+                let core = self.reading.core;
+                let list = core.read()?.seed.list(pair);
+                core.positions_of(list, Order::Descending, end, 1)? == [row.position]
             } else {
                 metadata::pairs(&row.metadata).any(|own| own == pair)
             };

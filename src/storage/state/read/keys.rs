@@ -25,6 +25,22 @@ pub struct LeaseRow<K = String> {
     pub keys: Vec<K>,
 }
 
+/// A value with the revision of its state. That is 1 if revisions have not begun.
+#[derive(Clone, Debug)]
+pub struct Revised<T> {
+    /// The revision.
+    pub revision: u64,
+    /// The value at that revision.
+    pub value: T,
+}
+
+/// A lease, unless it has ended.
+pub type FoundLease = Revised<Option<LeaseRow<Vec<u8>>>>;
+
+fn revision(live: &Live) -> Result<u64, Fault> {
+    Ok(live.counter()?.map_or(1, |counter| counter.revision))
+}
+
 impl View {
     /// Returns the value and the metadata of a key.
     #[doc(hidden)]
@@ -37,7 +53,7 @@ impl View {
     #[doc(hidden)]
     pub fn kv_with_revision(&self, key: &[u8]) -> Result<(Option<KeyRow>, u64), Fault> {
         let live = self.core.read()?;
-        let revision = live.counter()?.map_or(1, |counter| counter.revision);
+        let revision = revision(&live)?;
         if key == ACCESS_KEY.as_bytes() {
             return Ok((None, revision));
         }
@@ -130,18 +146,20 @@ impl View {
         &self,
         id: u64,
         each: &mut dyn FnMut(&[u8]) -> bool,
-    ) -> Result<At<Option<LeaseRow<Vec<u8>>>>, Fault> {
+    ) -> Result<At<FoundLease>, Fault> {
         let core = &self.core;
         let time_ns = core.applied.lock().time_ns;
         let live = core.read()?;
+        let revision = revision(&live)?;
+        let found = |value| live.at(Revised { revision, value });
         let Some(lease) =
             Lease::of(core.auxiliary_row(&live, &lease_key(id))?)?.filter(Lease::is_alive)
         else {
-            return Ok(live.at(None));
+            return Ok(found(None));
         };
         let standstill = core.auxiliary_row(&live, timers::STANDSTILL)?;
         let now_ns = time_ns.saturating_sub(timers::parse_standstill(standstill));
-        let found = live.at(Some(LeaseRow {
+        let found = found(Some(LeaseRow {
             ttl: lease.ttl,
             // The state can be one entry ahead of the time.
             left: lease.left(now_ns).min(lease.ttl),
@@ -154,23 +172,22 @@ impl View {
 
     /// Returns the ids of all leases that have not ended.
     pub fn leases(&self) -> Result<Vec<u64>, Fault> {
-        let mut ids = Vec::new();
-        self.scan_leases(&mut |id| {
-            ids.push(id);
-            true
-        })?;
-        Ok(ids)
+        Ok(self.first_leases(u64::MAX)?.value.value)
     }
 
-    /// Calls `each` with the ids of the leases that have not ended, until it returns false.
+    /// Returns the ids of the first `limit` leases that have not ended.
     #[doc(hidden)]
-    pub fn scan_leases(&self, each: &mut dyn FnMut(u64) -> bool) -> Result<(), Fault> {
+    pub fn first_leases(&self, limit: u64) -> Result<At<Revised<Vec<u64>>>, Fault> {
+        let (live, mut value) = (self.core.read()?, Vec::new());
+        let revision = live.at(revision(&live)?);
         let end = [lease_key(u64::MAX), vec![0]].concat();
-        self.scan_auxiliary_rows(self.core.read()?, [&lease_key(0), &end], |key, row| {
-            let is_alive = Lease::of(Some(row.to_vec()))?.is_some_and(|lease| lease.is_alive());
-            let id = key.last_chunk().copied().map(u64::from_be_bytes);
-            Ok(!is_alive || id.is_none_or(&mut *each))
-        })
+        self.scan_auxiliary_rows(live, [&lease_key(0), &end], |key, row| {
+            if Lease::of(Some(row.to_vec()))?.is_some_and(|lease| lease.is_alive()) {
+                value.extend(key.last_chunk().copied().map(u64::from_be_bytes));
+            }
+            Ok((value.len() as u64) < limit)
+        })?;
+        Ok(revision.map(|revision| Revised { revision, value }))
     }
 
     /// Calls `each` with the auxiliary rows that a range has in the state `live`, in order, until

@@ -1,22 +1,28 @@
-//! Reads of the state. Data that must be consistent as of one log entry is read while the state in
-//! memory is locked. All other data never changes, and is read from the tables after the lock is
-//! released. Readers therefore rarely make `apply` wait for the disk. The exceptions are auxiliary
-//! rows, accounts that are not in the cache, and the last attempt of [`View::accounts`].
+//! Reads of the state. Each call of a [`View`] shows one state, but the next call can show a later one. A read of the
+//! ledger in several steps therefore uses a [`Reading`], whose log index is fixed.
+//!
+//! Data that can change is read while the state in memory is locked. All other data is read from the tables after the
+//! lock is released. Readers therefore make `apply` wait for the disk only for auxiliary rows, holds, and accounts that are not
+//! in the cache.
 //!
 //! Readers must search the overlay before the tables. The overlay contains results that are not in the tables yet. The overlay is
 //! emptied only after its results are written to the tables. A row that is in neither place therefore does not exist.
 //!
 //! | file | content |
 //! |---|---|
-//! | `mod.rs` | ledgers, accounts, stored replies, and the types of the results |
+//! | `mod.rs` | ledgers, ids of accounts, stored replies, and the types of the results |
+//! | `reading.rs` | the ledger at one log index |
+//! | `released.rs` | the released reads of the ledger |
+//! | `times.rs` | the entries at a log time |
 //! | `balances.rs` | the balances of many accounts at one log index |
 //! | `selection.rs`, `movements.rs` | sums over a period, and the debits and credits for them |
 //! | `closes.rs` | the closes of a ledger |
-//! | `standing.rs` | accounts that are below zero, frozen or closed |
+//! | `accounts.rs` | single accounts, and their lists |
 //! | `transfers.rs` | single transfers, and the transfer lists of accounts |
 //! | `holds.rs` | the holds that steps name, and the open holds of an account |
-//! | `search.rs` | transfers by ledger, time and metadata |
-//! | `sources.rs`, `inheritance.rs` | transfers by kind, status, author, prefix and inherited metadata |
+//! | `query.rs`, `plan.rs`, `scan.rs` | a list of transfers: its conditions, its indexes, and its parts |
+//! | `sources.rs`, `search.rs` | its candidates from an index, and from the journal |
+//! | `inheritance.rs`, `calendars.rs` | inherited metadata, and the dates of transfers |
 //! | `provenance.rs` | the authors of records |
 //! | `steps.rs` | the steps of payments, and refunded amounts |
 //! | `keys.rs` | single keys and leases |
@@ -28,7 +34,9 @@
 //! | `first_changes.rs` | the first change of each key after a past state |
 //! | `retention.rs` | retention limits, periods, and the next truncation |
 
+pub mod accounts;
 pub mod balances;
+mod calendars;
 pub mod changes;
 pub mod closes;
 mod first_changes;
@@ -40,14 +48,19 @@ mod key_snapshot;
 pub mod keys;
 pub mod links;
 mod movements;
+mod plan;
 pub mod provenance;
+pub mod query;
+pub mod reading;
+pub mod released;
 pub mod retention;
+pub mod scan;
 pub mod search;
 pub mod selection;
 pub mod sources;
-pub mod standing;
 pub mod steps;
 pub mod text_keys;
+mod times;
 pub mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,14 +70,12 @@ use std::sync::atomic::Ordering;
 
 use quorate_machine::id::FINGERPRINT_LEN;
 use quorate_machine::rows::{LedgerRow, TrialBalance};
-use quorate_machine::store::{
-    CLOSED, FROZEN, HAS_CREDIT_LIMIT, HAS_METADATA, mark_key, parse_amount, parse_row,
-};
 use quorate_machine::{
     Account, Archived, Balance, Fault, Freeze, Left, Limits, Position, Record, Reply, ReplyRecord,
-    Step, account_pair_key, parse_metadata,
+    Step,
 };
 
+use self::reading::Reading;
 use super::archive::rows::{EachRecord, Found};
 use super::core::Core;
 use super::db::journal::chunk_of;
@@ -108,6 +119,16 @@ impl View {
             .map(ledger_row)
             .collect();
         Ok(live.at(value))
+    }
+}
+
+impl Reading<'_> {
+    /// Returns the asset and the scale of the ledger `id`, if it exists.
+    pub fn unit(&self, id: &str) -> Result<Option<(String, u8)>, Fault> {
+        let ledger = self.view.ledger(id)?.value;
+        Ok(ledger
+            .filter(|row| row.created.index <= self.index)
+            .map(|row| (row.asset, row.scale)))
     }
 }
 
@@ -197,19 +218,10 @@ impl State {
 }
 
 impl Core {
-    /// Returns the number of the account with this id, from memory or the tables, or `None` if there is no such account. An
-    /// absence holds at the returned log index. An account that is found may be newer.
-    pub fn account_number(&self, id: &str) -> Result<At<Option<u64>>, Fault> {
-        let (index, number) = {
-            let live = self.read()?;
-            (live.index, live.overlay.accounts.get(id).copied())
-        };
-        // Accounts are never removed. If the tables contain no such account now, it therefore did not exist at `index` either.
-        let value = match number {
-            Some(number) => Some(number),
-            None => self.find_account(id)?,
-        };
-        Ok(At { index, value })
+    /// Returns the number of the account with this id, from memory or the tables.
+    pub fn account_number(&self, id: &str) -> Result<Option<u64>, Fault> {
+        let recent = self.read()?.overlay.accounts.get(id).copied();
+        recent.map_or_else(|| self.find_account(id), |number| Ok(Some(number)))
     }
 
     /// Returns the immutable fields of account `number`, from memory or the tables.
@@ -288,6 +300,17 @@ pub struct At<T> {
     pub index: u64,
     /// The value as of `index`.
     pub value: T,
+}
+
+impl<T> At<T> {
+    /// Converts the value, which keeps its log index.
+    #[doc(hidden)]
+    pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> At<U> {
+        At {
+            index: self.index,
+            value: convert(self.value),
+        }
+    }
 }
 
 /// An account with its current balance.
@@ -422,9 +445,10 @@ pub struct ReplyRow {
 }
 
 /// Direction of a list of transfers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
     /// Oldest first.
+    #[default]
     Ascending,
     /// Newest first.
     Descending,
@@ -438,12 +462,8 @@ pub struct View {
 
 // Reads of accounts.
 
-/// Number of attempts to list accounts without blocking `apply`. An attempt fails if an account is created in the meantime. If
-/// all these attempts fail, one more attempt is made, and `apply` has to wait for it.
-const ATTEMPTS: u32 = 3;
-
 /// Selects the accounts for a list.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Wanted<'a> {
     ledger: Option<u32>,
     prefix: &'a str,
@@ -468,123 +488,10 @@ impl<'a> Wanted<'a> {
     }
 }
 
-/// Accounts in a list by id: their numbers, and their immutable fields if these are not in the tables yet.
-type Listed = BTreeMap<String, (u64, Option<AccountFixed>)>;
+/// The numbers of accounts, by id.
+type Listed = BTreeMap<String, u64>;
 
 impl View {
-    /// Returns an account by id.
-    pub fn account(&self, id: &str) -> Result<At<Option<AccountRow>>, Fault> {
-        let At { index, value } = self.account_with_credit(id)?;
-        let value = value.map(|account| account.row);
-        Ok(At { index, value })
-    }
-
-    /// Does the same as [`View::account`], and adds the credit limit.
-    #[doc(hidden)]
-    pub fn account_with_credit(&self, id: &str) -> Result<At<Option<AccountWithCredit>>, Fault> {
-        let At { index, value } = self.core.account_number(id)?;
-        let Some(number) = value else {
-            return Ok(At { index, value: None });
-        };
-        let fixed = self.core.fixed(number)?;
-        let live = self.core.read()?;
-        Ok(live.at(Some(account_row(&self.core, &live, number, fixed)?)))
-    }
-
-    /// Returns up to `limit` accounts in the order of their ids, beginning after the id `after`. Only accounts whose id starts
-    /// with `prefix` are listed. If `ledger` is given, only accounts of this ledger are listed. If `ids` is given, only accounts
-    /// with these ids are listed.
-    pub fn accounts(
-        &self,
-        ledger: Option<&str>,
-        prefix: &str,
-        ids: Option<&BTreeSet<String>>,
-        after: Option<&str>,
-        limit: usize,
-    ) -> Result<At<Vec<AccountRow>>, Fault> {
-        let At { index, value } = self.accounts_with_credit(ledger, prefix, ids, after, limit)?;
-        let value = value.into_iter().map(|account| account.row).collect();
-        Ok(At { index, value })
-    }
-
-    /// Does the same as [`View::accounts`], and adds the credit limits.
-    #[doc(hidden)]
-    pub fn accounts_with_credit(
-        &self,
-        ledger: Option<&str>,
-        prefix: &str,
-        ids: Option<&BTreeSet<String>>,
-        after: Option<&str>,
-        limit: usize,
-    ) -> Result<At<Vec<AccountWithCredit>>, Fault> {
-        for attempt in 1.. {
-            let live = self.core.read()?;
-            let ledger = match ledger.map(|id| live.ledger_numbers.get(id)) {
-                Some(None) => {
-                    return Ok(live.at(Vec::new()));
-                }
-                Some(Some(number)) => Some(*number),
-                None => None,
-            };
-            let wanted = Wanted {
-                ledger,
-                prefix,
-                ids,
-                after,
-                limit,
-            };
-            let (count, overlaid) = (live.account_count(), overlaid(&live, wanted));
-            // The last attempt holds the lock from beginning to end. No account can be created while the lock is held, so this
-            // attempt always succeeds.
-            let held = (attempt > ATTEMPTS).then_some(live);
-            let mut listed = list_tables(&self.core, wanted)?;
-            listed.extend(overlaid);
-            let listed = listed.into_values().take(limit);
-            let listed: Vec<(u64, AccountFixed)> = listed
-                .map(|(number, fixed)| {
-                    let fixed = fixed.map_or_else(|| self.core.account_fixed(number), Ok)?;
-                    Ok((number, fixed))
-                })
-                .collect::<Result<_, Fault>>()?;
-            let live = held.map_or_else(|| self.core.read(), Ok)?;
-            // If no account was created since the state was first locked, the list is complete as of the current index. The
-            // balances are read as of the same index.
-            if live.account_count() == count {
-                let rows = listed
-                    .into_iter()
-                    .map(|(number, fixed)| account_row(&self.core, &live, number, fixed));
-                return Ok(live.at(rows.collect::<Result<_, _>>()?));
-            }
-        }
-        unreachable!("the last attempt returns")
-    }
-
-    /// Returns up to `limit` ids of accounts that have `pair` in their metadata, in order and beginning after the id `after`. Only ids
-    /// that start with `prefix` are returned. The pair has the form of [`pairs`](quorate_machine::metadata::pairs).
-    pub fn accounts_with(
-        &self,
-        pair: &str,
-        prefix: &str,
-        after: Option<&str>,
-        limit: usize,
-    ) -> Result<BTreeSet<String>, Fault> {
-        let from = match after.filter(|after| *after >= prefix) {
-            Some(after) => [&account_pair_key(pair, after)[..], &[0]].concat(),
-            None => account_pair_key(pair, prefix),
-        };
-        let start = account_pair_key(pair, "").len();
-        let to =
-            after_prefix(&account_pair_key(pair, prefix)).expect("the key starts with a letter");
-        let rows = self
-            .core
-            .auxiliary_rows(&*self.core.read()?, &from, &to, limit)?;
-        let ids = rows
-            .into_iter()
-            .map(|(key, _)| String::from_utf8(key[start..].to_vec()));
-        let ids = ids.collect::<Result<_, _>>();
-        ids.map_err(|error| self.core.db.damaged(Table::KeyedCommand, error))
-    }
-
     /// Adds up the balances of all accounts in a ledger. Returns `None` if there is no such ledger. No entry is applied while
     /// the accounts in memory are read, which takes about 10 ms per million, because all balances must be from the same point in the
     /// log. The other accounts are read afterwards, from a snapshot of the tables.
@@ -638,51 +545,31 @@ impl View {
     }
 }
 
-fn account_row(
-    core: &Core,
-    live: &Live,
-    number: u64,
-    fixed: AccountFixed,
-) -> Result<AccountWithCredit, Fault> {
-    let ledger = ledger_of(core, live, &fixed)?;
-    let account = live.accounts.get(&core.db, number)?;
-    let account = core.db.intact(
-        Table::Balances,
-        format_args!("of account {number}"),
-        account,
-    )?;
-    let credit_limit = match account.marks & HAS_CREDIT_LIMIT {
-        0 => None,
-        _ => parse_amount(core.auxiliary_row(live, &mark_key(HAS_CREDIT_LIMIT, number))?)?,
-    };
-    let row = AccountRow {
-        id: fixed.id,
-        ledger: ledger.fixed.id,
-        asset: ledger.fixed.asset,
-        scale: ledger.fixed.scale,
-        code: account.code,
-        limits: account.limits,
-        balance: account.balance,
-        pending: core.pending(live, number)?,
-        metadata: match account.marks & HAS_METADATA {
-            0 => String::new(),
-            _ => parse_metadata(core.auxiliary_row(live, &mark_key(HAS_METADATA, number))?)?
-                .unwrap_or_default(),
-        },
-        is_closed: account.marks & CLOSED != 0,
-        created: fixed.created,
-        created_ns: fixed.created_ns,
-    };
-    let freeze = match account.marks & FROZEN {
-        0 => None,
-        _ => core.auxiliary_row(live, &mark_key(FROZEN, number))?,
-    };
-    let freeze = freeze.as_deref().map(parse_row).transpose()?;
-    Ok(AccountWithCredit {
-        row,
-        credit_limit,
-        freeze,
-    })
+impl Core {
+    /// Returns the numbers of the first accounts that match `wanted`.
+    fn account_numbers(&self, wanted: Wanted<'_>) -> Result<Listed, Fault> {
+        let mut listed = overlaid(&*self.read()?, wanted);
+        listed.append(&mut list_tables(self, wanted)?);
+        Ok(listed.into_iter().take(wanted.limit).collect())
+    }
+
+    /// Does the same as [`Core::fixed`] for the accounts of a list, which would displace all others from the cache.
+    fn fixed_of(&self, numbers: Vec<u64>) -> Result<Vec<(u64, AccountFixed)>, Fault> {
+        let live = self.read()?;
+        let recent = Vec::from_iter(
+            numbers
+                .iter()
+                .map(|number| live.overlay.account_rows.get(number).cloned()),
+        );
+        drop(live);
+        let complete = |(number, fixed): (u64, Option<_>)| {
+            Ok((
+                number,
+                fixed.map_or_else(|| self.account_fixed(number), Ok)?,
+            ))
+        };
+        numbers.into_iter().zip(recent).map(complete).collect()
+    }
 }
 
 /// Returns the accounts that match `wanted` and are not in the tables yet.
@@ -697,7 +584,7 @@ fn overlaid(live: &Live, wanted: Wanted<'_>) -> Listed {
         .filter_map(|(id, number)| Some((id, *number, live.overlay.account_rows.get(number)?)))
         .filter(|(_, _, fixed)| wanted.ledger.is_none_or(|ledger| fixed.ledger == ledger))
         .take(wanted.limit)
-        .map(|(id, number, fixed)| (id.clone(), (number, Some(fixed.clone()))))
+        .map(|(id, number, _)| (id.clone(), number))
         .collect()
 }
 
@@ -715,7 +602,7 @@ fn list_tables(core: &Core, wanted: Wanted<'_>) -> Result<Listed, Fault> {
         let found = ids.into_iter().zip(found);
         let numbers = found.filter_map(|(id, value)| Some((id, value?)));
         return numbers
-            .map(|(id, value)| Ok((id.clone(), (core.parse_number(&value)?, None))))
+            .map(|(id, value)| Ok((id.clone(), core.parse_number(&value)?)))
             .collect();
     }
     let start = key("").len();
@@ -734,7 +621,7 @@ fn list_tables(core: &Core, wanted: Wanted<'_>) -> Result<Listed, Fault> {
     {
         let id = std::str::from_utf8(&key[start..])
             .map_err(|error| core.db.damaged(Table::AccountIds, error))?;
-        listed.insert(id.to_owned(), (core.parse_number(value)?, None));
+        listed.insert(id.to_owned(), core.parse_number(value)?);
     }
     Ok(listed)
 }

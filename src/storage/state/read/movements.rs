@@ -96,9 +96,8 @@ impl Movements {
         {
             pending.extend(carried.into_iter().map(|at| (at, account)));
             loop {
-                let mut positions = core
-                    .positions_of(account, Order::Ascending, after, TRANSFERS_AT_ONCE)?
-                    .value;
+                let mut positions =
+                    core.positions_of(account, Order::Ascending, after, TRANSFERS_AT_ONCE)?;
                 positions.retain(|at| at.index <= self.index);
                 after = positions.get(TRANSFERS_AT_ONCE - 1).copied();
                 pending.extend(positions.into_iter().map(|at| (at, account)));
@@ -197,7 +196,7 @@ impl Movements {
 
     /// Reads the next part of the journal for changes of metadata.
     fn follow(&mut self, core: &Core) -> Result<(), Fault> {
-        self.followed = core.follow_ledger(self.followed, &mut |_, record| {
+        self.followed = core.follow_ledger([self.followed, u64::MAX], &mut |_, record| {
             if let Record::Changed(change) = record
                 && let Changed::Transfer { at, .. } = change.of
             {

@@ -2,7 +2,8 @@
 
 use quorate_machine::{Fault, Position, Record};
 
-use super::View;
+use super::reading::Reading;
+use super::{TransferRow, View};
 use crate::state::archive::rows::{Stub, StubRow, StubRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
@@ -28,10 +29,12 @@ impl View {
         let author = self.core.author_in(last.as_deref(), at)?;
         Ok(Some(Provenance { time_ns, author }))
     }
+}
 
-    /// Returns the author of the transfer at each of `positions`. This needs no period file.
-    #[doc(hidden)]
-    pub fn authors(&self, positions: &[Position]) -> Result<Vec<Option<String>>, Fault> {
+impl Reading<'_> {
+    /// Returns the author of each of `rows`. This needs no period file.
+    pub fn authors(&self, rows: &[TransferRow]) -> Result<Vec<Option<String>>, Fault> {
+        let positions = Vec::from_iter(rows.iter().map(|row| row.position));
         let mut authors = Vec::with_capacity(positions.len());
         for of_entry in positions.chunk_by(|a, b| a.index == b.index) {
             let last = match self.core.last_record(of_entry[0])? {

@@ -8,7 +8,7 @@ use quorate_machine::calendar::Month;
 use quorate_machine::{Fault, Position, Record, Window};
 
 use super::View;
-use super::transfers::partition_point;
+use super::times::partition_point;
 use crate::state::archive::archiver::{Retention, TRUNCATION_BYTES};
 use crate::state::archive::periods::Period;
 use crate::state::core::Core;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use quorate_machine::closes::{Close, DaySum, sum_key};
+use quorate_machine::closes::{DaySum, sum_key};
 use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::position::end_of;
@@ -228,15 +228,12 @@ impl Selection {
             match self.calendars.entry(found.map_or(0, |found| found.ledger)) {
                 Entry::Occupied(known) => *known.get(),
                 Entry::Vacant(new) => {
-                    let closes = core.closes(*new.key())?;
-                    // A later close has transfers that this log index lacks, and can have another zone.
-                    let is_earlier = |close: &&Close| close.index <= self.index;
-                    let own_zone = closes.all.first().filter(is_earlier).map(|_| closes.zone);
+                    let closes = core.closes(*new.key())?.until(self.index);
                     *new.insert(Calendar {
-                        zone: zone.or(own_zone).unwrap_or_default(),
+                        zone: zone.unwrap_or(closes.zone),
                         open: closes
                             .usable(zone)
-                            .rfind(is_earlier)
+                            .next_back()
                             .map_or(Day::FIRST, |close| close.before),
                     })
                 }

@@ -1,21 +1,18 @@
-//! Finds the candidates for lists that select transfers by kind, status, author, several accounts or
-//! inherited metadata.
+//! Finds the candidates of a list in an index.
 //!
-//! Each condition has a [`Source`] that contains all its transfers. As in a search, each part of a
-//! list comes from the source that leads furthest. The lists of classes lack the transfers from
-//! before their cluster version, so the journal stands in for them there.
+//! The lists of classes lack the transfers from before their cluster version, so the journal stands in for them there.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
-use std::sync::Arc;
 
 use quorate_machine::id::AccountNumber;
+use quorate_machine::kinds::Kind;
 use quorate_machine::notes::ByPosition;
 use quorate_machine::position::end_of;
-use quorate_machine::{Fault, Position, Record};
+use quorate_machine::{Fault, Position, Record, changed_pair_key, parse_changed_pair_key};
 
-use super::search::{OfLedger, Part, Query, Recorded};
-use super::{At, Order, View, Wanted, list_tables, overlaid};
+use super::Order;
+use super::reading::Reading;
+use super::search::{Part, Recorded, Stretch};
 use crate::state::archive::rows::{Found, after as after_entry};
 use crate::state::core::Core;
 use crate::state::db::Table;
@@ -23,8 +20,6 @@ use crate::state::db::classes::Class;
 use crate::state::db::journal::{Chunk, chunk_of};
 use crate::state::db::layout::{FIRST, next_position};
 
-/// Maximum number of accounts whose lists are merged. For more, reading the journal costs less.
-const MERGED_MAX: usize = 1000;
 /// Reading the list of an account costs about as much as comparing this many transfers of the journal.
 const TRANSFERS_PER_LIST: usize = 8;
 
@@ -32,13 +27,15 @@ const TRANSFERS_PER_LIST: usize = 8;
 #[derive(Clone, Debug)]
 pub enum Source {
     /// The transfers of these accounts.
-    Accounts(Arc<[AccountNumber]>),
-    /// The holds, captures, voids or refunds, by the name of their step.
-    Kind(&'static str),
+    Accounts(Vec<AccountNumber>),
+    /// The holds, captures, voids or refunds.
+    Kind(Kind),
     /// The remembered refusals.
     Refused,
     /// The open holds.
     Held,
+    /// The open holds of an account, the oldest first.
+    HeldBy(AccountNumber),
     /// The holds that have expired.
     Expired,
     /// The forced postings.
@@ -46,28 +43,28 @@ pub enum Source {
     /// The transfers of the entries in which this author has a record.
     Author(String),
     /// The accepted transfers with this pair of metadata.
-    Pair(String),
+    Pair {
+        pair: String,
+        /// Log index up to which another source must be used.
+        only_after: Option<u64>,
+    },
     /// The same, and all transfers that can inherit metadata.
     PairAndHeirs(String),
-    /// The accepted transfers that have or inherit a pair, the oldest first.
-    Listed(Arc<[Position]>),
+    /// These transfers, the oldest first.
+    Listed(Vec<Position>),
 }
 
-/// Describes the next part of a list.
-#[derive(Clone, Debug)]
-pub struct Stretch<'a> {
-    /// The caller needs only the transfers of this ledger.
-    pub ledger: Option<&'a str>,
-    /// The transfers that the caller needs.
-    pub recorded: Recorded,
-    /// Order of the list.
-    pub order: Order,
-    /// Log indexes of the entries that can contain the transfers.
-    pub entries: RangeInclusive<u64>,
-    /// The part begins after this position.
-    pub after: Option<Position>,
-    /// Maximum number of transfers.
-    pub limit: usize,
+impl Source {
+    /// Returns whether this source can give the part `stretch`.
+    pub fn covers(&self, stretch: &Stretch<'_>) -> bool {
+        match self {
+            Source::Pair {
+                only_after: Some(last),
+                ..
+            } => stretch.bounds()[0].index >= *last,
+            _ => true,
+        }
+    }
 }
 
 type Positions = Part<Position>;
@@ -83,10 +80,7 @@ impl Stretch<'_> {
 
     /// Returns the part with the first of `sorted`, which must be within the bounds.
     fn take(&self, sorted: impl DoubleEndedIterator<Item = Position>) -> Positions {
-        self.part(match self.order {
-            Order::Ascending => sorted.take(self.limit).collect(),
-            Order::Descending => sorted.rev().take(self.limit).collect(),
-        })
+        self.part(self.order.first(sorted, self.limit))
     }
 
     fn part(&self, rows: Vec<Position>) -> Positions {
@@ -99,111 +93,61 @@ impl Stretch<'_> {
     }
 }
 
-impl View {
-    /// Returns the next transfers that can be in all `sources`. The caller must compare them.
-    #[doc(hidden)]
-    pub fn candidates(&self, sources: &[Source], stretch: &Stretch<'_>) -> Result<At<Part>, Fault> {
-        let (index, mut best) = (self.index(), None::<Positions>);
-        for source in sources {
-            let found = self.core.part_of(source, stretch)?;
-            let leads_further =
-                |best: &Positions| (found.more > best.more) == (stretch.order == Order::Ascending);
-            if found.more.is_none() {
-                best = Some(found);
-                break;
-            } else if best.as_ref().is_none_or(leads_further) {
-                best = Some(found);
-            }
-        }
-        let Part {
-            rows,
-            more,
-            complete_ns,
-        } = best.map_or_else(|| self.core.in_journal(stretch), Ok)?;
-        let value = Part {
-            rows: self.rows(&rows)?,
-            more,
-            complete_ns,
-        };
-        Ok(At { index, value })
-    }
-
-    /// Returns the source for an account, if it exists.
-    #[doc(hidden)]
-    pub fn source_of_account(&self, id: &str) -> Result<Option<Source>, Fault> {
-        let number = self.core.account_number(id)?.value;
-        Ok(number.map(|number| Source::Accounts([number].into())))
-    }
-
-    /// Returns the source for the accounts whose ids start with `prefix`, unless they are too many.
-    #[doc(hidden)]
-    pub fn source_of_prefix(&self, prefix: &str) -> Result<Option<Source>, Fault> {
-        let wanted = Wanted {
-            ledger: None,
-            prefix,
-            ids: None,
-            after: None,
-            limit: MERGED_MAX + 1,
-        };
-        let mut listed = overlaid(&*self.core.read()?, wanted);
-        listed.extend(list_tables(&self.core, wanted)?);
-        let numbers = listed.values().map(|(number, _)| *number);
-        Ok((listed.len() <= MERGED_MAX).then(|| Source::Accounts(numbers.collect())))
-    }
-}
-
-impl Core {
-    fn part_of(&self, source: &Source, stretch: &Stretch<'_>) -> Result<Positions, Fault> {
-        let seed = self.read()?.seed;
-        let [from, to] = stretch.bounds();
+impl Reading<'_> {
+    /// Returns the next positions in `source`. They can include transfers that joined it after this state.
+    pub(super) fn part_of(
+        &self,
+        source: &Source,
+        stretch: &Stretch<'_>,
+    ) -> Result<Positions, Fault> {
+        let (core, [from, to]) = (self.core, stretch.bounds());
+        let Stretch {
+            order,
+            after,
+            limit,
+            ..
+        } = *stretch;
+        let seed = core.read()?.seed;
         let of_class = |class: Class<'_>| {
-            self.since_classes(stretch, || {
-                self.merge(Vec::new(), [class.list(seed)], stretch)
+            core.since_classes(stretch, || {
+                core.merge(Vec::new(), [class.list(seed)], stretch)
             })
         };
-        let with_pair =
-            |pair| self.positions_with(pair, stretch.order, stretch.after, stretch.limit);
         if let Source::Accounts(numbers) = source
-            && let Some(part) = self.of_busy_accounts(numbers, stretch)?
+            && let Some(part) = core.of_busy_accounts(numbers, stretch)?
         {
             return Ok(part);
         }
-        let has_pair_lists = self.read()?.searchable.is_some();
         match source {
-            Source::Pair(_) | Source::Listed(_) if !has_pair_lists => self.in_journal(stretch),
             Source::Accounts(numbers) if stretch.recorded == Recorded::Posted => {
-                self.merge(Vec::new(), numbers.iter().copied(), stretch)
+                core.merge(Vec::new(), numbers.iter().copied(), stretch)
             }
             Source::Accounts(numbers) => {
                 let lists = numbers
                     .iter()
                     .flat_map(|&number| [number, Class::Unposted(number).list(seed)]);
-                self.since_classes(stretch, || self.merge(Vec::new(), lists, stretch))
+                core.since_classes(stretch, || core.merge(Vec::new(), lists, stretch))
             }
-            Source::Kind(name) => of_class(Class::Kind(name)),
+            Source::Kind(kind) => of_class(Class::Kind(*kind)),
             Source::Refused => of_class(Class::Refused),
-            Source::Held => Ok(stretch.take(self.read()?.holds.open.range(from, to))),
-            Source::Expired => {
-                self.since_classes(stretch, || self.with_row(ByPosition::Expired, stretch))
+            Source::Held => Ok(stretch.part(self.lock()?.open_holds(from..to, order, limit)?)),
+            Source::HeldBy(number) => {
+                Ok(stretch.part(self.lock()?.open_holds_of(*number, after, limit)?))
             }
-            Source::Forced => self.with_row(ByPosition::Forced, stretch),
-            Source::Author(name) => self.since_classes(stretch, || {
-                self.in_entries(Class::Author(name).list(seed), stretch)
+            Source::Expired => {
+                core.since_classes(stretch, || core.with_row(ByPosition::Expired, stretch))
+            }
+            Source::Forced => core.with_row(ByPosition::Forced, stretch),
+            Source::Author(name) => core.since_classes(stretch, || {
+                core.in_entries(Class::Author(name).list(seed), stretch)
             }),
-            Source::Pair(pair) => Ok(stretch.part(with_pair(pair)?.value)),
+            Source::Pair { pair, .. } => self.with_pair(pair, stretch),
             Source::PairAndHeirs(pair) => {
-                let heirs = [
-                    Class::Kind("capture"),
-                    Class::Kind("void"),
-                    Class::Kind("refund"),
-                    Class::LaterPosting,
-                ];
-                self.since_classes(stretch, || {
-                    self.merge(
-                        with_pair(pair)?.value,
-                        heirs.map(|class| class.list(seed)),
-                        stretch,
-                    )
+                let steps = [Kind::Capture, Kind::Void, Kind::Refund].map(Class::Kind);
+                let heirs = steps.into_iter().chain([Class::LaterPosting]);
+                let lists = heirs.map(|class| class.list(seed));
+                core.since_classes(stretch, || {
+                    core.merge(self.with_pair(pair, stretch)?.rows, lists, stretch)
                 })
             }
             Source::Listed(all) => {
@@ -212,6 +156,20 @@ impl Core {
         }
     }
 
+    /// Returns the next transfers that may have `pair` in their metadata.
+    pub(super) fn with_pair(&self, pair: &str, stretch: &Stretch<'_>) -> Result<Positions, Fault> {
+        // Transfers that got the pair after they were posted are not in its transfer list.
+        let [from, to] = stretch.bounds().map(|at| changed_pair_key(pair, at));
+        let keys = self
+            .lock()?
+            .row_keys([&from, &to], stretch.order, stretch.limit)?;
+        let changed = keys.iter().filter_map(|key| parse_changed_pair_key(key));
+        let list = self.core.read()?.seed.list(pair);
+        self.core.merge(changed.collect(), [list], stretch)
+    }
+}
+
+impl Core {
     /// Returns the result of `newer` where the lists of classes exist, and the journal before that.
     fn since_classes(
         &self,
@@ -244,25 +202,6 @@ impl Core {
             part.more = part.more.max(Some(after_entry(last_old)));
         }
         Ok(part)
-    }
-
-    fn in_journal(&self, stretch: &Stretch<'_>) -> Result<Positions, Fault> {
-        let query = Query {
-            account: None,
-            metadata: "",
-            order: stretch.order,
-            entries: stretch.entries.clone(),
-        };
-        let ledger = OfLedger::new(self, stretch.ledger)?;
-        Ok(self
-            .recorded(
-                ledger,
-                stretch.recorded,
-                &query,
-                stretch.after,
-                stretch.limit,
-            )?
-            .value)
     }
 
     /// Returns the next transfers of many accounts from the journal, if they fill the part sooner than
@@ -334,10 +273,7 @@ impl Core {
         stretch: &Stretch<'_>,
     ) -> Result<Positions, Fault> {
         for list in lists {
-            found.extend(
-                self.positions_of(list, stretch.order, stretch.after, stretch.limit)?
-                    .value,
-            );
+            found.extend(self.positions_of(list, stretch.order, stretch.after, stretch.limit)?);
             // The stable sort merges the two runs in linear time.
             found.sort();
             found.dedup();
@@ -369,10 +305,8 @@ impl Core {
                 end_of(at.index)
             }
         });
-        let mut lasts = stretch.part(
-            self.positions_of(list, stretch.order, after, stretch.limit)?
-                .value,
-        );
+        let mut lasts =
+            stretch.part(self.positions_of(list, stretch.order, after, stretch.limit)?);
         let mut rows = Vec::new();
         for last in &lasts.rows {
             let entry = Stretch {

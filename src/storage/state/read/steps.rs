@@ -11,6 +11,7 @@ use quorate_machine::notes::{ByPosition, Note};
 use quorate_machine::store::parse_row;
 use quorate_machine::{Fault, Left, Position, Record, id, left_key};
 
+use super::reading::Reading;
 use super::{At, Order, TransferRow, View};
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
@@ -29,11 +30,10 @@ pub struct PaymentSteps {
     pub complete_ns: u64,
 }
 
-impl View {
+impl Reading<'_> {
     /// Returns the steps up to the log entry `last` of the payments that contain the accepted
     /// transfers `known`. Returns `None` if there are more than `max`. Fails if the period file of
     /// a step is missing, because only its id would show its transaction.
-    #[doc(hidden)]
     pub fn steps(
         &self,
         known: &[Position],
@@ -61,10 +61,10 @@ impl View {
                     walk.add(core.postings(&id)?);
                 }
                 if core.has_steps(step.at)? {
-                    let later = core.later_steps(step.at, None, max)?;
+                    let later = core.later_steps(step.at, max)?;
                     walk.add(later.iter().map(|later| later.at));
                     if !lists.is_some_and(|lists| lists.0.covers(step.at)) {
-                        complete_ns = self.steps_complete_ns()?;
+                        complete_ns = core.steps_complete_ns()?;
                     }
                 }
                 if walk.found.len() > max {
@@ -78,27 +78,17 @@ impl View {
         }))
     }
 
-    /// Returns the log time from which on all steps can be found, or 0 if all of them can.
-    #[doc(hidden)]
-    pub fn steps_complete_ns(&self) -> Result<u64, Fault> {
-        let live = self.core.read()?;
-        Ok(match live.step_lists {
-            Some(lists) => lists.0.complete_ns,
-            None if live.has_transfers() => self.core.applied.lock().time_ns + 1,
-            None => 0,
-        })
-    }
-
-    /// Returns the sum of the refunds of each transfer up to the log entry `last`, or `None` for a
-    /// transfer that moved no money. Until an upgrade has ended, later refunds count too.
-    #[doc(hidden)]
-    pub fn refunded(&self, rows: &[TransferRow], last: u64) -> Result<Vec<Option<u128>>, Fault> {
+    /// Returns the sum of the refunds of each transfer, or `None` for a transfer that moved no money.
+    pub fn refunded(&self, rows: &[TransferRow]) -> Result<Vec<Option<u128>>, Fault> {
         let may_have_refunds = self
             .core
             .may_have_rows(rows.iter().map(|row| row.position), left_key)?;
         let refunded = |row: &TransferRow| {
             if row.is_posted() && may_have_refunds {
-                return self.core.refunded(row, last).map(Some);
+                let left = self.lock()?.lasting_row(&left_key(row.position))?;
+                return Ok(Some(
+                    row.amount - Left::of(left.as_deref(), row.amount).amount,
+                ));
             }
             Ok(row.is_posted().then_some(0))
         };
@@ -106,7 +96,6 @@ impl View {
     }
 
     /// Returns the note of each transfer. It is empty for a transfer without terms.
-    #[doc(hidden)]
     pub fn notes(&self, rows: &[TransferRow]) -> Result<Vec<Note>, Fault> {
         let key = |at| ByPosition::Notes.key(at);
         if !self
@@ -122,6 +111,49 @@ impl View {
             note.map_or_else(|| Ok(Note::default()), |note| parse_row(&note))
         };
         rows.iter().map(note).collect()
+    }
+}
+
+impl View {
+    /// Returns how much was left to refund of a payment of `paid` minor units when the state refused the refund `id`. The state has only
+    /// the present remainder, so the later refunds are added to it. Returns `None` if they are not among the next `limit` transfers of an
+    /// account.
+    #[doc(hidden)]
+    pub fn left_at_refusal(
+        &self,
+        id: &str,
+        paid: u128,
+        limit: usize,
+    ) -> Result<Option<u128>, Fault> {
+        let step_of = |row: &TransferRow| row.step.as_ref().and_then(|step| step.step.of());
+        let Some(refused) = self.transfer(id)?.value else {
+            return Ok(None);
+        };
+        let Some(payment) = step_of(&refused) else {
+            return Ok(None);
+        };
+        let At { index, value: left } = {
+            let live = self.core.read()?;
+            let row = self.core.auxiliary_row(&live, &left_key(payment))?;
+            let hold = self.core.paged_hold(&live, payment)?;
+            live.at(hold.map_or(Left::of(row.as_deref(), paid).amount, |hold| hold.amount))
+        };
+        if left == paid {
+            return Ok(Some(paid));
+        }
+        // The payer usually has fewer transfers than the payee.
+        for account in [&refused.credit_account, &refused.debit_account] {
+            let later =
+                self.transfers_of(account, Order::Ascending, Some(refused.position), limit)?;
+            if let Some(later) = later.value.filter(|later| later.len() < limit) {
+                let is_refund = |row: &&TransferRow| {
+                    row.position.index <= index && step_of(row) == Some(payment)
+                };
+                let refunds = later.iter().filter(is_refund).map(|row| row.amount);
+                return Ok(Some(left + refunds.sum::<u128>()));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -165,7 +197,6 @@ struct Relations {
 pub(super) struct LaterStep {
     pub at: Position,
     pub is_linked: bool,
-    amount: u128,
 }
 
 fn earlier_transfer(record: &Record<'_>) -> Option<Position> {
@@ -176,6 +207,16 @@ fn earlier_transfer(record: &Record<'_>) -> Option<Position> {
 }
 
 impl Core {
+    /// Returns the log time from which on all steps can be found, or 0 if all of them can.
+    pub(super) fn steps_complete_ns(&self) -> Result<u64, Fault> {
+        let live = self.read()?;
+        Ok(match live.step_lists {
+            Some(lists) => lists.0.complete_ns,
+            None if live.has_transfers() => self.applied.lock().time_ns + 1,
+            None => 0,
+        })
+    }
+
     fn relations(&self, positions: &[Position]) -> Result<Vec<Relations>, Fault> {
         let mut relations = Vec::with_capacity(positions.len());
         self.records(positions, &mut |at, _, found| {
@@ -200,33 +241,26 @@ impl Core {
     /// Returns the positions of the postings of an accepted transaction.
     fn postings(&self, id: &str) -> Result<Vec<Position>, Fault> {
         let (mut positions, mut next) = (Vec::new(), id.to_owned());
-        while let Some(at) = self.transfer_position(&next)?.value {
+        while let Some(at) = self.transfer_position(&next)? {
             positions.push(at);
             next = id::posting(id, positions.len() + 1);
         }
         Ok(positions)
     }
 
-    /// Returns up to `limit` steps that refer to the transfer at `of`, beginning after `after`.
-    pub(super) fn later_steps(
-        &self,
-        of: Position,
-        after: Option<Position>,
-        limit: usize,
-    ) -> Result<Vec<LaterStep>, Fault> {
+    /// Returns up to `limit` steps that refer to the transfer at `of`.
+    pub(super) fn later_steps(&self, of: Position, limit: usize) -> Result<Vec<LaterStep>, Fault> {
         // The end of a hold is read first, so that the list has all steps before it.
         let (list, hold) = {
             let live = self.read()?;
             (live.seed.step_list(of), self.paged_hold(&live, of)?)
         };
-        let mut positions = self.positions_of(list, Order::Ascending, after, limit)?;
+        let mut positions = self.positions_of(list, Order::Ascending, None, limit)?;
         let last = hold.and_then(|hold| hold.last_step());
-        positions
-            .value
-            .extend(last.filter(|last| Some(*last) > after));
-        positions.value.truncate(limit);
+        positions.extend(last);
+        positions.truncate(limit);
         let mut steps = Vec::new();
-        self.records(&positions.value, &mut |at, _, found| {
+        self.records(&positions, &mut |at, _, found| {
             let record = match &found {
                 Found::Whole(record) => *record,
                 Found::Archived(past, _) => past.record(),
@@ -236,7 +270,6 @@ impl Core {
                 steps.extend(record.transfer().map(|step| LaterStep {
                     at,
                     is_linked: step.linked,
-                    amount: step.amount,
                 }));
             }
             Ok(())
@@ -251,12 +284,6 @@ impl Core {
             Some(hold) => !hold.is_whole(),
             None => self.auxiliary_row(&live, &left_key(at))?.is_some(),
         })
-    }
-
-    /// Returns the auxiliary row with the remainder of the posted transfer at `at`.
-    fn remainder_row(&self, at: Position) -> Result<At<Option<Vec<u8>>>, Fault> {
-        let live = self.read()?;
-        Ok(live.at(self.auxiliary_row(&live, &left_key(at))?))
     }
 
     /// Returns false if one seek shows that no transfer at `positions` has an auxiliary row with this `key`. A list of
@@ -274,22 +301,5 @@ impl Core {
         let [from, to] = [first, next_position(last)].map(key);
         let found = self.auxiliary_rows(&*self.read()?, &from, &to, 1)?;
         Ok(!found.is_empty())
-    }
-
-    /// Returns the sum of the refunds of `payment` up to the log entry `last`. The state has only
-    /// the present remainder, so the later refunds are taken out.
-    fn refunded(&self, payment: &TransferRow, last: u64) -> Result<u128, Fault> {
-        let At { index, value } = self.remainder_row(payment.position)?;
-        let refunded = payment.amount - Left::of(value.as_deref(), payment.amount).amount;
-        if refunded == 0 || index <= last {
-            return Ok(refunded);
-        }
-        let end = Position {
-            index: last,
-            record: u32::MAX,
-        };
-        let later = self.later_steps(payment.position, Some(end), usize::MAX)?;
-        let counted = later.iter().filter(|step| step.at.index <= index);
-        Ok(refunded - counted.map(|step| step.amount).sum::<u128>())
     }
 }

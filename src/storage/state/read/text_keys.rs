@@ -112,7 +112,9 @@ impl View {
             keys.extend(text_key(key.to_vec()));
             true
         })?;
-        let value = value.map(|LeaseRow { ttl, left, .. }| LeaseRow { ttl, left, keys });
+        let value = value
+            .value
+            .map(|LeaseRow { ttl, left, .. }| LeaseRow { ttl, left, keys });
         Ok(At { index, value })
     }
 }

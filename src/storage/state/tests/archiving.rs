@@ -150,7 +150,8 @@ fn credit_limits_and_sweeps_survive_archiving_and_a_restart() {
     }
     assert!(!limits.is_empty());
     for (number, limit) in limits {
-        let account = view.account_with_credit(&memory.account_id(number).unwrap());
+        let id = memory.account_id(number).unwrap();
+        let account = view.read(None, |reading| reading.account(&id));
         assert_eq!(account.unwrap().value.unwrap().credit_limit, Some(limit));
     }
 }

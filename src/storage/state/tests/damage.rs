@@ -145,7 +145,7 @@ fn a_list_that_two_index_flushes_grouped_differently_is_counted_once() {
     let (_dir, root) = made(40);
     let state = open(&root, tuning(false), None);
     let core = state.core();
-    let all = |order| core.positions_of(1, order, None, 1000).unwrap().value;
+    let all = |order| core.positions_of(1, order, None, 1000).unwrap();
     let (rising, falling) = (all(Order::Ascending), all(Order::Descending));
     let indexed: Vec<Position> = rising.iter().copied().filter(|at| at.index < 40).collect();
     assert!(indexed.len() > 30);
@@ -167,7 +167,7 @@ fn a_list_that_two_index_flushes_grouped_differently_is_counted_once() {
         for order in [Order::Ascending, Order::Descending] {
             let (mut paged, mut after) = (Vec::new(), None);
             loop {
-                let page = core.positions_of(1, order, after, limit).unwrap().value;
+                let page = core.positions_of(1, order, after, limit).unwrap();
                 let Some(last) = page.last() else { break };
                 after = Some(*last);
                 paged.extend(page);

@@ -264,7 +264,10 @@ fn earlier_transfers_come_in_the_order_of_their_ids_and_share_chunks() {
     let mut wanted = vec!["hold7", "missing"];
     wanted.extend((0..COUNT).map(|place| &*all[place * 67 % COUNT]));
     let (view, before) = (twins.state.view(), twins.journal_reads());
-    let found = view.earlier_transfers(&wanted).unwrap();
+    let found = view
+        .read(None, |reading| reading.earlier_transfers(&wanted))
+        .unwrap()
+        .value;
     assert!(twins.journal_reads() - before <= twins.state.stats().journal_bytes);
     let singly = wanted.iter().map(|id| {
         let mut row = view.transfer(id).unwrap().value?;

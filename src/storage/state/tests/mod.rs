@@ -32,6 +32,7 @@ mod key_history;
 mod keys;
 mod pacing;
 mod pages;
+mod readings;
 mod reads;
 mod sources;
 mod steps;

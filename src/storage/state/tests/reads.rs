@@ -527,14 +527,12 @@ fn a_hot_account_and_hot_metadata_are_listed_by_scanning() {
             let from = after.map_or(0, |_| 101);
             let found = core
                 .positions_of(list, Order::Ascending, after, 300)
-                .unwrap()
-                .value;
+                .unwrap();
             assert_eq!(found, wanted[from..from + 300]);
         }
         let found = core
             .positions_of(list, Order::Descending, Some(wanted[500]), 300)
-            .unwrap()
-            .value;
+            .unwrap();
         assert!(found.iter().eq(wanted[200..500].iter().rev()));
     }
 }

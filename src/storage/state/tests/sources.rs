@@ -1,100 +1,123 @@
 //! The sources of lists and the authors of transfers, against the whole journal of a memory.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use quorate_machine::{Ending, Memory, Position, Record};
+use quorate_machine::kinds::{self, Status};
+use quorate_machine::{Fault, Memory, Position, Record};
 
 use super::archiving::{archive_all, small};
 use super::workload::Workload;
 use super::{open, unsynced_dir};
 use crate::Kind;
-use crate::state::{Order, Recorded, Source, Standing, State, Stretch, TransferRow, View};
+use crate::state::{
+    AccountQuery, Listed, Order, Reading, Standing, State, TransferQuery, TransferRow, View,
+};
 
-/// Checks that `source` has the rows of `all` that `belongs` accepts, once each and in order.
-fn check(view: &View, all: &[TransferRow], source: Source, belongs: impl Fn(&TransferRow) -> bool) {
-    let positions = |rows: &[TransferRow]| {
-        Vec::from_iter(
-            rows.iter()
-                .filter(|row| belongs(row))
-                .map(|row| row.position),
-        )
-    };
-    let (mut wanted, sources) = (positions(all), [source]);
-    assert!(!wanted.is_empty(), "{sources:?}");
+/// Checks that a list with one `condition` has the rows of `all` that `belongs` accepts, once each and in order.
+fn check(
+    reading: &Reading<'_>,
+    all: &[TransferRow],
+    condition: impl Fn(&mut TransferQuery),
+    belongs: impl Fn(&TransferRow) -> bool,
+) {
+    let mut wanted = Vec::from_iter(
+        all.iter()
+            .filter(|row| belongs(row))
+            .map(|row| row.position),
+    );
     for order in [Order::Ascending, Order::Descending] {
+        let mut query = TransferQuery {
+            listed: Listed::Transactions,
+            order,
+            ..TransferQuery::default()
+        };
+        condition(&mut query);
+        assert!(!wanted.is_empty(), "{query:?}");
         for limit in [2, 50] {
-            let mut stretch = Stretch {
-                ledger: None,
-                recorded: Recorded::All,
-                order,
-                entries: 0..=u64::MAX,
-                after: None,
-                limit,
-            };
+            let mut scan = reading
+                .scan(query.clone(), reading.index(), Arc::new(|_| true))
+                .unwrap();
             let mut found = Vec::new();
             loop {
-                let part = view.candidates(&sources, &stretch).unwrap().value;
-                found.extend(positions(&part.rows));
-                stretch.after = part.more;
+                let part = scan.next(reading, limit).unwrap();
+                found.extend(part.rows.iter().map(|row| row.position));
                 if part.more.is_none() {
                     break;
                 }
             }
-            assert_eq!(found, wanted, "{sources:?} {stretch:?}");
+            assert_eq!(found, wanted, "{query:?} {limit}");
         }
         wanted.reverse();
     }
 }
 
-fn check_all(view: &View, authors: &BTreeMap<Position, Option<String>>) {
-    let positions = Vec::from_iter(authors.keys().copied());
-    assert!(
-        view.authors(&positions)
-            .unwrap()
-            .iter()
-            .eq(authors.values())
-    );
-    let all = view.transfers_at(&positions).unwrap();
-    let ending = |row: &TransferRow| Some(row.step.as_ref()?.left?.ended);
-    for kind in ["hold", "refund"] {
-        check(view, &all, Source::Kind(kind), |row| {
-            row.step.as_ref().and_then(|step| step.step.name()) == Some(kind)
-        });
+fn check_lists(
+    reading: &Reading<'_>,
+    authors: &BTreeMap<Position, Option<String>>,
+) -> Result<(), Fault> {
+    let all = reading.transfers_at(&Vec::from_iter(authors.keys().copied()))?;
+    assert!(reading.authors(&all)?.iter().eq(authors.values()));
+    for kind in [kinds::Kind::Hold, kinds::Kind::Refund] {
+        check(
+            reading,
+            &all,
+            |of| of.kind = Some(kind),
+            |row| row.kind() == kind,
+        );
     }
-    check(view, &all, Source::Refused, |row| row.refusal != 0);
-    check(view, &all, Source::Held, |row| ending(row) == Some(None));
-    check(view, &all, Source::Expired, |row| {
-        ending(row) == Some(Some(Ending::Expired))
-    });
-    check(view, &all, Source::Author("ann".to_owned()), |row| {
-        authors[&row.position].as_deref() == Some("ann")
-    });
+    for status in [Status::Refused, Status::Held, Status::Expired] {
+        check(
+            reading,
+            &all,
+            |of| of.status = Some(status),
+            |row| row.status() == status,
+        );
+    }
+    check(
+        reading,
+        &all,
+        |of| of.author = Some("ann".into()),
+        |row| authors[&row.position].as_deref() == Some("ann"),
+    );
     for prefix in ["account:0", "account:"] {
         check(
-            view,
+            reading,
             &all,
-            view.source_of_prefix(prefix).unwrap().unwrap(),
+            |of| of.prefix = Some(prefix.into()),
             |row| row.debit_account.starts_with(prefix) || row.credit_account.starts_with(prefix),
         );
     }
+    Ok(())
+}
 
-    let accounts = view.core.read().unwrap().account_count();
+fn check_all(view: &View, authors: &BTreeMap<Position, Option<String>>) {
+    view.read(None, |reading| check_lists(reading, authors))
+        .unwrap();
+    let core = &view.core;
+    let count = core.read().unwrap().account_count();
     let account = |number| {
-        view.core
-            .read()
+        core.read()
             .unwrap()
             .accounts
-            .get(&view.core.db, number)
+            .get(&core.db, number)
             .unwrap()
             .unwrap()
     };
-    let negative = view.accounts_in(Standing::Negative, 0, 1000).unwrap().value;
-    assert!(
-        negative
-            .iter()
-            .map(|(number, _)| *number)
-            .eq((1..=accounts).filter(|number| account(*number).is_below_zero()))
-    );
+    let wanted = (1..=count).filter(|number| account(*number).is_below_zero());
+    let query = AccountQuery {
+        standing: Some(Standing::Negative),
+        ..AccountQuery::default()
+    };
+    let found = view.read(None, |reading| {
+        reading.with_sums(reading.accounts(&query, None, 1000)?.rows)
+    });
+    let ids = found
+        .unwrap()
+        .value
+        .into_iter()
+        .map(|account| account.row.id);
+    assert!(ids.eq(wanted.map(|number| core.fixed(number).unwrap().id)));
 }
 
 #[test]

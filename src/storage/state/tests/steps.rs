@@ -44,21 +44,27 @@ pub(super) fn check(view: &View, memory: &Memory) {
         }
         let rows = view.transfers_at(payment).unwrap();
         for last in [middle, view.index()] {
+            let found = view
+                .read(Some(last), |reading| reading.refunded(&rows))
+                .unwrap();
             let wanted = rows.iter().map(|row| {
-                let own = refunds.iter().filter(|(of, at, _)| {
-                    *of == row.position && (at.index <= last || !is_listed(*at))
-                });
+                let own = refunds
+                    .iter()
+                    .filter(|(of, at, _)| *of == row.position && at.index <= found.index);
                 row.is_posted()
                     .then(|| own.map(|(.., amount)| amount).sum())
             });
             let wanted: Vec<Option<u128>> = wanted.collect();
-            assert_eq!(view.refunded(&rows, last).unwrap(), wanted);
+            assert_eq!(found.value, wanted);
         }
     }
 }
 
 fn steps(view: &View, known: Position) -> PaymentSteps {
-    view.steps(&[known], u64::MAX, 100).unwrap().unwrap()
+    view.read(None, |reading| reading.steps(&[known], u64::MAX, 100))
+        .unwrap()
+        .value
+        .unwrap()
 }
 
 /// Applies one entry. Returns the position of its first record.
@@ -114,7 +120,10 @@ fn steps_without_postings_survive_an_index_flush_and_archiving() {
     drop(state);
     std::fs::remove_dir_all(dir.path().join("periods")).unwrap();
     let state = open(&dir.path().join("state"), tuning(true), None);
-    let fault = state.view().steps(&[of], u64::MAX, 9).unwrap_err();
+    let fault = state
+        .view()
+        .read(None, |reading| reading.steps(&[of], u64::MAX, 9))
+        .unwrap_err();
     assert!(matches!(fault.kind(), FaultKind::Archived(_)), "{fault:?}");
 }
 
@@ -157,7 +166,12 @@ fn other_transfers_of_the_accounts_add_no_work() {
         let capture = post(&state, "capture", Step::Capture { of, keep: false }, 0);
         state.seal().unwrap();
         let view = state.view();
-        assert_eq!(view.steps(&[of], u64::MAX, 1).unwrap(), None);
+        assert_eq!(
+            view.read(None, |reading| reading.steps(&[of], u64::MAX, 1))
+                .unwrap()
+                .value,
+            None
+        );
         let before = view.core.counters.read_cost.get();
         assert_eq!(steps(&view, of).positions, [of, capture]);
         view.core.counters.read_cost.get() - before

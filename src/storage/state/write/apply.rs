@@ -16,11 +16,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorate_machine::hold_state::{Hold, HoldChange, Referred, Sequel, timer_key};
+use quorate_machine::hold_state::{Hold, HoldChange, Referred, Sequel, pending_row, timer_key};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
-use quorate_machine::store::{ByteKeyVisitor, text_keys};
+use quorate_machine::store::{ByteKeyVisitor, parse_mark, text_keys};
 use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
     Account, AuxiliaryRow, Balance, COUNTER_KEY, Fault, KeyRange, KeyRecord, KvMeta, Ledger, Left,
@@ -41,6 +41,7 @@ use crate::state::db::{DbBatch, Table, meta, wait_for_disk};
 use crate::state::handle::State;
 use crate::state::memory::cache::Held;
 use crate::state::memory::live::{Live, Overlay, Reach};
+use crate::state::memory::old_values::OpenHold;
 use crate::state::options::MARK_BYTES;
 use crate::{Kind, LogEntry};
 
@@ -444,6 +445,16 @@ fn put_journal(batch: &mut DbBatch<'_>, overlay: &Overlay) -> u64 {
     bytes
 }
 
+/// Returns whether readers need the old values of the auxiliary rows that `record` writes. Notes and the sums of a close
+/// are written once, and leases are read under one lock.
+fn has_rows_for_readers(record: &Record<'_>) -> bool {
+    match record {
+        Record::Changed(_) | Record::CreditLimit(_) | Record::Step(_) => true,
+        Record::LedgerRow(key, _) => parse_mark(key).is_some(),
+        _ => false,
+    }
+}
+
 /// The reversal of one change to an auxiliary row, a hold or pending sums.
 enum Undo {
     Row(RowWrite),
@@ -528,38 +539,58 @@ impl<'a> Applier<'a> {
 
     /// Makes the changes of the `record` at `at` to holds and auxiliary rows.
     fn change_rows(&mut self, record: &Record<'_>, at: Position) -> Result<(), Fault> {
-        let writes = match record.hold_change(at) {
-            Some(change) if self.live.holds.is_paged(at) => {
-                self.change_hold(&change, at)?;
-                record.other_row_writes(at)
+        if let Some(change) = record.hold_change(at) {
+            self.change_hold(&change, at)?;
+        }
+        let keeps_old = has_rows_for_readers(record);
+        for write in record.other_row_writes(at) {
+            let old = self.live.write_row(&self.core.db, write)?;
+            if keeps_old {
+                let bytes = old.key.len() + old.value.as_deref().map_or(0, <[u8]>::len);
+                let (key, value) = (old.key.clone(), old.value.clone());
+                self.live.old.rows.push(at.index, key, value, bytes);
             }
-            Some(_) | None => record.row_writes(at),
-        };
-        self.write_rows(writes, at)
-    }
-
-    fn write_rows(&mut self, writes: Vec<RowWrite>, at: Position) -> Result<(), Fault> {
-        for write in writes {
-            let undo = self.live.write_row(&self.core.db, write)?;
-            self.note_undo(at, Undo::Row(undo));
+            self.note_undo(at, Undo::Row(old));
         }
         Ok(())
     }
 
-    /// Makes the `change` of the record at `at` in memory. The next index flush writes it.
+    fn write_row(&mut self, write: RowWrite, at: Position) -> Result<(), Fault> {
+        let undo = self.live.write_row(&self.core.db, write)?;
+        self.note_undo(at, Undo::Row(undo));
+        Ok(())
+    }
+
+    /// Makes the `change` of the record at `at`. Once holds have pages, it stays in memory until the next index flush.
     fn change_hold(&mut self, change: &HoldChange, at: Position) -> Result<(), Fault> {
-        if self.live.holds.is_paged(change.hold.at) {
-            let before = self.live.write_hold(change.hold);
-            self.note_undo(at, Undo::Hold(change.hold, before));
-        } else {
-            self.write_rows(change.hold.row_writes(), at)?;
+        let hold = change.hold;
+        let pending = |side: usize| self.core.pending(self.live, hold.accounts[side]);
+        let before = [pending(0)?, pending(1)?];
+        if !hold.is_whole() {
+            // The record lacks the earlier remainder, but the pending debits have fallen by as much as the remainder.
+            let released = before[0].debits.saturating_sub(change.pending[0].debits);
+            let old = OpenHold {
+                accounts: hold.accounts,
+                amount: hold.amount + released,
+            };
+            self.live.old.holds.push(at.index, hold.at, old, 0);
         }
-        for (account, sums) in change.sums() {
-            if self.may_undo.get() {
-                let before = self.core.pending(self.live, account)?;
-                self.note_undo(at, Undo::Pending(account, before));
+        if self.live.holds.is_paged(hold.at) {
+            let recent = self.live.write_hold(hold);
+            self.note_undo(at, Undo::Hold(hold, recent));
+        } else {
+            for write in hold.row_writes() {
+                self.write_row(write, at)?;
             }
-            self.live.write_pending(account, sums);
+        }
+        for ((account, sums), before) in change.sums().zip(before) {
+            self.live.old.pending.push(at.index, account, before, 0);
+            if self.live.holds.is_paged(at) {
+                self.note_undo(at, Undo::Pending(account, before));
+                self.live.write_pending(account, sums);
+            } else {
+                self.write_row(pending_row(account, sums), at)?;
+            }
         }
         Ok(())
     }

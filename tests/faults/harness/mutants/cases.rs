@@ -56,6 +56,8 @@ pub(super) const INVARIANT: &str = "invariant";
 pub(super) const IMPOSSIBLE: &[Mutant] = &[Mutant::LeaderRestored];
 
 const RECOVERY: By = By::Sim(Some("recovery"), 4000);
+const READINGS: By =
+    By::Test("storage::state::tests::readings::later_entries_change_no_list_of_an_earlier_state");
 const MARKET: By = By::Run("market", "kill", 8);
 const MARKET_MODEL: By = By::Test("machine::payments::deals_have_the_effects_of_the_model");
 
@@ -388,6 +390,8 @@ pub(super) const CASES: &[Case] = &[
         By::Sim(Some("idle-hung-disk"), 5),
         &[INVARIANT],
     ),
+    case(Mutant::LaterValueShown, READINGS, &[FAILED]),
+    case(Mutant::LaterSelection, READINGS, &[FAILED]),
     case(Mutant::SnapshotIsStall, RECOVERY, &["available"]),
     case(Mutant::StalledVoterCounts, RECOVERY, &["available"]),
     case(Mutant::LagIgnored, RECOVERY, &["truthful", "stable"]),
@@ -396,7 +400,11 @@ pub(super) const CASES: &[Case] = &[
         RECOVERY,
         &["available", "truthful"],
     ),
-    case(Mutant::FixedDiskLimit, RECOVERY, &["available"]),
+    case(
+        Mutant::FixedDiskLimit,
+        By::Sim(Some("disk-recovery"), 1000),
+        &["available"],
+    ),
     case(Mutant::NoTrial, RECOVERY, &["available"]),
     case(
         Mutant::NoBackoff,

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
 use quorate_machine::{Fault, Position};
-use quorate_storage::state::View;
+
+use super::View;
 
 /// Maximum number of ledgers whose closes are read to find the beginning of a list.
 const LEDGERS_MAX: usize = 100;
@@ -20,20 +21,23 @@ pub struct Calendar {
 }
 
 /// The calendars of the ledgers that a list has met.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Calendars {
     /// The time zone of the request. `None` stands for that of each ledger.
     zone: Option<Zone>,
     /// The first day of the list.
     from: Option<Day>,
+    /// Log index after which no close counts.
+    last: u64,
     known: BTreeMap<String, Calendar>,
 }
 
 impl Calendars {
-    pub fn new(zone: Option<Zone>, from: Option<Day>) -> Calendars {
+    pub fn new(zone: Option<Zone>, from: Option<Day>, last: u64) -> Calendars {
         Calendars {
             zone,
             from,
+            last,
             known: BTreeMap::new(),
         }
     }
@@ -44,7 +48,7 @@ impl Calendars {
         if let Some(known) = self.known.get(ledger) {
             return Ok(*known);
         }
-        let closes = view.closes(ledger)?;
+        let closes = view.closes(ledger)?.map(|closes| closes.until(self.last));
         let close = closes
             .iter()
             .flat_map(|closes| closes.usable(self.zone))

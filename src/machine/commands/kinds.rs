@@ -1,0 +1,108 @@
+//! The kind and the status of a transfer, with the names that clients see.
+
+use serde::Serialize;
+
+use super::{Ending, Step};
+
+/// What a transfer does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    /// Moves money, and refers to no earlier transfer.
+    Transfer,
+    /// Reserves money.
+    Hold,
+    /// Moves held money.
+    Capture,
+    /// Releases held money.
+    Void,
+    /// Moves money back.
+    Refund,
+}
+
+impl Kind {
+    /// All kinds, in the order of the variants.
+    pub const ALL: [Kind; 5] = [
+        Kind::Transfer,
+        Kind::Hold,
+        Kind::Capture,
+        Kind::Void,
+        Kind::Refund,
+    ];
+    /// Their names. These are hashed into stored keys, and must never change.
+    pub const NAMES: &[&str; 5] = &["transfer", "hold", "capture", "void", "refund"];
+
+    /// Returns the kind of a transfer with this `step`.
+    #[inline]
+    pub fn of(step: &Step) -> Kind {
+        match step {
+            Step::Transfer | Step::Sweep => Kind::Transfer,
+            Step::Hold { .. } | Step::SweepHold { .. } => Kind::Hold,
+            Step::Capture { .. } => Kind::Capture,
+            Step::Void { .. } => Kind::Void,
+            Step::Refund { .. } => Kind::Refund,
+        }
+    }
+
+    /// Returns the kind with this name.
+    pub fn named(name: &str) -> Option<Kind> {
+        Kind::ALL.into_iter().find(|kind| kind.name() == name)
+    }
+
+    /// Returns the name of the kind.
+    #[inline]
+    pub const fn name(self) -> &'static str {
+        Kind::NAMES[self as usize]
+    }
+}
+
+/// What has become of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    /// It has moved money.
+    Posted,
+    /// It is an open hold.
+    Held,
+    /// It is a hold that a capture has ended.
+    Captured,
+    /// It is a void, or a hold that one has ended.
+    Voided,
+    /// It is a hold that has ended by itself.
+    Expired,
+    /// It was refused, and its id stays refused.
+    Refused,
+}
+
+impl Status {
+    /// All statuses, in the order of the variants.
+    pub const ALL: [Status; 6] = [
+        Status::Posted,
+        Status::Held,
+        Status::Captured,
+        Status::Voided,
+        Status::Expired,
+        Status::Refused,
+    ];
+    /// Their names.
+    pub const NAMES: &[&str; 6] = &["posted", "held", "captured", "voided", "expired", "refused"];
+
+    /// Returns the status with this name.
+    pub fn named(name: &str) -> Option<Status> {
+        Status::ALL.into_iter().find(|status| status.name() == name)
+    }
+
+    /// Returns the name of the status.
+    pub fn name(self) -> &'static str {
+        Status::NAMES[self as usize]
+    }
+}
+
+impl From<Ending> for Status {
+    fn from(ending: Ending) -> Status {
+        match ending {
+            Ending::Captured => Status::Captured,
+            Ending::Voided => Status::Voided,
+            Ending::Expired => Status::Expired,
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! The ledger at one log index, while later entries are applied.
+//!
+//! Records never change, so a comparison of their positions suffices. All that entries overwrite is read through
+//! [`Locked`], which prefers the [old values](crate::state::memory::old_values) to the present ones.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::RwLockReadGuard;
+
+use quorate_machine::id::AccountNumber;
+use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::row_write::RowKey;
+use quorate_machine::store::mark_key;
+use quorate_machine::{Balance, Fault, Left, Position};
+
+use super::{At, Order, View};
+use crate::state::core::Core;
+use crate::state::db::layout::{FIRST, LAST, next_position};
+use crate::state::memory::live::Live;
+use crate::state::memory::old_values::{Forgotten, Versions};
+
+/// Number of attempts of one read. An attempt on the present state fails only if writes replace all old values meanwhile.
+const ATTEMPTS: usize = 8;
+
+/// The ledger after one log entry. Each method shows that state or fails, and may wait for the disk.
+pub struct Reading<'a> {
+    pub(super) view: &'a View,
+    pub(super) core: &'a Core,
+    pub(super) index: u64,
+    /// Set once a method has needed a value that this node has forgotten.
+    is_overtaken: Cell<bool>,
+}
+
+impl View {
+    /// Calls `read` with the ledger after the applied entry at `index`, by default the last one. If `read` needs a value that
+    /// this node has forgotten, it is called again with the present state. The result names the state of the last call.
+    #[doc(hidden)]
+    pub fn read<T, E: From<Fault>>(
+        &self,
+        mut index: Option<u64>,
+        mut read: impl FnMut(&Reading<'_>) -> Result<T, E>,
+    ) -> Result<At<T>, E> {
+        for _ in 0..ATTEMPTS {
+            // The lock waits for an entry that is being applied, so that a short read rarely needs old values.
+            let applied = self.core.read()?.index;
+            let index = index.take().map_or(applied, |index| index.min(applied));
+            let reading = Reading {
+                view: self,
+                core: &self.core,
+                index,
+                is_overtaken: Cell::new(false),
+            };
+            let result = read(&reading);
+            if !reading.is_overtaken.get() {
+                return result.map(|value| At { index, value });
+            }
+        }
+        Err(Fault::overtaken().into())
+    }
+}
+
+impl Reading<'_> {
+    /// Returns the log index of the state.
+    pub fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Keeps entries from being applied. The caller must drop the result before it calls another method.
+    pub(super) fn lock(&self) -> Result<Locked<'_>, Fault> {
+        let live = self.core.read()?;
+        Ok(Locked {
+            reading: self,
+            live,
+        })
+    }
+
+    /// Gives this state up, so that the read begins again with the present one.
+    pub(super) fn give_up(&self) -> Fault {
+        self.is_overtaken.set(true);
+        Fault::overtaken()
+    }
+}
+
+/// The values that entries overwrite, at the log index of a reading.
+pub(super) struct Locked<'a> {
+    reading: &'a Reading<'a>,
+    live: RwLockReadGuard<'a, Live>,
+}
+
+impl Locked<'_> {
+    /// Returns the present state, for what never changes or has its own way back.
+    pub fn present(&self) -> &Live {
+        &self.live
+    }
+
+    /// Returns the value of a key if a later entry has overwritten it.
+    fn old<K: Ord + Clone, V: Clone>(
+        &self,
+        versions: &Versions<K, V>,
+        key: impl FnOnce() -> K,
+    ) -> Result<Option<V>, Fault> {
+        if self.live.index == self.reading.index || mutants::on(Mutant::LaterValueShown) {
+            return Ok(None);
+        }
+        let old = versions.get(self.reading.index, &key());
+        old.map_err(|Forgotten| self.reading.give_up())
+    }
+
+    /// Returns the first `limit` keys of a set. `present` are its first members now, and `is_member` tells by an old value.
+    /// The result can also have keys that became members later.
+    fn members<K: Ord + Clone, V: Clone>(
+        &self,
+        versions: &Versions<K, V>,
+        (keys, order, limit): (Range<K>, Order, usize),
+        present: impl IntoIterator<Item = K>,
+        is_member: impl Fn(&V) -> bool,
+    ) -> Result<Vec<K>, Fault> {
+        let is_reversed = order == Order::Descending;
+        let changed = versions.changed(self.reading.index, keys, is_reversed, limit, is_member);
+        let mut all = changed.map_err(|Forgotten| self.reading.give_up())?;
+        if mutants::on(Mutant::LaterSelection) {
+            all.clear();
+        }
+        all.append(&mut BTreeSet::from_iter(present));
+        Ok(order.first(all.into_iter(), limit))
+    }
+
+    /// Returns an auxiliary row that is never removed. Its absence needs no old value.
+    pub fn lasting_row(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        let Some(present) = self.reading.core.auxiliary_row(&self.live, key)? else {
+            return Ok(None);
+        };
+        Ok(match self.old(&self.live.old.rows, || RowKey::new(key))? {
+            Some(old) => old.map(|value| value.to_vec()),
+            None => Some(present),
+        })
+    }
+
+    /// Returns the auxiliary row that gives an account this `mark`.
+    pub fn mark(&self, mark: u8, account: AccountNumber) -> Result<Option<Vec<u8>>, Fault> {
+        let key = || mark_key(mark, account);
+        match self.old(&self.live.old.rows, || RowKey::new(&key()))? {
+            Some(old) => Ok(old.map(|value| value.to_vec())),
+            None if self.live.accounts.marks(account) & mark == 0 => Ok(None),
+            None => self.reading.core.auxiliary_row(&self.live, &key()),
+        }
+    }
+
+    /// Returns the first keys of auxiliary rows in a range, among them those of later rows.
+    pub fn row_keys(
+        &self,
+        range: [&[u8]; 2],
+        order: Order,
+        limit: usize,
+    ) -> Result<Vec<RowKey>, Fault> {
+        let (core, [from, to]) = (self.reading.core, range.map(RowKey::new));
+        let rows = core.auxiliary_rows_in(&self.live, range, order == Order::Descending, limit)?;
+        let present = rows.iter().map(|(key, _)| RowKey::new(key));
+        self.members(
+            &self.live.old.rows,
+            (from..to, order, limit),
+            present,
+            Option::is_some,
+        )
+    }
+
+    /// Returns the remainder of the accepted hold at `at`, which has reserved `amount`.
+    pub fn left_of_hold(&self, at: Position, amount: u128) -> Result<Left, Fault> {
+        let present = self.reading.core.left_of_hold(&self.live, at, amount)?;
+        if present == Left::of(None, amount) {
+            return Ok(present);
+        }
+        let old = self.old(&self.live.old.holds, || at)?;
+        Ok(old.map_or(present, |open| Left::of(None, open.amount)))
+    }
+
+    /// Returns the first open holds at `positions`, among them later ones.
+    pub fn open_holds(
+        &self,
+        positions: Range<Position>,
+        order: Order,
+        limit: usize,
+    ) -> Result<Vec<Position>, Fault> {
+        let present = self.live.holds.open.range(positions.start, positions.end);
+        let present = order.first(present, limit);
+        self.members(
+            &self.live.old.holds,
+            (positions, order, limit),
+            present,
+            |_| true,
+        )
+    }
+
+    /// Does the same as [`Locked::open_holds`] for one account, the oldest first.
+    pub fn open_holds_of(
+        &self,
+        account: AccountNumber,
+        after: Option<Position>,
+        limit: usize,
+    ) -> Result<Vec<Position>, Fault> {
+        let core = self.reading.core;
+        let present = core.open_holds_of(&self.live, account, after, limit)?;
+        let wanted = (
+            after.map_or(FIRST, next_position)..LAST,
+            Order::Ascending,
+            limit,
+        );
+        self.members(&self.live.old.holds, wanted, present, |old| {
+            old.accounts.contains(&account)
+        })
+    }
+
+    pub fn pending(&self, account: AccountNumber) -> Result<Balance, Fault> {
+        let old = self.old(&self.live.old.pending, || account)?;
+        old.map_or_else(|| self.reading.core.pending(&self.live, account), Ok)
+    }
+
+    pub fn is_below_zero(&self, account: AccountNumber) -> Result<bool, Fault> {
+        let old = self.old(&self.live.old.below_zero, || account)?;
+        Ok(old.unwrap_or_else(|| self.live.accounts.below_zero.contains(account)))
+    }
+
+    /// Returns the first accounts after the number `after` that are below zero, among them some that became so later.
+    pub fn below_zero(
+        &self,
+        after: AccountNumber,
+        limit: usize,
+    ) -> Result<Vec<AccountNumber>, Fault> {
+        let present = self.live.accounts.below_zero.after(after).take(limit);
+        let wanted = (after + 1..AccountNumber::MAX, Order::Ascending, limit);
+        self.members(&self.live.old.below_zero, wanted, present, |was| *was)
+    }
+}
