@@ -134,7 +134,8 @@ class ProxiedPayments:
         with self.fails("Unknown") as caught:
             self.connect(self.proxy(lose_answer, FULL)).unfreeze_account(self.wallet)
         self.q.freeze_account(self.wallet)
-        self.assertEqual(self.q.unfreeze_account(self.wallet, idempotency_key=caught.exception.idempotency_key)["frozen"], "both")
+        self.assertIsNone(self.q.unfreeze_account(self.wallet, idempotency_key=caught.exception.idempotency_key)["frozen"])
+        self.assertEqual(self.q.account(self.wallet)["frozen"], "both")
 
     def test_a_close_is_repeated_until_it_is_complete(self):
         body = {"ledger": self.name, "before": "2020-02-01", "time_zone": "UTC", "complete": False}
