@@ -252,7 +252,7 @@ fn read(call: &ClientRequest) {
         let forwarded = terms.forwarded(target);
         Uri::try_from(&forwarded).expect("a forwarded target is valid");
     }
-    let query = transfer_query::read(&mut params, Listed::Transfers, None, crate::core::JSON);
+    let query = transfer_query::read(&mut params, Listed::Transfers, None, JSON);
     let wanted = params.metadata();
     assert!(metadata::pairs(&wanted).count() <= wanted.len());
     let range = Range::read(
