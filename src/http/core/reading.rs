@@ -28,7 +28,7 @@ pub struct Download {
     shown: Shown,
 }
 
-/// The log index of an earlier state of the ledger, and what a read does if this node has forgotten its values.
+/// The log index of an earlier state of the ledger. Each variant describes the read on a node that has forgotten this state.
 #[derive(Clone, Copy, Debug)]
 pub enum EarlierState {
     /// That of the first page. The read shows and names the present state.
@@ -120,7 +120,7 @@ impl Permitted {
         }
     }
 
-    /// Returns a permit for a read before the main one: a cheap attempt, or a look-up of what never changes.
+    /// Returns a permit for a preliminary read. That read can see another state than the main one.
     pub fn for_attempt(&self) -> Permitted {
         Permitted(self.0.clone())
     }

@@ -10,7 +10,7 @@ use crate::core::headers::{EFFECTIVE, Piece, REQUESTED, STALENESS, join_pieces};
 
 const METADATA_INDEX: HeaderName = HeaderName::from_static("quorate-metadata-index");
 
-/// The state that a read has seen, and what is known about its age.
+/// The log index, the level and the staleness of a read.
 #[derive(Clone, Debug)]
 pub struct Shown {
     pub(super) index: u64,

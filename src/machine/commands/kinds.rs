@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{Ending, Step};
 
-/// What a transfer does.
+/// The kind of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
@@ -56,7 +56,7 @@ impl Kind {
     }
 }
 
-/// What has become of a transfer.
+/// The status of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     /// It has moved money.

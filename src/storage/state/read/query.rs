@@ -23,7 +23,7 @@ pub enum Side {
     Any,
 }
 
-/// What a list has if it names no status.
+/// The transfers that a query without a status selects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Listed {
     /// The transfers that moved money.
@@ -47,7 +47,7 @@ pub struct Dates {
 /// The conditions of a list of transfers. By default, it has all that moved money, the oldest first.
 #[derive(Clone, Debug, Default)]
 pub struct TransferQuery {
-    /// What the list has if it names no status.
+    /// The selection that applies if `status` is `None`.
     pub listed: Listed,
     /// The direction of the list, which is sorted by log time.
     pub order: Order,
@@ -208,7 +208,7 @@ impl TransferQuery {
 }
 
 impl TransferRow {
-    /// Returns what the transfer does.
+    /// Returns the kind of the transfer.
     #[doc(hidden)]
     pub fn kind(&self) -> Kind {
         self.step
@@ -216,7 +216,7 @@ impl TransferRow {
             .map_or(Kind::Transfer, |row| Kind::of(&row.step))
     }
 
-    /// Returns what has become of the transfer.
+    /// Returns the status of the transfer.
     #[doc(hidden)]
     pub fn status(&self) -> Status {
         match self.step.as_ref().and_then(|step| step.left) {

@@ -89,7 +89,7 @@ pub(super) struct Locked<'a> {
 }
 
 impl Locked<'_> {
-    /// Returns the present state, for what never changes or has its own way back.
+    /// Returns the present state. The caller may take fixed fields from it, and must rewind balances.
     pub fn present(&self) -> &Live {
         &self.live
     }
