@@ -1,22 +1,31 @@
 //! Converts times to strings and back. Formatted times are in UTC (RFC 3339). A parsed time can have any UTC offset, or can be a
 //! date.
 
-use core::time::Duration;
-
-use chrono::{DateTime, Datelike as _, Months, NaiveTime, SecondsFormat, Utc};
+use jiff::Timestamp;
+use jiff::fmt::temporal::DateTimePrinter;
+use jiff::tz::Offset;
 
 /// Formats a time as RFC 3339 in UTC, such as `2026-01-31T09:08:07.000000123Z`. `time_ns` is in nanoseconds since 1970.
 pub fn rfc3339(time_ns: u64) -> String {
-    utc(time_ns).to_rfc3339_opts(SecondsFormat::Nanos, true)
+    DateTimePrinter::new()
+        .precision(Some(9))
+        .timestamp_to_string(&timestamp(time_ns))
 }
 
 /// Formats a time as in the HTTP header `Date`.
 pub fn http_date(time_ns: u64) -> String {
-    utc(time_ns).format("%a, %d %b %Y %H:%M:%S GMT").to_string()
+    timestamp(time_ns)
+        .strftime("%a, %d %b %Y %H:%M:%S GMT")
+        .to_string()
 }
 
-fn utc(time_ns: u64) -> DateTime<Utc> {
-    DateTime::UNIX_EPOCH + Duration::from_nanos(time_ns)
+pub(crate) fn timestamp(time_ns: u64) -> Timestamp {
+    Timestamp::from_nanosecond(time_ns.into()).expect("log time ends in the year 2554")
+}
+
+/// Returns `time` in nanoseconds since 1970, or the nearest time that fits.
+pub(crate) fn nanos_of(time: Timestamp) -> u64 {
+    u64::try_from(time.as_nanosecond().max(0)).unwrap_or(u64::MAX)
 }
 
 /// Parses a time in the format of RFC 3339, or a date, which stands for midnight UTC. Returns the time in nanoseconds since 1970.
@@ -24,17 +33,27 @@ fn utc(time_ns: u64) -> DateTime<Utc> {
 pub fn parse_time(text: &str) -> Option<u64> {
     let midnight = format!("{text}T00:00:00Z");
     let text = if text.len() == 10 { &midnight } else { text };
-    // Chrono also accepts lower-case letters, a space instead of `T`, leap seconds, and more than nine decimals. This function
-    // refuses all of these.
-    let (_, fraction) = text.split_once('.').unwrap_or_default();
-    let digits = fraction.bytes().take_while(u8::is_ascii_digit).count();
-    let plain = |byte: u8| byte.is_ascii_digit() || b"-T:.+Z".contains(&byte);
-    if digits > 9 || text.get(17..19) == Some("60") || !text.bytes().all(plain) {
+    if !has_form_of_rfc3339(text) {
         return None;
     }
-    let time = DateTime::parse_from_rfc3339(text).ok()?;
-    let since = time.signed_duration_since(DateTime::UNIX_EPOCH).to_std();
-    u64::try_from(since.ok()?.as_nanos()).ok()
+    u64::try_from(text.parse::<Timestamp>().ok()?.as_nanosecond()).ok()
+}
+
+/// Jiff also reads many other forms of ISO 8601, leap seconds, and offsets of a day or more.
+fn has_form_of_rfc3339(text: &str) -> bool {
+    let form = text.replace(|character: char| character.is_ascii_digit(), "0");
+    let Some(rest) = form.strip_prefix("0000-00-00T00:00:00") else {
+        return false;
+    };
+    let has_offset = match rest
+        .strip_prefix(".0")
+        .map_or(rest, |rest| rest.trim_start_matches('0'))
+    {
+        "Z" => true,
+        "+00:00" | "-00:00" => &text[text.len() - 5..] < "24",
+        _ => false,
+    };
+    has_offset && &text[17..19] != "60"
 }
 
 /// Returns true if `text` is a date such as `2026-02-01`.
@@ -56,14 +75,13 @@ pub struct Month {
 impl Month {
     /// Returns the month that contains `time_ns`.
     pub fn of(time_ns: u64) -> Month {
-        let date = utc(time_ns).date_naive();
-        let next = date.with_day(1).expect("each month has a first day") + Months::new(1);
-        let end_seconds = next.and_time(NaiveTime::MIN).and_utc().timestamp();
+        let date = Offset::UTC.to_datetime(timestamp(time_ns)).date();
+        let next = date.last_of_month().tomorrow();
+        let end = next.and_then(|day| Offset::UTC.to_timestamp(day.into()));
         Month {
-            year: date.year(),
-            month: date.month(),
-            // Log time ends in the middle of July 2554.
-            end_ns: end_seconds.unsigned_abs().saturating_mul(1_000_000_000),
+            year: date.year().into(),
+            month: date.month().unsigned_abs().into(),
+            end_ns: end.map_or(u64::MAX, nanos_of),
         }
     }
 }

@@ -1,9 +1,8 @@
-//! Days of the calendar. The *date* of a transfer is the day in its metadata `date`, or else the day
-//! of its log time.
+//! Days of the calendar. [`crate::dating`] gives each transfer its day.
 
 use std::fmt;
 
-use chrono::{Datelike as _, NaiveDate};
+use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
 use crate::{id, metadata};
@@ -11,6 +10,23 @@ use crate::{id, metadata};
 /// A day in the years 0 to 9999, without a time zone. Its number has the digits of `2026-01-31`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Day(u32);
+
+/// The beginning of a day in a time zone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct DayStart {
+    pub day: Day,
+    /// Nanoseconds since 1970.
+    pub start_ns: u64,
+}
+
+/// Returns the text that canonical metadata has under the name `date`, with its escape sequences.
+#[doc(hidden)]
+pub fn date_text(metadata: &str) -> Option<&str> {
+    metadata::pairs(metadata)
+        .find_map(|pair| pair.strip_prefix("\"date\":\""))?
+        .strip_suffix('"')
+}
 
 impl Day {
     /// The earliest day.
@@ -31,22 +47,49 @@ impl Day {
 
     /// Returns the day that canonical metadata has under the name `date`.
     pub fn in_metadata(metadata: &str) -> Option<Day> {
-        let value = metadata::pairs(metadata).find_map(|pair| pair.strip_prefix("\"date\":\""))?;
-        Day::parse(value.strip_suffix('"')?)
+        Day::parse(date_text(metadata)?)
     }
 
     /// Returns the day of `date`, whose year must have four digits.
-    pub(crate) fn of(date: NaiveDate) -> Day {
-        Day(date.year().unsigned_abs() * 10_000 + date.month() * 100 + date.day())
+    pub(crate) fn of(date: Date) -> Day {
+        let digits =
+            i32::from(date.year()) * 10_000 + i32::from(date.month()) * 100 + i32::from(date.day());
+        Day(digits.unsigned_abs())
     }
 
     /// Returns the day for calculations, or `None` if the calendar lacks it.
-    pub(crate) fn date(self) -> Option<NaiveDate> {
-        NaiveDate::from_ymd_opt(
-            (self.0 / 10_000).cast_signed(),
-            self.0 / 100 % 100,
-            self.0 % 100,
+    pub(crate) fn date(self) -> Option<Date> {
+        let (year, month, day) = (self.0 / 10_000, self.0 / 100 % 100, self.0 % 100);
+        Date::new(
+            year.try_into().ok()?,
+            month.try_into().ok()?,
+            day.try_into().ok()?,
         )
+        .ok()
+    }
+
+    /// Returns the day after this one, but at most [`Day::LAST`].
+    #[must_use]
+    pub fn next(self) -> Day {
+        self.date()
+            .and_then(|date| date.tomorrow().ok())
+            .map_or(Day::LAST, Day::of)
+    }
+
+    /// Returns the day before this one, but at least [`Day::FIRST`].
+    #[must_use]
+    pub fn previous(self) -> Day {
+        self.date()
+            .and_then(|date| date.yesterday().ok())
+            .filter(|date| date.year() >= 0)
+            .map_or(Day::FIRST, Day::of)
+    }
+
+    /// Returns the days from this one to `last`, both included.
+    pub fn through(self, last: Day) -> impl Iterator<Item = Day> {
+        std::iter::successors((self <= last).then_some(self), move |day| {
+            (*day < last).then(|| day.next())
+        })
     }
 
     /// Returns bytes that sort as the days do.

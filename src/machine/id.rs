@@ -76,6 +76,9 @@ pub fn names_transfer(name: &str) -> bool {
     is_transfer(name) || is_valid(named_transfer(name))
 }
 
+/// Beginning of the ids of the transactions that `quorate undo` posts.
+pub const UNDO_PREFIX: &str = "undo-";
+
 /// Returns the id of the transfer that `name` stands for: see [`names_transfer`].
 pub fn named_transfer(name: &str) -> &str {
     name.strip_suffix("/1").unwrap_or(name)

@@ -24,6 +24,8 @@ pub mod authors;
 mod bytes;
 pub mod calendar;
 pub mod commands;
+#[doc(hidden)]
+pub mod dating;
 pub mod day;
 pub mod decimal;
 pub mod digest;

@@ -135,6 +135,9 @@ mutants! {
     NoBackoff "no-backoff" "A leader hands over at once, however many leaders have failed before it."
     LaterValueShown "later-value-shown" "A read shows the present holds and metadata under an earlier log index."
     LaterSelection "later-selection" "A list of an earlier state lacks the rows that no longer meet its conditions."
+    ReversalRefundable "reversal-refundable" "A reversal restores its payment, and can be refunded too."
+    CodeLost "code-lost" "The refund of a fee or a split does not inherit its code."
+    EmptySourceRefused "empty-source-refused" "An optional posting is refused if nothing is available."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data

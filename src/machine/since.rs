@@ -62,3 +62,20 @@ pub const HOLD_PAGES: u8 = 5;
 /// Table files can have Bloom filters without partitions. Older releases do not pin these in the
 /// cache, so they must not get such files in a snapshot.
 pub const WHOLE_BLOOM_FILTERS: u8 = 5;
+
+/// The state records the log index at which each cluster version began.
+pub(crate) const VERSION_STARTS: u8 = 6;
+/// The changes of each account and transfer can be found.
+pub const CHANGE_INDEX: u8 = 6;
+/// A close stores the beginnings of its days, and no stored sum is replaced.
+pub const FIXED_DAYS: u8 = 6;
+/// Reversals of refunds.
+pub const REVERSALS: u8 = 6;
+/// Postings that are skipped if nothing is available.
+pub const OPTIONAL_POSTINGS: u8 = 6;
+/// A step without a code has that of its earlier transfer.
+pub const INHERITED_CODES: u8 = 6;
+/// A fee that is rounded up does not move the splits.
+pub(crate) const FEE_ROUNDED_ALONE: u8 = 6;
+/// The parts of a capture pass through a closed payee.
+pub(crate) const PARTS_PASS_CLOSED: u8 = 6;

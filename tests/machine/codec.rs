@@ -208,6 +208,7 @@ fn terms(name: &str, numbers: &Numbers, which: usize) -> PostingTerms {
             name: (drawn & 32 != 0).then(|| name.to_owned()),
             role: [None, Some(Role::Fee), Some(Role::Split)][drawn % 3],
             is_forced: drawn & 64 != 0,
+            ..Label::default()
         },
         tie: [Tie::First, Tie::Sibling, Tie::Part][drawn / 3 % 3],
         share: Share {

@@ -138,6 +138,7 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
             }
         }),
         is_forced: order.force,
+        ..Label::default()
     };
     let mut group = Vec::new();
     for payment in model.payments(order) {

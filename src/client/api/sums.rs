@@ -148,3 +148,25 @@ pub struct LedgerClose {
     /// True once the sums of all closed days are stored, so that reports need none of their transfers.
     pub complete: bool,
 }
+
+/// The data of the event `close`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct CloseEvent {
+    pub ledger: String,
+    /// The first open day.
+    pub before: String,
+    pub time_zone: String,
+    /// The days that were open until the close.
+    pub days: Vec<DayTimes>,
+}
+
+/// The log times of the transfers that have a day as their date, unless their metadata names one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct DayTimes {
+    pub day: String,
+    pub from: String,
+    /// The end, which is excluded.
+    pub to: String,
+}

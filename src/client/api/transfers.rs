@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use quorate_machine::kinds::{Kind, Status};
+use quorate_machine::kinds::{Dispute, Kind, Status};
 use quorate_machine::refusal;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -64,6 +64,11 @@ pub struct TransferBody {
     /// The log time of the transfer. Log time never decreases from one log entry to the next.
     #[schema(schema_with = schema::time)]
     pub created_at: String,
+    /// The day on which all reports count the transfer. Only in the feed, in the list of transactions, and in reads with
+    /// `Prefer: dates`. Absent if `metadata` is null.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub date: Option<String>,
     /// The log index of the entry that contains the transfer.
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
@@ -107,7 +112,15 @@ pub struct TransferBody {
     /// True if the transfer was posted with `force`, and absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub forced: bool,
-    /// The sum of the refunds so far, in minor units. Only for transfers that moved money, in lists
+    /// True for a refund that has taken back a refund and made its payment refundable again. Absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reversal: bool,
+    /// For a chargeback: `won` once all its money has come back. Only in the list of transactions, and in reads with
+    /// `Prefer: disputes` or the parameter `dispute`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = disputes, required = false)]
+    pub dispute: Option<Cow<'static, str>>,
+    /// The sum of the refunds so far less their reversals, in minor units. Only for transfers that moved money, in lists
     /// of steps and in reads with `Prefer: refunds`.
     #[serde(
         default,
@@ -116,7 +129,7 @@ pub struct TransferBody {
     )]
     #[schema(schema_with = schema::minor_units, required = false)]
     pub refunded: Option<u128>,
-    /// The amount that remains after `refunded`, in minor units.
+    /// The amount that remains after `refunded`, in minor units. It is 0 for a reversal.
     #[serde(
         default,
         with = "text::option",
@@ -177,6 +190,10 @@ impl TransferBody {
 
 fn statuses() -> Object {
     schema::one_of(Status::NAMES)
+}
+
+fn disputes() -> Object {
+    schema::one_of(&[Dispute::Open.name(), Dispute::Won.name()])
 }
 
 fn roles() -> Object {
@@ -260,7 +277,7 @@ pub struct StatementLine {
     pub kind: String,
     /// The log time of the transfer. In the other lines, the requested beginning or end.
     pub time: Option<String>,
-    /// The value of `date` in the metadata of the transfer, such as the day when the payment was really made.
+    /// The date of the transfer. In the other lines of a statement by date, the requested beginning or end.
     pub date: Option<String>,
     /// Id of the transfer.
     pub id: Option<String>,
@@ -278,7 +295,7 @@ pub struct StatementLine {
     pub asset: String,
     /// Metadata of the transfer.
     pub metadata: Option<BTreeMap<String, String>>,
-    /// Only in the line `closing`: false if a later transfer could still get a log time before the requested end.
+    /// Only in the line `closing`: false if a later transfer could still get a log time or a date before the requested end.
     #[serde(rename = "final")]
     pub is_final: Option<bool>,
 }

@@ -272,11 +272,14 @@ struct Version {
     entry_format: u8,
     /// The version of the rules by which log entries are applied.
     apply_rules: u8,
+    /// The version of the IANA database that gives the open days of each time zone.
+    time_zone_rules: &'static str,
 }
 
 async fn version(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     Ok(Response::json(&Version {
+        time_zone_rules: quorate_machine::zone::rules_version(),
         version: env!("CARGO_PKG_VERSION"),
         commit: app.commit,
         api: ["v1"],

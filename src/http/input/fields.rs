@@ -320,9 +320,14 @@ impl<'v, 'a> Fields<'v, 'a> {
 
     /// Takes an optional integer from 0 to 2^32 - 1, such as a node id.
     pub fn node(&mut self, name: &str) -> Option<u64> {
+        self.integer_if_given(name).map(u64::from)
+    }
+
+    /// Takes an optional integer from 0 to 2^32 - 1. Returns `None` if the field is absent.
+    pub fn integer_if_given(&mut self, name: &str) -> Option<u32> {
         let schema = || integer_schema(u32::MAX);
         self.convert(name, false, schema, |value| {
-            integer(name, u32::MAX, &value).map(|id| Some(id.into()))
+            integer(name, u32::MAX, &value).map(Some)
         })
     }
 

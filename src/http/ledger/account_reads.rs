@@ -209,9 +209,8 @@ impl Report {
             let (closed, present) = permit.for_attempt().single_here(read)?;
             let closed =
                 closed.ok_or_else(|| ApiError::absent(Code::LedgerNotFound, id, &present))??;
-            // A close does not fix the metadata of accounts. A list that began before it stays at its log index.
+            // A list that began before the close stays at its log index.
             if let Some(closed) = closed
-                && query.metadata.is_empty()
                 && page.is_none_or(|page| page == closed.index)
             {
                 (permit, past) = (permit.of(EarlierState::Report(closed.index)), Some(closed));

@@ -25,7 +25,7 @@ use crate::core::{
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::input::fields::{self, Fields};
 use crate::input::json::{Pairs, Value, read_list};
-use crate::ledger::draft::{Draft, command, drop_skipped, find_units, place_in_request};
+use crate::ledger::draft::{Draft, command, drop_skipped, find_units, place_in_request, warning};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::scales;
@@ -53,6 +53,7 @@ pub fn routes(limits: &Limits) -> Routes {
     let example = json!({ LIST: [linked, example("t3")] });
     let of_transfers = Operation::new("createTransfers", "transfers", "Post many transfers", about)
         .writes()
+        .sends(&["Quorate-Warning"])
         .takes(body(limits.batch_transfers_max), example)
         .takes_also(&MEDIA.map(|(media, _)| media), &schema::text());
     let max = limits.batch_transfers_max;
@@ -69,6 +70,7 @@ pub fn routes(limits: &Limits) -> Routes {
         about,
     )
     .writes()
+    .sends(&["Quorate-Warning"])
     .takes(
         fields::describe(|fields| describe_transactions(fields, max)),
         example,
@@ -139,11 +141,12 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
         return Err(ApiError::refused(&written));
     };
     let moved = available_amounts(app, &drafts, results).await?;
+    let warning = warning(&drafts);
     let mut results = explain(app, call, written.index, &mut drafts, results).await?;
     for (place, amount) in moved {
         results.results[place].amount = Some(amount);
     }
-    conclude(&results, must_post, &written)
+    Ok(conclude(&results, must_post, &written)?.warn(warning))
 }
 
 /// Returns the place and the amount of each transfer in `drafts` that took what was available.
@@ -320,7 +323,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         let which = spans.partition_point(|span| span.end <= place);
         explained.results[which].amount.get_or_insert(amount);
     }
-    conclude(&explained, must_post, &written)
+    Ok(conclude(&explained, must_post, &written)?.warn(warning(&drafts)))
 }
 
 /// Describes the `results` that `drafts` got in the log entry at `index`, with the units and the earlier refusals from the state.

@@ -22,6 +22,7 @@ use crate::idempotency::{Terms, write};
 use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::dates;
 use crate::ledger::ledgers::{
     ACCOUNTS, NEEDS_ONE_LIMIT, account_after, account_body, resolve_credit_limit,
 };
@@ -69,6 +70,7 @@ pub fn routes() -> Routes {
                 ),
             )
             .writes()
+            .sends(&["Quorate-Warning"])
             .path("id", "The transfer.", schema::transfer_id())
             .takes(describe(of_transfer), example.clone())
             .answers::<TransferBody>(200, "The transfer, or the first posting, at `index`."),
@@ -84,6 +86,7 @@ pub fn routes() -> Routes {
                 format!("Changes all postings or none. The client must be able to write to all their accounts. {repeat}"),
             )
             .writes()
+            .sends(&["Quorate-Warning"])
             .path("id", "The transaction.", schema::id())
             .takes(describe(of_transfer), example)
             .answers::<TransactionBody>(200, "The transaction at `index`."),
@@ -164,7 +167,9 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
         index: Some(index),
         ..value.remove(0)
     };
-    Ok(Response::json(&transfer).written(&written))
+    Ok(Response::json(&transfer)
+        .written(&written)
+        .warn(dates::warning([(&*id, &*metadata)])))
 }
 
 async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
@@ -181,13 +186,14 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     }
     let is_large = found.len() > SHORT_MAX;
     let written = change_postings(app, call, &terms, found, &metadata).await?;
+    let warning = dates::warning([(&*id, &*metadata)]);
     let answer = async move {
         let read = app.read_after(&written, false, move |reading| {
             Details::default().bodies(reading, postings(reading, &id)?)
         });
         let At { index, value } = read.await?;
         let transaction = transaction_body(value, index);
-        Ok(Response::json(&transaction).written(&written))
+        Ok(Response::json(&transaction).written(&written).warn(warning))
     };
     app.budget.run_if(is_large, answer).await
 }

@@ -3,6 +3,7 @@
 //! Adding up a large ledger takes longer than a request may, so a task does it. The client repeats
 //! its request until the close is complete, which also makes a new leader continue the work.
 
+use std::iter::once;
 use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
@@ -10,10 +11,11 @@ use quorate_client::api::answer::Indexed;
 use quorate_client::api::schema;
 use quorate_client::api::sums::LedgerClose;
 use quorate_machine::closes::{Boundary, Close, CloseCommand};
+use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
-use quorate_machine::zone::Zone;
-use quorate_machine::{Command, Reply};
+use quorate_machine::zone::{Zone, ZoneRules};
+use quorate_machine::{Command, Reply, since};
 use quorate_raft::{ReadLevel, WriteError};
 use quorate_storage::state::{At, Closes};
 use serde_json::json;
@@ -53,6 +55,7 @@ pub fn routes() -> Routes {
                  days. Repeat the request until `complete` is true. A day that is closed already changes nothing.",
             )
             .waits()
+            .sends(&["Quorate-Warning"])
             .takes(describe(read), json!({ "before": "2020-02-01", "time_zone": "Europe/Berlin" }))
             .answers::<Indexed<LedgerClose>>(200, "The close is complete.")
             .answers::<Indexed<LedgerClose>>(202, "The days are closed, but their sums are not stored yet."),
@@ -77,7 +80,7 @@ fn read(fields: &mut Fields<'_, '_>) -> (Day, Option<Zone>) {
             |text| Day::parse(text).is_some(),
         );
     let zone = fields
-        .about("The time zone of the days. The first close fixes it, by default to UTC.")
+        .about("The time zone of the days. The first close fixes it, without this field to UTC and with a warning.")
         .parsed(
             "time_zone",
             schema::text,
@@ -96,7 +99,7 @@ async fn closes_of(app: &Shared, id: &str) -> Result<Closes> {
 fn body(id: &str, closes: &Closes) -> LedgerClose {
     let mut body = LedgerClose::default();
     id.clone_into(&mut body.ledger);
-    closes.zone.name().clone_into(&mut body.time_zone);
+    closes.days.zone().name().clone_into(&mut body.time_zone);
     body.before = closes.all.last().map(|last| last.before.to_string());
     body.complete = closes
         .all
@@ -130,10 +133,24 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     };
     app.raft.read(ReadLevel::Leader, deadline).await?;
     let closes = closes_of(app, &id).await?;
-    let zone = zone.unwrap_or(closes.zone);
+    let warning = (zone.is_none() && closes.all.is_empty()).then(|| {
+        format!("the first close named no time zone, so the days of {id} are in UTC for ever")
+    });
+    let mut dating = Dating::clone(&closes.dating(zone));
+    let zone = dating.zone();
+    // During an upgrade, the old nodes must agree on the closed days. They cannot use a newer zone at all.
+    let is_for_old_nodes = app.raft.cluster_version() < since::FIXED_DAYS
+        && zone.starts(ZoneRules::Of2025b, once(before)).is_some();
+    let rules = if is_for_old_nodes {
+        ZoneRules::Of2025b
+    } else {
+        ZoneRules::Current
+    };
+    let days = dating.days_to_fix(closes.created_ns, before);
+    dating.fix(zone.starts(rules, once(before)).into_iter().flatten());
 
     // Once an entry lies in the first open day, no later transfer can get a closed day from the clock.
-    let (view, start_ns) = (app.raft.view(), zone.start_ns(before));
+    let (view, start_ns) = (app.raft.view(), dating.start_ns(before));
     app.raft.pass(start_ns, deadline).await;
     let first_entry = blocking(move || view.entry_since(start_ns)).await?.value;
     let first_entry = first_entry.ok_or_else(|| {
@@ -149,17 +166,27 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
         before,
         last_entry: first_entry.saturating_sub(1),
     };
-    let begin = CloseCommand::Begin {
-        ledger: closes.ledger,
-        boundary,
-        time_zone: zone.name().to_owned(),
+    let (ledger, time_zone) = (closes.ledger, zone.name().to_owned());
+    let begin = if is_for_old_nodes {
+        CloseCommand::Begin {
+            ledger,
+            boundary,
+            time_zone,
+        }
+    } else {
+        CloseCommand::BeginWithDays {
+            ledger,
+            boundary,
+            time_zone,
+            days: zone.starts(rules, days).unwrap_or_default(),
+        }
     };
     if write(app, call, &Terms::plain(deadline), Command::Close(begin))
         .await?
         .reply
         != Reply::Changed
     {
-        let own = closes_of(app, &id).await?.zone.name();
+        let own = closes_of(app, &id).await?.days.zone().name();
         return Err(wrong(
             "time_zone",
             format!("the days of {id} are closed in the time zone {own}"),
@@ -177,7 +204,10 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     } else {
         StatusCode::ACCEPTED
     };
-    Ok(Response::at(index, body).status(status).index(index))
+    Ok(Response::at(index, body)
+        .status(status)
+        .index(index)
+        .warn(warning))
 }
 
 fn halfway_to(deadline: Instant) -> Instant {
@@ -225,7 +255,7 @@ async fn complete_in_task(app: &Shared, id: &str) -> Result<()> {
 /// Completes all closes of the ledger `id`, the earliest first.
 async fn complete(app: &Shared, id: &str) -> Result<()> {
     let closes = closes_of(app, id).await?;
-    for close in &closes.all {
+    for close in &*closes.all {
         if close.open_from.is_none() {
             add_up(app, &closes, close).await?;
         }

@@ -1,7 +1,8 @@
-//! The parameters with which transfers count by their dates: see [`quorate_machine::day`].
+//! The parameters with which transfers count by their dates: see [`quorate_machine::dating`].
 
 use quorate_client::api::schema;
-use quorate_machine::day::Day;
+use quorate_machine::day::{Day, date_text};
+use quorate_machine::id::is_posting;
 use utoipa::openapi::Object;
 
 use crate::core::{Code, Params, TIME_ZONE};
@@ -48,4 +49,23 @@ pub fn day(params: &mut Params<'_>, name: &str) -> Option<Day> {
         params.wrong(name, detail);
     }
     day
+}
+
+/// Returns a warning if one of `transfers`, each with its id and its metadata, has a `date` that is no day.
+pub fn warning<'t>(transfers: impl IntoIterator<Item = (&'t str, &'t str)>) -> Option<String> {
+    let is_unreadable = |metadata: &str| {
+        !metadata.is_empty() && date_text(metadata).is_some_and(|text| Day::parse(text).is_none())
+    };
+    let mut wrong = transfers
+        .into_iter()
+        .filter(|(_, metadata)| is_unreadable(metadata));
+    let (id, _) = wrong.next()?;
+    // All postings of a transaction have its metadata.
+    let others = match wrong.filter(|(id, _)| !is_posting(id)).count() {
+        0 => String::new(),
+        count => format!(" and of {count} more"),
+    };
+    Some(format!(
+        "the metadata date of {id}{others} is not a day such as 2026-01-31, so reports use the day of posting"
+    ))
 }

@@ -1,8 +1,10 @@
 //! A transfer as a request describes it: its fields, and the command that they become.
 
 mod amounts;
+mod codes;
 mod groups;
 mod reasons;
+mod repayments;
 mod version4;
 
 use std::borrow::Cow;
@@ -10,6 +12,7 @@ use std::collections::BTreeSet;
 
 use quorate_client::api::transfers::KINDS;
 use quorate_machine::kinds::Kind;
+use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{PostingTerms, Tie};
 use quorate_machine::units::nanos;
@@ -18,17 +21,20 @@ use quorate_storage::state::{SimpleHold, TransferRow};
 
 pub use self::amounts::resolve_amounts;
 use self::amounts::{Unresolved, field_of};
+use self::codes::DraftCode;
+pub use self::codes::keep_older_codes;
 pub use self::groups::{Referable, command, drop_skipped, link, place_in_request, renumber};
 pub use self::reasons::find_units;
 use self::reasons::{Referred, Unit};
+pub use self::repayments::stop_lone_fees;
 pub use self::version4::as_version4;
 use crate::core::{ClientRequest, Result};
 use crate::input::amount::{SentAmount, TransferAmount};
 use crate::input::fields::Fields;
-use crate::ledger::describe_differences;
 use crate::ledger::metadata::{original_metadata, read_metadata, shown};
 use crate::ledger::parts::{self, Part};
 use crate::ledger::transfer_row::check_accounts_writable;
+use crate::ledger::{dates, describe_differences};
 
 /// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
 #[derive(Clone, Debug, Default)]
@@ -42,13 +48,15 @@ pub struct Draft<'a> {
     unresolved: Option<Box<Unresolved<'a>>>,
     /// Set if the node has added this posting, for the same posting of the request as the one before it.
     pub is_added: bool,
+    /// Number of postings of the request right before this one that the state machine has skipped.
+    skipped_before: u16,
     /// `None` stands for the default.
     terms: Option<Box<PostingTerms>>,
     /// Set if the request has no form without terms: see [`version4`].
     needs_terms: bool,
     /// Set if a refund leaves the fees where they are.
     keeps_fee: bool,
-    code: u32,
+    code: DraftCode,
     pub linked: bool,
     pub metadata: Cow<'a, str>,
     /// Effect of the transfer. The position of an earlier transfer is known only after [`Draft::refer_to`].
@@ -105,7 +113,10 @@ impl<'a> Draft<'a> {
             id,
             debit: debit.unwrap_or_default(),
             credit: credit.unwrap_or_default(),
-            code: fields.about("A number of your choice. The default is 0.").optional_integer("code", u32::MAX),
+            code: fields
+                .about("A number of your choice. By default, each posting of a step has that of its earlier transfer, and any other 0.")
+                .integer_if_given("code")
+                .map_or(DraftCode::Absent, DraftCode::Named),
             linked: is_transfer
                 && fields
                     .about(
@@ -129,13 +140,16 @@ impl<'a> Draft<'a> {
         }
         draft.read_step(fields, amount);
         let amount = draft.read_maximum(fields, amount);
-        let mut label = Label {
-            is_forced: draft.read_options(fields),
-            ..Label::default()
-        };
+        let mut label = draft.read_options(fields);
         let mut parts = Vec::new();
         if !is_transfer {
             label.name = fields.about("A name for the posting. Its captures and refunds keep it, and `of` can use it.").posting_name("name");
+            label.is_optional = fields
+                .about("With the amount `available`: skip this posting if nothing is available.")
+                .flag("optional");
+            if label.is_optional && !draft.takes_available() {
+                fields.wrong("optional", "\"optional\" needs the amount available");
+            }
             parts = draft.read_parts(fields);
         }
         draft.needs_terms = draft.keeps_fee
@@ -181,8 +195,8 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Reads `keep_fee`, and returns the value of `force`.
-    fn read_options(&mut self, fields: &mut Fields<'_, 'a>) -> bool {
+    /// Reads `keep_fee`, and returns the values of `force` and `reversal`.
+    fn read_options(&mut self, fields: &mut Fields<'_, 'a>) -> Label {
         self.keeps_fee = fields.about("In a refund: leave the fees where they are. Otherwise, they are returned with the payment.").flag("keep_fee");
         if self.keeps_fee && !matches!(self.step, Step::Refund { .. }) {
             fields.wrong("keep_fee", "\"keep_fee\" needs the kind refund");
@@ -191,7 +205,15 @@ impl<'a> Draft<'a> {
         if is_forced && !self.step.moves() {
             fields.wrong("force", "a hold or a void cannot be forced");
         }
-        is_forced
+        let is_reversal = fields.about("In a refund of a refund: make the payment refundable again, as a won dispute does.").flag("reversal");
+        if is_reversal && !matches!(self.step, Step::Refund { .. }) {
+            fields.wrong("reversal", "\"reversal\" needs the kind refund");
+        }
+        Label {
+            is_forced,
+            is_reversal,
+            ..Label::default()
+        }
     }
 
     fn read_parts(&self, fields: &mut Fields<'_, 'a>) -> Vec<Part<'a>> {
@@ -227,7 +249,8 @@ impl<'a> Draft<'a> {
         self.of = fields
             .about(
                 "The earlier transfer that is captured, voided or refunded. Its accounts apply. A transaction stands for all of its \
-                 postings, `o77/books` for the one with this name and its fee and splits, and `o77/1` only for the first one.",
+                 postings, `o77/books` for the one with this name and its fee and splits, \
+                 `o77/1.all` for the first one and its fee and splits, and `o77/1` only for the first one.",
             )
             .optional_transfer("of");
         let keep = fields
@@ -312,7 +335,7 @@ impl<'a> Draft<'a> {
     pub fn differences(&self, row: &TransferRow, fields: u16) -> String {
         if fields == reply::fields::LINKED && (self.has_terms() || !(row.linked || self.linked)) {
             return format!(
-                "Transfer {} already exists with other postings, or without the same force or name",
+                "Transfer {} already exists with other postings, or without the same force, reversal or name",
                 row.id
             );
         }
@@ -341,7 +364,7 @@ impl<'a> Draft<'a> {
                 ("debit_account", &row.debit_account, &self.debit),
                 ("credit_account", &row.credit_account, &self.credit),
                 ("amount", &stored_amount, &sent_amount),
-                ("code", &row.code, &self.code),
+                ("code", &row.code, &self.code.number()),
                 ("linked", &row.linked, &self.linked),
                 (
                     "metadata",
@@ -386,7 +409,7 @@ impl<'a> Draft<'a> {
             debit: AccountRef::Id(&self.debit),
             credit: AccountRef::Id(&self.credit),
             amount: self.amount,
-            code: self.code,
+            code: self.code.number(),
             linked: self.linked,
             metadata: &self.metadata,
             step: self.step,
@@ -404,7 +427,7 @@ impl From<quorate_interchange::Transfer> for Draft<'static> {
             debit: row.debit_account.into(),
             credit: row.credit_account.into(),
             amount,
-            code: row.code,
+            code: DraftCode::Named(row.code),
             linked: row.linked,
             ..Draft::default()
         }
@@ -455,6 +478,12 @@ impl Draft<'_> {
             .is_some_and(|terms| terms.label.is_forced)
     }
 
+    pub fn is_reversal(&self) -> bool {
+        self.terms
+            .as_ref()
+            .is_some_and(|terms| terms.label.is_reversal)
+    }
+
     fn tie(&self) -> Tie {
         self.terms.as_ref().map_or(Tie::First, |terms| terms.tie)
     }
@@ -494,6 +523,7 @@ impl Draft<'_> {
             [&debit, &credit],
         )?;
         self.referred = Some(Box::new(Referred::hold(hold.amount)));
+        self.code.inherit(hold.code);
         (self.debit, self.credit) = (debit.into(), credit.into());
         if let Step::Capture { of, .. } | Step::Void { of } = &mut self.step {
             *of = hold.position;
@@ -501,9 +531,12 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Gives the step the position and the accounts of the `earlier` transfer.
-    fn refer_to(&mut self, earlier: TransferRow) {
-        self.referred = Some(Box::new(Referred::new(&earlier)));
+    /// Gives the step the position, the accounts and the code of the `earlier` transfer, which has this `label`.
+    fn refer_to(&mut self, earlier: TransferRow, label: &Label) {
+        self.referred = Some(Box::new(Referred::new(&earlier, label)));
+        if !(mutants::on(Mutant::CodeLost) && label.role.is_some()) {
+            self.code.inherit(earlier.code);
+        }
         let (debit, credit) = (earlier.debit_account, earlier.credit_account);
         let at = earlier.position;
         (self.debit, self.credit) = (debit.into(), credit.into());
@@ -516,6 +549,11 @@ impl Draft<'_> {
             Step::Transfer | Step::Hold { .. } | Step::Sweep | Step::SweepHold { .. } => {}
         }
     }
+}
+
+/// Returns the warning for the response to a request with these `drafts`.
+pub fn warning(drafts: &[Draft<'_>]) -> Option<String> {
+    dates::warning(drafts.iter().map(|draft| (&*draft.id, &*draft.metadata)))
 }
 
 /// Marks each step in `drafts` that follows another step for the same transfer in its chain, so that a refusal can mention this.

@@ -132,6 +132,7 @@ mod tests {
                 divide(
                     paid,
                     [(fee.amount.minor(2).unwrap(), fee.share)].into_iter(),
+                    quorate_machine::entry::CLUSTER_VERSION,
                 )?
                 .pop()
             };

@@ -4,7 +4,9 @@ use std::time::Instant;
 
 use quorate_client::api::schema;
 use quorate_machine::Fault;
+use quorate_machine::day::Day;
 use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::zone::Zone;
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, BalanceReader, Span, View};
 
@@ -161,21 +163,12 @@ impl Cutoff {
         }
     }
 
-    /// Returns the state at the first close of `ledger` that covers the span. A report of that state never
-    /// changes, not even by new accounts.
+    /// Returns the [`closed_state`] for the span.
     pub fn closed_state(&self, view: &View, ledger: &str) -> Result<Option<Past>, Fault> {
         let Some(Span::Before { to, zone } | Span::Dates { to, zone, .. }) = self.span else {
             return Ok(None);
         };
-        let closes = view.closes(ledger)?;
-        let close = closes
-            .iter()
-            .flat_map(|closes| closes.usable(zone))
-            .find(|close| to <= close.before);
-        Ok(close.map(|close| Past {
-            index: close.index,
-            is_final: true,
-        }))
+        closed_state(view, ledger, to, zone)
     }
 
     /// Limits `reader` to the transfers that count.
@@ -185,6 +178,25 @@ impl Cutoff {
         }
         reader
     }
+}
+
+/// Returns the state at the first close of `ledger` that covers the days before `to`. A report of that state never
+/// changes, not even by new accounts.
+pub fn closed_state(
+    view: &View,
+    ledger: &str,
+    to: Day,
+    zone: Option<Zone>,
+) -> Result<Option<Past>, Fault> {
+    let closes = view.closes(ledger)?;
+    let close = closes
+        .iter()
+        .flat_map(|closes| closes.usable(zone))
+        .find(|close| to <= close.before);
+    Ok(close.map(|close| Past {
+        index: close.index,
+        is_final: true,
+    }))
 }
 
 /// Returns a check that ends a long read at `deadline`, so that its turn becomes free.

@@ -6,7 +6,9 @@ use quorate_machine::BATCH_LEN_MAX;
 
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
-use crate::ledger::draft::{Draft, as_version4, mark_shared, renumber, resolve_amounts};
+use crate::ledger::draft::{
+    Draft, as_version4, keep_older_codes, mark_shared, renumber, resolve_amounts, stop_lone_fees,
+};
 use crate::ledger::references::{read_earlier, read_simple_holds};
 
 /// The meaning of linked transfers in a request.
@@ -42,10 +44,11 @@ pub async fn prepare(
         )
         .await?;
         let mut all = resolve_amounts(app, call, &pointer, all, deadline).await?;
+        stop_lone_fees(app, &mut all).await?;
         renumber(&mut all)?;
         mark_shared(&mut all);
         *drafts = as_version4(app, all, deadline).await?;
-        Ok(())
+        keep_older_codes(app, drafts).await
     })
     .await
 }
@@ -102,6 +105,12 @@ async fn find_earlier<'a>(
                 return Err(wrong(
                     "force",
                     "a linked transfer cannot be forced: use a transaction".to_owned(),
+                ));
+            }
+            if is_chained && all[start].is_reversal() {
+                return Err(wrong(
+                    "reversal",
+                    "a linked transfer cannot be a reversal: use a transaction".to_owned(),
                 ));
             }
             // The state machine would take a chain with terms for a transaction.

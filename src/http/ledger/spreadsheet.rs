@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
-use quorate_machine::day::Day;
 use quorate_machine::{Fault, decimal};
 use quorate_storage::state::{Reading, TransferRow};
 
@@ -150,24 +149,23 @@ impl TransferColumns {
         self.metadata.header(&[&TRANSFER_COLUMNS, details].concat())
     }
 
-    /// Returns the lines for `rows`, which have these `dates`.
+    /// Returns the lines for `rows`. `wanted` must include their authors and dates.
     pub fn lines(
         &self,
         reading: &Reading<'_>,
-        mut rows: Vec<TransferRow>,
-        dates: Vec<Day>,
+        wanted: Details,
+        rows: Vec<TransferRow>,
     ) -> Result<String, Fault> {
-        let metadata = rows.iter_mut().map(|row| std::mem::take(&mut row.metadata));
-        let dated = Vec::from_iter(dates.into_iter().zip(metadata));
-        let bodies = Details::AUTHORS.bodies(reading, rows)?;
-        let line = |(body, (date, metadata)): (TransferBody, (Day, String))| {
+        let metadata = Vec::from_iter(rows.iter().map(|row| row.metadata.clone()));
+        let bodies = wanted.bodies(reading, rows)?;
+        let line = |(body, metadata): (TransferBody, String)| {
             let details = self.has_details.then(|| detail_cells(&body));
-            let cells = transfer_cells(reading, date, body)?
+            let cells = transfer_cells(reading, body)?
                 .into_iter()
                 .chain(details.into_iter().flatten());
             Ok(self.metadata.row(&Vec::from_iter(cells), &metadata))
         };
-        bodies.into_iter().zip(dated).map(line).collect()
+        bodies.into_iter().zip(metadata).map(line).collect()
     }
 }
 
@@ -184,7 +182,6 @@ fn detail_cells(body: &TransferBody) -> [String; DETAIL_COLUMNS.len()] {
 
 fn transfer_cells(
     reading: &Reading<'_>,
-    date: Day,
     body: TransferBody,
 ) -> Result<[String; TRANSFER_COLUMNS.len()], Fault> {
     // A transfer that was refused for an unknown account has no asset.
@@ -193,7 +190,7 @@ fn transfer_cells(
         .map(|(asset, scale)| (decimal::format(body.amount, scale), asset))
         .unwrap_or_default();
     Ok([
-        date.to_string(),
+        body.date.unwrap_or_default(),
         body.id,
         body.kind.as_deref().unwrap_or("transfer").to_owned(),
         body.status.into_owned(),

@@ -45,7 +45,10 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
         let found = read_page(reading, scan, limit, &caller)?;
         // Postings are completed together, because they share entries.
-        let mut bodies = Details::ALL.bodies(reading, found.postings)?.into_iter();
+        let mut bodies = Details::ALL
+            .of_list(scan)
+            .bodies(reading, found.postings)?
+            .into_iter();
         let transaction = |(id, count)| TransactionBody {
             id,
             ..transaction_body(bodies.by_ref().take(count).collect(), reading.index())

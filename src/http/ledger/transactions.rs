@@ -27,7 +27,7 @@ use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::draft::{
-    Draft, command, drop_skipped, link, place_in_request, repeated, show_as_made,
+    Draft, command, drop_skipped, link, place_in_request, repeated, show_as_made, warning,
 };
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::prepare::{Chains, prepare};
@@ -66,7 +66,7 @@ pub fn routes() -> Routes {
             .takes(describe(read), example("o77"))
             .answers::<TransactionBody>(201, "The transaction was posted.")
             .answers::<TransactionBody>(200, "The transaction was posted earlier, with the same fields.")
-            .sends(&["Location"]),
+            .sends(&["Location", "Quorate-Warning"]),
         )
         .route(
             "GET /v1/transactions/{id}",
@@ -257,7 +257,10 @@ async fn posted(
     let mut transaction = transaction_body(postings.collect(), index);
     let (status, result) = created_status(existence);
     transaction.result = Some(result);
-    Ok(Response::json(&transaction).status(status).written(written))
+    Ok(Response::json(&transaction)
+        .status(status)
+        .written(written)
+        .warn(warning(chain)))
 }
 
 /// Adds to the error for a transaction which posting was refused. `field` is the part of the request that describes the postings, and

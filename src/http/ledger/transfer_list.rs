@@ -271,13 +271,17 @@ impl Asked<Selection> {
 
     /// Answers with the transfers in the requested format.
     async fn answer(self, app: &Shared, call: &ClientRequest) -> Result {
-        let (has_steps, has_author) = match &self.filter {
-            Selection::Matches(query) => (query.listed == Listed::Steps, query.author.is_some()),
-            Selection::Payment(_) => (true, false),
-        };
         let mut details = Details::preferred_by(call);
+        let has_steps = match &self.filter {
+            Selection::Matches(query) => {
+                details.authors |= query.author.is_some();
+                details.disputes |= query.disputes.is_some();
+                details.zone = query.zone;
+                query.listed == Listed::Steps
+            }
+            Selection::Payment(_) => true,
+        };
         details.refunds |= has_steps;
-        details.authors |= has_author;
         if self.media == JSON {
             let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
                 let found = scan.next(reading, limit)?;
@@ -332,9 +336,10 @@ impl Asked<Selection> {
     }
 }
 
-/// Parses a cursor. Returns the log index of the first page, and the position where the previous page ended.
+/// Parses a cursor. Returns the log index of the first page, and the position where the previous page ended. A list can
+/// add further words.
 pub fn parse_cursor(text: &str) -> Option<(u64, Position)> {
-    let (pin, after) = text.split_once(':')?;
+    let (pin, after) = text.split(' ').next()?.split_once(':')?;
     Some((pin.parse().ok()?, position::parse(after).ok()?))
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_client::api::schema;
 use quorate_machine::day::Day;
-use quorate_machine::kinds::{Kind, Status};
+use quorate_machine::kinds::{Dispute, Kind, Status};
 use quorate_storage::state::{Dates, Listed, Order, Recorded, Side, TransferQuery};
 
 use crate::core::{Code, METADATA, Params, TIME_ZONE};
@@ -11,15 +11,16 @@ use crate::ledger::spreadsheet::{CSV, LAYOUT};
 use crate::openapi::Operation;
 
 /// Names of the parameters that all these lists have.
-pub const FILTERS: [&str; 14] = [
+pub const FILTERS: [&str; 15] = [
     "sort", "side", "code", "from", "to", TIME_ZONE, BY, METADATA, "status", "kind", "prefix",
-    "author", "forced", "at_index",
+    "author", "forced", "dispute", "at_index",
 ];
 /// Name of the parameter that lets later steps inherit metadata.
 pub const INHERIT: &str = "inherit";
 /// Name of the parameter that adds the steps to a search.
 pub const STEPS: &str = "steps";
 const SORTS: &[&str; 2] = &["created_at", "-created_at"];
+const DISPUTES: &[&str; 3] = &[Dispute::Open.name(), Dispute::Won.name(), "any"];
 const SIDES: &[&str; 3] = &["debit", "credit", "any"];
 
 /// Describes the parameters `account` and `ledger` of a list.
@@ -37,6 +38,7 @@ pub fn describe_filters(list: Operation) -> Operation {
         .query("prefix", "Only those with an account whose id starts with this prefix.", schema::id())
         .query("author", "Only those that the token with this name has posted.", schema::text())
         .query("forced", "Only those that were forced.", schema::one_of(&["true"]))
+        .query("dispute", "Only chargebacks whose dispute has this state.", schema::one_of(DISPUTES))
         .query(
             "at_index",
             "Shows the list after the recent log entry at this index. With the `index` of an account and `status=held`, it has the \
@@ -113,6 +115,16 @@ pub fn read(
         prefix: params.id("prefix").map(Into::into),
         author: params.get("author").map(Into::into),
         is_forced: params.choice("forced", invalid, &["true"], [()]).is_some(),
+        disputes: params.choice(
+            "dispute",
+            invalid,
+            DISPUTES,
+            [
+                &[Dispute::Open][..],
+                &[Dispute::Won],
+                &[Dispute::Open, Dispute::Won],
+            ],
+        ),
         ledger: params.id("ledger").map(Into::into),
         metadata: params.metadata(),
         dates: dates::is_asked(params).then(|| Dates {
@@ -182,6 +194,7 @@ pub fn fingerprint(query: &TransferQuery) -> String {
         status,
         author,
         is_forced,
+        disputes,
     } = query;
     let account = account.as_deref().unwrap_or_default();
     let mut text = format!(
@@ -207,5 +220,11 @@ pub fn fingerprint(query: &TransferQuery) -> String {
              is_forced: {is_forced}, inherits: {inherits} }}"
         );
     }
+    text.extend(
+        disputes
+            .unwrap_or_default()
+            .iter()
+            .map(|state| state.name()),
+    );
     text + zone.map_or("", |zone| zone.name())
 }

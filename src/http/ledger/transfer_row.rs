@@ -8,8 +8,9 @@ use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::notes::Note;
+use quorate_machine::zone::Zone;
 use quorate_machine::{Fault, Step, refusal};
-use quorate_storage::state::{Reading, TransferRow, Visibility};
+use quorate_storage::state::{Reading, TransferRow, TransferScan, Visibility};
 
 use crate::access::{Access, Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Result};
@@ -22,30 +23,54 @@ use crate::openapi::Operation;
 pub struct Details {
     pub refunds: bool,
     pub authors: bool,
+    pub disputes: bool,
+    pub dates: bool,
+    /// The time zone of the dates. `None` stands for that of each ledger.
+    pub zone: Option<Zone>,
 }
 
 impl Details {
-    pub const ALL: Details = Details {
-        refunds: true,
-        authors: true,
-    };
     pub const AUTHORS: Details = Details {
         refunds: false,
         authors: true,
+        disputes: false,
+        dates: false,
+        zone: None,
     };
+    pub const OF_EVENTS: Details = Details {
+        dates: true,
+        ..Details::AUTHORS
+    };
+    pub const ALL: Details = Details {
+        refunds: true,
+        disputes: true,
+        ..Details::OF_EVENTS
+    };
+
+    /// Gives the dates the time zone of a list.
+    pub fn of_list(self, scan: &TransferScan) -> Details {
+        Details {
+            zone: scan.query().zone,
+            ..self
+        }
+    }
 
     /// Reads the header `Prefer`. Older nodes ignore it, whereas they would refuse a parameter.
     pub fn preferred_by(call: &ClientRequest) -> Details {
         Details {
             refunds: call.prefers("refunds"),
             authors: call.prefers("authors"),
+            disputes: call.prefers("disputes"),
+            dates: call.prefers("dates"),
+            zone: None,
         }
     }
 
     /// Adds the header to the description of a read.
     pub fn describe(operation: Operation) -> Operation {
         let about = "With `refunds`, each transfer that moved money has `refunded` and `refundable`. With \
-            `authors`, each transfer that a token has posted has `author`.";
+            `authors`, each transfer that a token has posted has `author`. With `dates`, each transfer has `date`. With \
+            `disputes`, each chargeback has `dispute`.";
         operation.reads_header("Prefer", about, schema::text())
     }
 
@@ -65,16 +90,30 @@ impl Details {
         } else {
             Vec::new()
         };
-        let mut bodies = Vec::from_iter(
-            reading
-                .notes(&rows)?
-                .into_iter()
-                .zip(rows)
-                .map(|(note, row)| transfer_body(row, note)),
-        );
+        let dates = if self.dates {
+            reading.dates(&rows, self.zone)?
+        } else {
+            Vec::new()
+        };
+        let mut bodies = Vec::with_capacity(rows.len());
+        for (note, row) in reading.notes(&rows)?.into_iter().zip(rows) {
+            let dispute = if self.disputes {
+                reading.dispute(&row, &note)?
+            } else {
+                None
+            };
+            bodies.push(TransferBody {
+                dispute: dispute.map(|state| state.name().into()),
+                ..transfer_body(row, note)
+            });
+        }
         for (body, refunded) in bodies.iter_mut().zip(refunded) {
-            (body.refunded, body.refundable) =
-                (refunded, refunded.map(|refunded| body.amount - refunded));
+            body.refundable = refunded.map(|refunded| body.amount - refunded);
+            // Nothing is left of a reversal, although it has no refunds.
+            body.refunded = refunded.map(|refunded| if body.reversal { 0 } else { refunded });
+        }
+        for (body, date) in bodies.iter_mut().zip(dates) {
+            body.date = date.map(|day| day.to_string());
         }
         for (body, author) in bodies.iter_mut().zip(authors) {
             body.author = author;
@@ -111,6 +150,9 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         role: note.label.role.map(|role| role.name().into()),
         part_of,
         forced: note.label.is_forced,
+        reversal: note.label.is_reversal,
+        dispute: None,
+        date: None,
         of_id: step.and_then(|step| Some(named_transfer(step.of.as_deref()?).to_owned())),
         of: row.step.and_then(|step| step.of),
         refusal: refusal_name(row.refusal).map(Cow::from),

@@ -99,8 +99,7 @@ impl Layout {
             media: CSV,
             beginning: columns.header(),
             lines: Box::new(move |reading, scan, rows| {
-                let dates = scan.dates(reading, &rows)?;
-                columns.lines(reading, rows, dates)
+                columns.lines(reading, Details::OF_EVENTS.of_list(scan), rows)
             }),
             end: String::new(),
         }

@@ -19,7 +19,7 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::describe;
 use crate::input::json::read_object;
-use crate::ledger::draft::{Draft, command, show_as_made};
+use crate::ledger::draft::{Draft, command, show_as_made, warning};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions;
@@ -47,7 +47,7 @@ pub fn routes() -> Routes {
             .takes(describe(Draft::read), example("t1"))
             .answers::<PostedBody>(201, "The transfer was posted.")
             .answers::<PostedBody>(200, "The transfer was posted earlier, with the same fields.")
-            .sends(&["Location"]),
+            .sends(&["Location", "Quorate-Warning"]),
         )
         .route(
             "GET /v1/transfers/{id}",
@@ -140,7 +140,10 @@ async fn post(
     let (status, result) = created_status(existence);
     transfer.result = Some(result);
     transfer.index = Some(index);
-    let answer = Response::json(&transfer).status(status).written(&written);
+    let answer = Response::json(&transfer)
+        .status(status)
+        .written(&written)
+        .warn(warning(slice::from_ref(&draft)));
     Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
 }
 

@@ -117,8 +117,12 @@ const HEADERS: &[(&str, &str)] = &[
     ),
     (
         "Quorate-Metadata-Index",
-        "The later log index whose `metadata` and `closed` a report of the past shows, because the node has forgotten those at \
-         `Quorate-Index`. Absent otherwise.",
+        "The later log index whose `metadata` and `closed` a report of the past shows, because those at `Quorate-Index` are \
+         from before cluster version 6 or in a missing period file. Absent otherwise.",
+    ),
+    (
+        "Quorate-Warning",
+        "A sentence for the user, if the request has probably not done what was meant. Absent otherwise.",
     ),
     (
         "X-Accel-Buffering",

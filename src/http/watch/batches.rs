@@ -3,8 +3,10 @@
 use std::sync::OnceLock;
 
 use quorate_client::api::ledgers::Ledger;
+use quorate_client::api::sums::{CloseEvent, DayTimes};
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Fault, KeyRange, Position};
-use quorate_storage::state::{AccountRow, At, ByteKeyChange, Reading, StateChange, View};
+use quorate_storage::state::{AccountRow, At, ByteKeyChange, NewClose, Reading, StateChange, View};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
 
@@ -13,6 +15,9 @@ use crate::core::{Code, Problem, Result};
 use crate::ledger::ledgers::account_body;
 use crate::ledger::transfer_row::Details;
 use crate::watch::hub::{Batch, Event, Subjects};
+
+/// Name of the event for a close.
+pub const CLOSE: &str = "close";
 
 /// Reads the changes of these `keys`, or of all keys, after the entry at `after`.
 pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<Batch> {
@@ -49,7 +54,7 @@ pub async fn of_ledgers(view: View, after: u64, subjects: Subjects) -> Result<Ba
 
 /// All objects in the batch have the state of `reading`.
 fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch, Fault> {
-    let found = reading.changes_of_ledgers(after, subjects.as_ref())?;
+    let (found, closes) = reading.changes_of_ledgers(after, subjects.as_ref())?;
     // Transfers are completed together, because they share entries.
     let transfers = found.value.iter().filter_map(|(_, change)| match change {
         StateChange::Transfer(row)
@@ -57,7 +62,7 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
         | StateChange::Expired(row) => Some(row.clone()),
         _ => None,
     });
-    let mut bodies = Details::AUTHORS
+    let mut bodies = Details::OF_EVENTS
         .bodies(reading, transfers.collect())?
         .into_iter();
     let mut events = Vec::with_capacity(found.value.len());
@@ -92,6 +97,8 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
             StateChange::Expired(_) => of_transfer("expired"),
         });
     }
+    events.extend(closes.into_iter().map(close_event));
+    events.sort_by_key(|event| event.at);
     Ok(Batch {
         after,
         last: found.index,
@@ -116,6 +123,21 @@ pub fn key_event(at: Position, change: ByteKeyChange) -> Event {
         change: Some(Box::new(change)),
         author: None,
     }
+}
+
+fn close_event(close: NewClose) -> Event {
+    let days = close.days.into_iter().map(|(day, times)| DayTimes {
+        day: day.to_string(),
+        from: rfc3339(times.start),
+        to: rfc3339(times.end),
+    });
+    let data = CloseEvent {
+        ledger: close.ledger.clone(),
+        before: close.before.to_string(),
+        time_zone: close.zone.name().to_owned(),
+        days: days.collect(),
+    };
+    ledger_event(close.at, CLOSE, close.ledger, &data)
 }
 
 fn ledger_event(

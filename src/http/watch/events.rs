@@ -36,7 +36,7 @@ use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 use crate::streams::Holder;
-use crate::watch::batches::key_event;
+use crate::watch::batches::{CLOSE, key_event};
 use crate::watch::hub::Event;
 use crate::watch::subscriber::{Form, PORTION_BYTES, PROGRESS, Portion, Size, Subscriber, Topic};
 
@@ -104,6 +104,11 @@ pub fn routes() -> Routes {
                 "Follow the changes of the ledger",
                 ledger,
             )
+            .reads_header(
+                "Prefer",
+                "With `closes`, each close has the event `close`. Its `days` give the dates of the earlier transfers without an own one.",
+                schema::text(),
+            )
             .query("ledger", "Only changes of this ledger.", schema::id())
             .query(
                 "author",
@@ -137,7 +142,18 @@ async fn watch(app: &Shared, call: &ClientRequest) -> Result {
     let prefix = form.prefix(&mut params);
     call.check_access(Scope::Keys, Access::Read, leading_text(&prefix))?;
     let topic = Topic::Keys(KeyRange::starting_with(&prefix));
-    follow(app, call, params, topic, Wishes { author: None, form }).await
+    follow(
+        app,
+        call,
+        params,
+        topic,
+        Wishes {
+            author: None,
+            has_closes: false,
+            form,
+        },
+    )
+    .await
 }
 
 async fn feed(app: &Shared, call: &ClientRequest) -> Result {
@@ -145,6 +161,7 @@ async fn feed(app: &Shared, call: &ClientRequest) -> Result {
     let ledger = params.id("ledger").map(Into::into);
     let wishes = Wishes {
         author: params.get("author").map(Into::into),
+        has_closes: call.prefers("closes"),
         form: KeyForm::Text,
     };
     let topic = Topic::Ledger(app.ledger_changes.register(ledger));
@@ -156,6 +173,8 @@ async fn feed(app: &Shared, call: &ClientRequest) -> Result {
 struct Wishes {
     /// Only events about the transfers of this author are wanted.
     author: Option<Arc<str>>,
+    /// A client must ask for closes, because a released program can fail at an unknown event.
+    has_closes: bool,
     form: KeyForm,
 }
 
@@ -307,7 +326,14 @@ impl<T: Send + 'static> Form for AsJson<T> {
     type Message = T;
 
     fn wants(&self, event: &Event) -> bool {
-        let Wishes { author, form } = &self.wishes;
+        let Wishes {
+            author,
+            has_closes,
+            form,
+        } = &self.wishes;
+        if event.name == CLOSE {
+            return *has_closes;
+        }
         (author.is_none() || author.as_deref() == event.author.as_deref())
             && event.key().is_none_or(|key| form.shows(key))
     }

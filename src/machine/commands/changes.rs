@@ -49,16 +49,17 @@
 use std::collections::BTreeMap;
 use std::iter::once;
 
+use super::change_index::{self, IndexedChange};
 use super::credit::{self, CreditLimitRecord};
 use super::holds::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
-use super::{Past, closes};
+use super::{Past, closes, cluster_version};
 use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, AccountNumber};
 use crate::metadata::pairs;
 use crate::mutants::{self, Mutant};
 use crate::store::{CLOSED, HAS_CHANGES, HAS_METADATA, mark_key};
-use crate::{Fault, Position, Record, Rejection, Reply, RowChange, Store};
+use crate::{Fault, Position, Record, Rejection, Reply, RowChange, Store, since};
 
 /// Follows the id of a transaction in a change of all its postings.
 pub const ALL_POSTINGS: &str = "/*";
@@ -364,9 +365,26 @@ impl<'a> Change<'a> {
         if total > total_max {
             return too_large;
         }
+        let is_indexed = cluster_version::of(store)? >= since::CHANGE_INDEX;
         for (alike, new) in &changed {
-            for Target { of, old, .. } in *alike {
-                store.append(&Record::Changed(ChangeRecord { of: *of, old, new }))?;
+            for &Target {
+                of,
+                ref old,
+                closes_or_opens,
+            } in *alike
+            {
+                let record = ChangeRecord { of, old, new };
+                let at = store.append(&Record::Changed(record))?;
+                if is_indexed {
+                    let was_closed = matches!(
+                        of,
+                        Changed::Account {
+                            is_closed: true,
+                            ..
+                        }
+                    ) != closes_or_opens;
+                    change_index::add(store, &record, IndexedChange { at, was_closed })?;
+                }
             }
         }
         Ok(Reply::Changed)

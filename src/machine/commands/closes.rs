@@ -3,7 +3,7 @@
 //! is `date_closed`. It holds for ever, so it need not be remembered.
 //!
 //! A close has three steps, because adding up a ledger would hold up the log for too long:
-//! 1. [`CloseCommand::Begin`] fixes the set.
+//! 1. [`CloseCommand::BeginWithDays`] fixes the set.
 //! 2. The leader adds it up, and stores the results with [`CloseCommand::Store`]. They follow from
 //!    the set alone, so any later leader can repeat or continue this step.
 //! 3. [`CloseCommand::Complete`] lets reports use the results instead of the transfers.
@@ -14,20 +14,24 @@
 //! |---|---|
 //! | `C`, ledger u32 | the [`Boundary`] of the last close |
 //! | `D`, ledger u32, day of a close | the [`Close`] |
+//! | `J`, ledger u32, day of a close | the beginnings of its days: see [`crate::dating`] |
 //! | `S`, account u64, day, code u32 | a [`DaySum`] |
 //! | `B`, account u64, day of a close | the [`Opening`], if the close has added transfers of the account |
 //! | `K`, account u64, day of a close, page u32 | positions: see [`Opening::pages`] |
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
 use serde::{Deserialize, Serialize};
 
-use super::Balance;
 use super::transfers::account;
+use super::{Balance, cluster_version};
 use crate::bytes::to_postcard;
-use crate::day::Day;
+use crate::day::{Day, DayStart};
 use crate::id::{AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
 use crate::store::parse_row;
-use crate::{Fault, Position, Record, Rejection, Reply, Store};
+use crate::{Account, Fault, Position, Record, Rejection, Reply, Store, since};
 
 /// The end of the closed days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +112,7 @@ pub enum CloseCommand {
         /// Name of their time zone.
         time_zone: String,
     },
-    /// Stores results for accounts.
+    /// Stores results for accounts, unless they are stored already or their close is complete.
     Store(Vec<(AccountNumber, ClosedRow)>),
     /// Records that all results are stored.
     Complete {
@@ -119,9 +123,33 @@ pub enum CloseCommand {
         /// See [`Close::open_from`].
         open_from: Position,
     },
+    /// The same as [`CloseCommand::Begin`], which always has the rules of [`ZoneRules::Of2025b`](crate::zone::ZoneRules).
+    BeginWithDays {
+        /// Number of the ledger.
+        ledger: LedgerNumber,
+        /// The end of the closed days.
+        boundary: Boundary,
+        /// Name of their time zone.
+        time_zone: String,
+        /// The beginnings of these days, and of the first open one.
+        days: Vec<DayStart>,
+    },
 }
 
-fn boundary_key(ledger: LedgerNumber) -> Vec<u8> {
+/// Returns the key of the beginnings of the days of a close.
+pub fn days_key(ledger: LedgerNumber, before: Day) -> Vec<u8> {
+    [b"J", &ledger.to_be_bytes()[..], &before.key()].concat()
+}
+
+/// Returns the ledger if `key` is that of a [`Boundary`], which each close sets once.
+pub fn parse_boundary_key(key: &[u8]) -> Option<LedgerNumber> {
+    Some(LedgerNumber::from_be_bytes(
+        key.strip_prefix(b"C")?.try_into().ok()?,
+    ))
+}
+
+/// Returns the key of the [`Boundary`] of a ledger.
+pub fn boundary_key(ledger: LedgerNumber) -> Vec<u8> {
     [b"C", &ledger.to_be_bytes()[..]].concat()
 }
 
@@ -190,6 +218,12 @@ impl CloseCommand {
                 ledger,
                 boundary,
                 ref time_zone,
+            }
+            | CloseCommand::BeginWithDays {
+                ledger,
+                boundary,
+                ref time_zone,
+                ..
             } => {
                 if store.ledger(ledger).is_none() {
                     return Ok(Reply::Rejected(Rejection::LedgerNotFound));
@@ -213,24 +247,11 @@ impl CloseCommand {
                 };
                 set(store, &boundary_key(ledger), &boundary)?;
                 set(store, &close_key(ledger, before), &close)?;
-            }
-            CloseCommand::Store(ref rows) => {
-                for (account, row) in rows {
-                    match row {
-                        ClosedRow::Sum(sum) => {
-                            set(store, &sum_key(*account, sum.day, sum.code), sum)
-                        }
-                        ClosedRow::Carried {
-                            before,
-                            page,
-                            positions,
-                        } => set(store, &carried_key(*account, *before, *page), positions),
-                        ClosedRow::Opening(opening) => {
-                            set(store, &opening_key(*account, opening.before), opening)
-                        }
-                    }?;
+                if let CloseCommand::BeginWithDays { days, .. } = self {
+                    set(store, &days_key(ledger, before), days)?;
                 }
             }
+            CloseCommand::Store(ref rows) => store_rows(store, rows)?,
             CloseCommand::Complete {
                 ledger,
                 before,
@@ -243,6 +264,57 @@ impl CloseCommand {
             }
         }
         Ok(Reply::Changed)
+    }
+}
+
+fn store_rows<S: Store>(store: &mut S, rows: &[(AccountNumber, ClosedRow)]) -> Result<(), Fault> {
+    let is_guarded = cluster_version::of(store)? >= since::FIXED_DAYS;
+    let mut final_days = BTreeMap::new();
+    for &(account, ref row) in rows {
+        let (key, value, day) = match row {
+            ClosedRow::Sum(sum) => (
+                sum_key(account, sum.day, sum.code),
+                to_postcard(sum),
+                sum.day,
+            ),
+            ClosedRow::Carried {
+                before,
+                page,
+                positions,
+            } => (
+                carried_key(account, *before, *page),
+                to_postcard(positions),
+                before.previous(),
+            ),
+            ClosedRow::Opening(opening) => (
+                opening_key(account, opening.before),
+                to_postcard(opening),
+                opening.before.previous(),
+            ),
+        };
+        if is_guarded && let Some(Account { ledger, .. }) = store.load_account(account)? {
+            let is_final = match final_days.entry((ledger, day)) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(new) => *new.insert(is_in_complete_close(store, ledger, day)?),
+            };
+            if is_final || store.row(&key)?.is_some() {
+                continue;
+            }
+        }
+        store.append(&Record::LedgerRow(&key, Some(&value)))?;
+    }
+    Ok(())
+}
+
+fn is_in_complete_close<S: Store>(
+    store: &mut S,
+    ledger: LedgerNumber,
+    day: Day,
+) -> Result<bool, Fault> {
+    let [from, to] = [day.next(), Day::LAST].map(|before| close_key(ledger, before));
+    match store.rows(&from, &to, 1)?.first() {
+        Some((_, row)) => Ok(parse_row::<Close>(row)?.open_from.is_some()),
+        None => Ok(false),
     }
 }
 

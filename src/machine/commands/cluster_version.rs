@@ -6,9 +6,11 @@
 //! | key | value |
 //! |---|---|
 //! | `L` | the cluster version u8 |
+//! | `Y`, cluster version u8 | from version 6 on, the log index of the entry that began it, encoded with `postcard` |
 
 use super::Reviser;
-use crate::{Fault, Store, entry};
+use crate::bytes::to_postcard;
+use crate::{Fault, Store, entry, since};
 
 const VERSION_KEY: &[u8] = b"L";
 /// Highest cluster version that the state does not record.
@@ -21,6 +23,11 @@ pub(super) fn of<S: Store>(store: &mut S) -> Result<u8, Fault> {
     Ok(recorded.unwrap_or(UNRECORDED))
 }
 
+/// Returns the key of the row with the log index at which `version` began.
+pub fn start_key(version: u8) -> [u8; 2] {
+    [b'Y', version]
+}
+
 /// Gives the state at least this cluster version. An entry does this before everything else.
 pub(crate) fn raise<S: Store>(
     store: &mut S,
@@ -31,7 +38,11 @@ pub(crate) fn raise<S: Store>(
         return Ok(());
     }
     reviser.begin(store)?;
-    if version > of(store)? {
+    let before = of(store)?;
+    if version > before {
+        for new in (since::VERSION_STARTS..=version).filter(|new| *new > before) {
+            store.set_row((start_key(new).to_vec(), Some(to_postcard(&reviser.index))))?;
+        }
         store.set_row((VERSION_KEY.to_vec(), Some(vec![version])))?;
         reviser.begin(store)?.track_removals();
     }

@@ -18,6 +18,8 @@ pub enum HoldStatus {
     Whole {
         /// Set if it is linked to the next transfer, so that it may begin a transaction.
         is_linked: bool,
+        /// Its code, which its steps inherit. A store need not keep it.
+        code: Option<u32>,
     },
     /// The hold is open, and a part of it was captured.
     Partial,
@@ -140,8 +142,12 @@ impl HoldChange {
             Step::Transfer | Step::Sweep | Step::Refund { .. } => return None,
             // The field `left` of a sweep has its maximum.
             Step::Hold { .. } | Step::SweepHold { .. } => {
-                let is_linked = record.transfer.linked;
-                (at, record.transfer.amount, HoldStatus::Whole { is_linked })
+                let (is_linked, code) = (record.transfer.linked, Some(record.transfer.code));
+                (
+                    at,
+                    record.transfer.amount,
+                    HoldStatus::Whole { is_linked, code },
+                )
             }
             Step::Capture { of, .. } | Step::Void { of } if record.left > 0 => {
                 (of, record.left, HoldStatus::Partial)

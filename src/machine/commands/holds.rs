@@ -178,15 +178,13 @@ pub(super) fn plan<S: Store>(
     time_ns: u64,
 ) -> Result<Result<Plan, Rejection>, Fault> {
     let marks = [account(store, accounts[0])?, account(store, accounts[1])?];
-    let closed = marks
-        .iter()
-        .position(|own| own.marks & CLOSED != 0 && !waiver.closing);
+    let closed = (0..2).find(|side| marks[*side].marks & CLOSED != 0 && !waiver.closing[*side]);
     let closed = closed.filter(|side| *side > 0 || !mutants::on(Mutant::ClosedAccountPays));
     let closed = closed.map(|side| Rejection::AccountClosed {
         is_debit: side == 0,
     });
     let frozen = freezes::refusal(store, accounts, &marks, waiver.freeze)?;
-    // Held money was promised before the account was closed. A refund is first compared with what is left, which never grows.
+    // Held money was promised before the account was closed. A refund is first compared with what is left, which keeps its id free.
     if let (Step::Transfer | Step::Hold { .. }, Some(refusal)) =
         (transfer.step.recorded(), closed.or(frozen))
     {
@@ -406,6 +404,12 @@ impl Left {
 /// Returns the key of the auxiliary row with the remainder of the transfer at `at`.
 pub fn left_key(at: Position) -> Vec<u8> {
     left_row_key(at).to_vec()
+}
+
+/// Returns whether `key` is a result of [`left_key`].
+#[doc(hidden)]
+pub fn is_left_key(key: &[u8]) -> bool {
+    key.starts_with(b"l")
 }
 
 pub(crate) fn left_row_key(at: Position) -> RowKey {

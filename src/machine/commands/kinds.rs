@@ -106,3 +106,22 @@ impl From<Ending> for Status {
         }
     }
 }
+
+/// The state of a chargeback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dispute {
+    /// The payer still has some of the money.
+    Open,
+    /// All money has come back.
+    Won,
+}
+
+impl Dispute {
+    /// Returns the name of the state.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Dispute::Open => "open",
+            Dispute::Won => "won",
+        }
+    }
+}

@@ -35,9 +35,12 @@
 
 mod accounts;
 mod backups;
+#[doc(hidden)]
+pub mod change_index;
 mod changes;
 pub mod closes;
-pub(super) mod cluster_version;
+#[doc(hidden)]
+pub mod cluster_version;
 mod copies;
 mod credit;
 mod freezes;
@@ -294,7 +297,8 @@ impl<'a> Command<'a> {
                     .map(Reply::Transfers);
             }
             Command::Postings(postings) => {
-                return postings::execute(store, postings, (at.index, time_ns), touched)
+                let version = reviser.cluster_version(store)?;
+                return postings::execute(store, postings, (at.index, time_ns), version, touched)
                     .map(Reply::Transfers);
             }
             Command::Freeze(command) => return command.execute(store),
@@ -321,8 +325,12 @@ impl<'a> Command<'a> {
             Command::KeysFrom(request) => request.command.level().max(since::KEYS_FROM),
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
             Command::Backups(_) => since::BACKUP_POLICY,
-            Command::Postings(_) => since::POSTING_TERMS,
+            Command::Postings(postings) => postings
+                .iter()
+                .map(|posting| posting.terms.label.level())
+                .fold(since::POSTING_TERMS, u8::max),
             Command::Freeze(_) => since::FREEZES,
+            Command::Close(CloseCommand::BeginWithDays { .. }) => since::FIXED_DAYS,
             Command::Close(_) => since::CLOSES,
             Command::Keys(command) => command.level(),
             Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. })

@@ -7,12 +7,13 @@
 //! | `F`, position of a posting | empty; it was forced |
 //! | `E`, position of a hold | empty; it has expired at cluster version 5 or later |
 
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::holds::{Step, parse_position, position_bytes};
 use crate::row_write::RowBefore;
 use crate::store::parse_row;
-use crate::{Fault, Position, Store};
+use crate::{Fault, Position, Store, since};
 
 /// The role of a *part*: a posting with which the payee passes on some of a payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +35,7 @@ impl Role {
 }
 
 /// What a posting says about itself. A step takes the name and the role of its earlier transfer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Label {
     /// The name within the transaction, chosen by the client.
     pub name: Option<String>,
@@ -42,9 +43,61 @@ pub struct Label {
     pub role: Option<Role>,
     /// Set if the posting ignores the limits, freezes and closings of its accounts.
     pub is_forced: bool,
+    /// Set if the posting is a reversal: see `commands/postings/reversals.rs`.
+    pub is_reversal: bool,
+    /// Set if the posting is a sweep that is skipped if nothing is available.
+    pub is_optional: bool,
+}
+
+// The flags of a label share one byte, which cluster version 5 reads as a boolean.
+const FORCED: u8 = 1;
+const REVERSAL: u8 = 2;
+const OPTIONAL: u8 = 4;
+
+impl Serialize for Label {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.name, self.role, self.flags()).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Label {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Label, D::Error> {
+        let (name, role, flags) = <(_, _, u8)>::deserialize(deserializer)?;
+        let [is_forced, is_reversal, is_optional] =
+            [FORCED, REVERSAL, OPTIONAL].map(|flag| flags & flag != 0);
+        let label = Label {
+            name,
+            role,
+            is_forced,
+            is_reversal,
+            is_optional,
+        };
+        if label.flags() != flags {
+            return Err(D::Error::custom("unknown flags of a posting"));
+        }
+        Ok(label)
+    }
 }
 
 impl Label {
+    fn flags(&self) -> u8 {
+        let bit = |is_set, flag| if is_set { flag } else { 0 };
+        bit(self.is_forced, FORCED)
+            | bit(self.is_reversal, REVERSAL)
+            | bit(self.is_optional, OPTIONAL)
+    }
+
+    /// Returns the cluster version that a posting with this label needs.
+    pub(super) fn level(&self) -> u8 {
+        if self.is_reversal {
+            since::REVERSALS
+        } else if self.is_optional {
+            since::OPTIONAL_POSTINGS
+        } else {
+            since::POSTING_TERMS
+        }
+    }
+
     /// Returns whether a request without terms cannot stand for a posting with this label and `step`.
     ///
     /// It can if the name is inherited, because a step in a chain of transfers drops it. It can also
@@ -57,7 +110,7 @@ impl Label {
             Some(earlier) => self.name != Note::read(store, earlier)?.label.name,
             None => self.role != Some(Role::Fee),
         };
-        Ok(is_own || self.is_forced)
+        Ok(is_own || self.flags() != 0)
     }
 }
 
@@ -112,6 +165,8 @@ pub enum ByPosition {
     Forced = b'F',
     /// The holds that have expired.
     Expired = b'E',
+    /// The payments that reversals have restored.
+    Reversals = b'V',
 }
 
 impl ByPosition {

@@ -7,6 +7,7 @@
 //!
 //! - A posting that has nothing to move is *skipped*, and the later ones take its number. A group of
 //!   which nothing is left gets the refusal of its first posting.
+//! - An optional sweep is skipped if nothing is available, unless it is the first and all others are skipped.
 //! - The limits of an account apply to the effect of the whole group. A group that does not move an
 //!   account towards a limit is never refused because of it.
 //! - A repetition is compared with the hash of the first request: see [`Request`]. One without terms
@@ -18,6 +19,7 @@
 //! `postcard`, and a batch of transfers.
 
 mod group;
+mod reversals;
 mod shares;
 
 use serde::{Deserialize, Serialize};
@@ -112,6 +114,7 @@ pub(super) fn execute<S: Store>(
     store: &mut S,
     postings: &[Posting<'_>],
     entry: (u64, u64),
+    cluster_version: u8,
     touched: &mut Touched,
 ) -> Result<Vec<TransferResult>, Fault> {
     let mut results = Vec::with_capacity(postings.len());
@@ -122,7 +125,7 @@ pub(super) fn execute<S: Store>(
         } else if let Some(first) = store.find_transfer(chain[0].transfer.id)? {
             repeat(store, chain, first)?
         } else {
-            post(store, chain, entry.1, touched)?
+            post(store, chain, entry.1, cluster_version, touched)?
         });
     }
     Ok(results)
@@ -143,19 +146,33 @@ struct Tried<'a> {
     note: Note,
 }
 
-/// Posts a transaction whose id is free.
-fn post<S: Store>(
+/// The postings of a transaction, before they get their notes or are undone.
+struct Attempt<'a> {
+    results: Vec<TransferResult>,
+    tried: Vec<Tried<'a>>,
+    /// The place of the refused posting, and the reason.
+    cause: Option<(usize, Rejection)>,
+    /// Number of the requested postings up to the end of the last group that was posted.
+    posted_len: usize,
+}
+
+/// Posts the groups of `chain` up to the first refusal.
+fn attempt<'a, S: Store>(
     store: &mut S,
-    chain: &[Posting<'_>],
+    chain: &[Posting<'a>],
     time_ns: u64,
+    cluster_version: u8,
     touched: &mut Touched,
-) -> Result<Vec<TransferResult>, Fault> {
-    let mark = store.mark();
+) -> Result<Attempt<'a>, Fault> {
     let mut results = vec![TransferResult::Skipped; chain.len()];
     let mut tried: Vec<Tried<'_>> = Vec::new();
-    let (mut start, mut cause) = (0usize, None);
+    let (mut start, mut posted_len, mut cause) = (0usize, 0, None);
     'groups: for group in chain.chunk_by(|_, next| next.terms.tie != Tie::First) {
-        let plan = match group::plan(store, group, time_ns)? {
+        if chain.len() > 1 && group::is_empty_source(store, group)? {
+            start = start.saturating_add(group.len());
+            continue;
+        }
+        let plan = match group::plan(store, group, time_ns, cluster_version)? {
             Ok(plan) => plan,
             Err(rejection) => {
                 cause = Some((start, rejection));
@@ -188,8 +205,44 @@ fn post<S: Store>(
                 break 'groups;
             }
         }
-        start = end;
+        (start, posted_len) = (end, end);
     }
+    Ok(Attempt {
+        results,
+        tried,
+        cause,
+        posted_len,
+    })
+}
+
+/// Posts a transaction whose id is free.
+fn post<S: Store>(
+    store: &mut S,
+    chain: &[Posting<'_>],
+    time_ns: u64,
+    cluster_version: u8,
+    touched: &mut Touched,
+) -> Result<Vec<TransferResult>, Fault> {
+    let mark = store.mark();
+    let mut done = attempt(store, chain, time_ns, cluster_version, touched)?;
+    // The last record must not be linked, but only its effect shows that the later sources are empty.
+    if done.cause.is_none() && done.posted_len < chain.len() {
+        store.undo_to(mark)?;
+        done = attempt(
+            store,
+            &chain[..done.posted_len.max(1)],
+            time_ns,
+            cluster_version,
+            touched,
+        )?;
+        done.results.resize(chain.len(), TransferResult::Skipped);
+    }
+    let Attempt {
+        mut results,
+        mut tried,
+        cause,
+        ..
+    } = done;
     if let Some((place, rejection)) = cause {
         store.undo_to(mark)?;
         fail(&mut results, place, rejection);
@@ -212,6 +265,9 @@ fn post<S: Store>(
         ))?;
         if note.label.is_forced {
             store.append(&Record::LedgerRow(&ByPosition::Forced.key(at), Some(&[])))?;
+        }
+        if note.label.is_reversal && cause.is_none() {
+            reversals::restore(store, at)?;
         }
     }
     Ok(results)

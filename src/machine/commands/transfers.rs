@@ -215,7 +215,7 @@ pub(super) struct Waiver {
     /// Whether the accounts may be frozen.
     pub freeze: [bool; 2],
     /// Whether the accounts may be closed.
-    pub closing: bool,
+    pub closing: [bool; 2],
 }
 
 impl Waiver {
@@ -223,7 +223,7 @@ impl Waiver {
     pub(super) const FORCED: Waiver = Waiver {
         debt: [u128::MAX; 2],
         freeze: [true; 2],
-        closing: true,
+        closing: [true; 2],
     };
 }
 

@@ -532,6 +532,12 @@ fn close_step(step: &CloseCommand) -> Value {
             ledger,
             boundary,
             time_zone,
+        }
+        | CloseCommand::BeginWithDays {
+            ledger,
+            boundary,
+            time_zone,
+            ..
         } => json!({
             "step": "begin",
             "ledger_number": ledger,

@@ -16,6 +16,7 @@ use super::db::journal::EntryRows;
 use super::db::layout::{AccountFixed, KvCell};
 use super::db::meta::Tallies;
 use super::memory::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
+use super::memory::closes::ClosesCache;
 use super::memory::key_counts::KeyCounts;
 use super::memory::live::Live;
 use super::options::Tuning;
@@ -79,6 +80,7 @@ pub struct Core {
     pub key_counts: Mutex<KeyCounts>,
     /// Log indexes of consecutive entries of which a reader has found that only the first one has ledger records.
     pub ledger_pause: Mutex<Range<u64>>,
+    pub closes: Mutex<ClosesCache>,
     /// First fault that occurred, if any. After a fault, the node must stop.
     fault: OnceLock<Fault>,
     /// Set when nothing more may be written to the database, because the last handle was dropped or the database was replaced.
@@ -133,6 +135,7 @@ impl Core {
             counters,
             names: Mutex::new(BoundedCache::new(seed, tuning.names_max, |_, _| 1)),
             ledger_pause: Mutex::default(),
+            closes: Mutex::default(),
             shown: Mutex::default(),
             key_counts: Mutex::new(KeyCounts::new(seed)),
             written: Mutex::new(log_id),

@@ -7,7 +7,7 @@ use quorate_machine::decimal;
 use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{PostingTerms, Tie, divide};
 
-use super::Draft;
+use super::{Draft, DraftCode};
 use crate::access::{Access, Scope};
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result};
@@ -81,6 +81,7 @@ pub async fn resolve_amounts<'a>(
                     .iter()
                     .zip(&unresolved.parts)
                     .map(|(posting, part)| (posting.amount, part.share)),
+                app.raft.cluster_version(),
             )
             .is_none()
         {
@@ -123,12 +124,13 @@ impl<'a> Draft<'a> {
             name,
             role: Some(part.role),
             is_forced: self.is_forced(),
+            ..Label::default()
         };
         Draft {
             debit: self.credit.clone(),
             credit: part.account.clone(),
             amount: fixed,
-            code: part.code,
+            code: DraftCode::Named(part.code),
             linked: true,
             is_added: true,
             terms: Some(Box::new(PostingTerms {

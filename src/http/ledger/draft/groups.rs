@@ -13,6 +13,9 @@ use super::Draft;
 use crate::core::{ApiError, ClientRequest, Code, Place, Result};
 use crate::ledger::transfer_row::check_writable;
 
+/// Follows the number of a posting in a reference that includes its parts.
+const WITH_PARTS: &str = ".all";
+
 /// A transfer that a step can refer to.
 pub struct Referable {
     pub row: TransferRow,
@@ -101,9 +104,11 @@ impl<'a> Draft<'a> {
             }
             let own_name = step.name().filter(|_| !target.is_part).map(str::to_owned);
             let label = Label {
-                name: own_name.or(target.label.name),
+                name: own_name.or_else(|| target.label.name.clone()),
                 role: target.label.role,
                 is_forced: step.is_forced(),
+                is_reversal: step.is_reversal(),
+                is_optional: false,
             };
             step.is_added = out.len() > first;
             step.needs_terms |= label != Label::default();
@@ -122,7 +127,7 @@ impl<'a> Draft<'a> {
                 tie,
                 ..PostingTerms::default()
             });
-            step.refer_to(target.row);
+            step.refer_to(target.row, &target.label);
             out.push(step);
         }
         out[first].metadata = metadata;
@@ -142,21 +147,28 @@ struct Target {
 }
 
 /// Returns the postings in `found` with this `name` and their parts, or all without a name. If no
-/// posting has the name, it stands for the credit account. Voids are left out, because they have
+/// posting has the name, it stands for the credit account, or else for a number [`WITH_PARTS`].
+/// Voids are left out, because they have
 /// nothing for a step. If there is nothing else, the state machine refuses the step with the reason.
 fn select(found: &[Referable], name: Option<&str>) -> Vec<Target> {
     let is_name = found
         .iter()
         .any(|found| found.note.label.name.as_deref() == name);
+    let is_account = found
+        .iter()
+        .any(|found| Some(&*found.row.credit_account) == name);
+    let wanted_number = name.and_then(|name| name.strip_suffix(WITH_PARTS)?.parse().ok());
     let (mut targets, mut payment) = (Vec::new(), None);
     for (number, Referable { row, note }) in (1..).zip(found) {
         let is_part = payment.is_some() && note.part_of == payment;
-        let own = if is_name {
-            note.label.name.as_deref()
+        let is_meant = if is_name {
+            note.label.name.as_deref() == name
+        } else if is_account {
+            Some(&*row.credit_account) == name
         } else {
-            Some(&*row.credit_account)
+            Some(number) == wanted_number
         };
-        if is_part || name.is_none() || own == name {
+        if is_part || name.is_none() || is_meant {
             payment = if is_part { payment } else { Some(number) };
             targets.push(Target {
                 row: row.clone(),
@@ -179,8 +191,7 @@ fn is_void(row: &TransferRow) -> bool {
     )
 }
 
-/// Returns a value for `of` that stands for no other payment in `found`. A number
-/// leaves out the parts, so it is the last choice.
+/// Returns a value for `of` that stands for `payment` and its parts, and for no other posting in `found`.
 fn reference_to(id: &str, found: &[Referable], payment: &Target) -> String {
     let has_parts = found
         .iter()
@@ -195,7 +206,7 @@ fn reference_to(id: &str, found: &[Referable], payment: &Target) -> String {
             return reference;
         }
     }
-    posting(id, payment.number)
+    posting(id, payment.number) + if has_parts { WITH_PARTS } else { "" }
 }
 
 /// Returns whether a payee passes money on in `targets`, although their transaction has no terms.
@@ -260,13 +271,14 @@ pub fn drop_skipped(
     if results.iter().any(is_skipped) {
         let (all, mut results) = (std::mem::take(drafts), results.iter());
         for chain in all.split_inclusive(|draft| !draft.linked) {
-            let (start, mut begins_group) = (drafts.len(), false);
+            let (start, mut groups_begun) = (drafts.len(), 0);
             for (draft, result) in chain.iter().zip(&mut results) {
-                begins_group |= !draft.is_added;
+                groups_begun += u16::from(!draft.is_added);
                 if !is_skipped(result) {
-                    let is_added = !std::mem::take(&mut begins_group);
+                    let begun = std::mem::take(&mut groups_begun);
                     drafts.push(Draft {
-                        is_added,
+                        is_added: begun == 0,
+                        skipped_before: begun.saturating_sub(1),
                         ..draft.clone()
                     });
                 }
@@ -287,9 +299,7 @@ pub fn drop_skipped(
 
 /// Returns the place in the request of the posting at `place` in `chain`.
 pub fn place_in_request(chain: &[Draft<'_>], place: usize) -> usize {
-    place
-        - chain[..=place]
-            .iter()
-            .filter(|draft| draft.is_added)
-            .count()
+    let requested =
+        |draft: &Draft<'_>| usize::from(!draft.is_added) + usize::from(draft.skipped_before);
+    chain[..=place].iter().map(requested).sum::<usize>() - 1
 }

@@ -2,6 +2,7 @@
 //! texts describe the moment of the refusal and not the present state. The exception is the credit limit, which has
 //! no history.
 
+use quorate_machine::notes::Label;
 use quorate_machine::postings::Tie;
 use quorate_machine::reply::fields;
 use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
@@ -20,6 +21,9 @@ pub(super) struct Referred {
     step: Step,
     amount: u128,
     is_refused: bool,
+    is_reversal: bool,
+    /// The id of a plain refund of its refund, see [`stop_lone_fees`](super::stop_lone_fees).
+    pub(super) repaid_by: Option<String>,
     /// Set if an earlier member of the same chain refers to this transfer, too.
     pub(super) is_shared: bool,
     /// The amount that a refund without an amount would have moved, see [`find_units`].
@@ -27,11 +31,13 @@ pub(super) struct Referred {
 }
 
 impl Referred {
-    pub(super) fn new(row: &TransferRow) -> Referred {
+    pub(super) fn new(row: &TransferRow, label: &Label) -> Referred {
         Referred {
             step: row.step.as_ref().map_or(Step::Transfer, |step| step.step),
             amount: row.amount,
             is_refused: row.refusal != 0,
+            is_reversal: label.is_reversal,
+            repaid_by: None,
             is_shared: false,
             left: None,
         }
@@ -43,6 +49,8 @@ impl Referred {
             step: Step::Hold { lasts_ns: 0 },
             amount,
             is_refused: false,
+            is_reversal: false,
+            repaid_by: None,
             is_shared: false,
             left: None,
         }
@@ -240,7 +248,11 @@ impl Draft<'_> {
                 format!("Accounts {debit} and {credit} belong to different ledgers")
             }
             Rejection::ExceedsRemaining { remaining: 0 } => {
-                format!("Nothing is left of {of}{after}")
+match referred {
+Some(Referred { is_reversal: true, .. }) => format!("{of} is a reversal, which has made its payment refundable again: refund the payment"),
+Some(Referred { repaid_by: Some(id), .. }) => format!("Nothing is left of {of}, but the payer has paid again with {id}: refund that transfer"),
+_ => format!("Nothing is left of {of}{after}"),
+}
             }
             Rejection::ExceedsRemaining { remaining } => {
                 format!(
@@ -265,6 +277,9 @@ impl Draft<'_> {
                 format!("The hold {of} was already {}{after}", how.name())
             }
             Rejection::WrongKind => match referred {
+                Some(referred) if self.is_reversal() && !referred.is_refused => {
+                    "A reversal takes back only refunds: name the chargeback or the refund, and not its payment".to_owned()
+                }
                 Some(referred) => referred.wrong_kind(of),
                 None => describe_refusal(rejection),
             },

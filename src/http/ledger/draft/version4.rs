@@ -111,7 +111,11 @@ async fn convert<'a>(
                 );
                 payment.amount = blocking(move || amount_to_capture(&view, &id, &hold, at)).await?;
             }
-            let fee = divide(payment.amount, [(draft.amount, terms.share)].into_iter());
+            let fee = divide(
+                payment.amount,
+                [(draft.amount, terms.share)].into_iter(),
+                since::POSTING_TERMS - 1,
+            );
             next.amount = fee.ok_or_else(|| Problem::from(Rejection::PartsExceedPayment))?[0];
             if next.amount == 0 {
                 continue;

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::shares::{divide, returned};
-use super::{Posting, Tie};
-use crate::commands::transfers::{Waiver, resolve};
-use crate::commands::{Balance, NewTransfer, Step};
+use super::{Posting, Tie, reversals};
+use crate::commands::transfers::{Waiver, account, resolve};
+use crate::commands::{Balance, NewTransfer, Step, holds, sweeps};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
-use crate::{Fault, Rejection, Store};
+use crate::{Fault, Rejection, Store, since};
 
 /// A posting that has something to move or to release.
 pub(super) struct Planned<'a> {
@@ -23,15 +23,48 @@ pub(super) struct Planned<'a> {
     amount: u128,
 }
 
+/// Returns whether `group` is an optional sweep with nothing to take. A sweep with wrong accounts is never skipped, or the
+/// mistake would show only once the source has money.
+pub(super) fn is_empty_source<S: Store>(
+    store: &mut S,
+    group: &[Posting<'_>],
+) -> Result<bool, Fault> {
+    let [Posting { transfer, terms }] = group else {
+        return Ok(false);
+    };
+    if !terms.label.is_optional
+        || !transfer.step.is_sweep()
+        || mutants::on(Mutant::EmptySourceRefused)
+    {
+        return Ok(false);
+    }
+    let (Some(debit), Some(credit)) = (
+        resolve(store, transfer.debit)?,
+        resolve(store, transfer.credit)?,
+    ) else {
+        return Ok(false);
+    };
+    let source = account(store, debit)?;
+    Ok(debit != credit
+        && source.ledger == account(store, credit)?.ledger
+        && sweeps::available(source.balance, holds::pending(store, debit)?) == 0)
+}
+
 /// Plans at least one posting of `group`, or returns the reason to refuse the group.
 pub(super) fn plan<'a, S: Store>(
     store: &mut S,
     group: &[Posting<'a>],
     time_ns: u64,
+    cluster_version: u8,
 ) -> Result<Result<Vec<Planned<'a>>, Rejection>, Fault> {
+    for Posting { transfer, terms } in group {
+        if terms.label.is_reversal && reversals::payment_of(store, transfer.step)?.is_none() {
+            return Ok(Err(Rejection::WrongKind));
+        }
+    }
     let (mut plan, mut places) = (Vec::new(), 0..);
     for family in group.chunk_by(|_, next| next.terms.tie == Tie::Part) {
-        let Some(amounts) = amounts(store, family, time_ns)? else {
+        let Some(amounts) = amounts(store, family, time_ns, cluster_version)? else {
             return Ok(Err(Rejection::PartsExceedPayment));
         };
         let (mut payment, takes_all) = (None, family[0].transfer.amount == 0);
@@ -66,7 +99,7 @@ pub(super) fn plan<'a, S: Store>(
             amount: 0,
         });
     }
-    waive(store, group, &mut plan)?;
+    waive(store, group, &mut plan, cluster_version)?;
     Ok(Ok(plan))
 }
 
@@ -75,6 +108,7 @@ fn amounts<S: Store>(
     store: &mut S,
     family: &[Posting<'_>],
     time_ns: u64,
+    cluster_version: u8,
 ) -> Result<Option<Vec<u128>>, Fault> {
     let (payment, parts) = (&family[0].transfer, &family[1..]);
     let paid = if payment.amount == 0 {
@@ -91,6 +125,7 @@ fn amounts<S: Store>(
             parts
                 .iter()
                 .map(|part| (part.transfer.amount, part.terms.share)),
+            cluster_version,
         );
         if mutants::on(Mutant::SplitLosesUnit)
             && let Some([_, .., last]) = amounts.as_deref_mut()
@@ -106,7 +141,13 @@ fn amounts<S: Store>(
         Some(if payment.amount == 0 {
             earlier[1..].iter().map(|part| part.left).collect()
         } else {
-            refunds_of_parts(paid, &earlier[0], &earlier[1..])
+            let mut amounts = refunds_of_parts(paid, &earlier[0], &earlier[1..]);
+            if let Some(at) = payment.step.of()
+                && paid == earlier[0].left
+            {
+                add_rounding_rests(&mut amounts, &earlier[1..], reversals::count(store, at)?);
+            }
+            amounts
         })
     };
     Ok(of_parts.map(|of_parts| [vec![paid], of_parts].concat()))
@@ -130,6 +171,21 @@ fn refunds_of_parts(amount: u128, payment: &Earlier, parts: &[Earlier]) -> Vec<u
     due.zip(parts)
         .map(|(due, part)| due.min(part.left))
         .collect()
+}
+
+/// Completes the `amounts` that the last refund of a payment returns of its `parts`.
+///
+/// A reversal restores the amounts of its own refund, which can have been rounded differently from the newest one. Each of the
+/// `reversals` can thus leave up to two minor units for each part. A larger rest was kept on purpose.
+fn add_rounding_rests(amounts: &mut [u128], parts: &[Earlier], reversals: u128) {
+    let rest_max = reversals
+        .saturating_mul(parts.len() as u128)
+        .saturating_mul(2);
+    for (amount, part) in amounts.iter_mut().zip(parts) {
+        if part.left.saturating_sub(*amount) <= rest_max {
+            *amount = part.left;
+        }
+    }
 }
 
 /// The amounts of the transfer that a step refers to.
@@ -186,6 +242,7 @@ fn waive<S: Store>(
     store: &mut S,
     group: &[Posting<'_>],
     plan: &mut [Planned<'_>],
+    cluster_version: u8,
 ) -> Result<(), Fault> {
     let add = |sum: &mut u128, amount| *sum = sum.saturating_add(amount);
     let mut flows: BTreeMap<Option<AccountNumber>, Flow> = BTreeMap::new();
@@ -219,7 +276,15 @@ fn waive<S: Store>(
             to.counted.credits <= to.moved.debits,
         ];
         let payment = planned.payment.map(|place| accounts[place].0);
-        planned.waiver = if group[planned.place].terms.label.is_forced {
+        // A part only passes through the account that it shares with its payment.
+        let passes = payment.map_or([false; 2], |[payer, payee]| {
+            [
+                is_covered[0] && debit == payee,
+                is_covered[1] && credit == payer,
+            ]
+        });
+        let is_forced = group[planned.place].terms.label.is_forced;
+        planned.waiver = if is_forced {
             Waiver::FORCED
         } else {
             Waiver {
@@ -235,17 +300,11 @@ fn waive<S: Store>(
                         to.later.debits
                     },
                 ],
-                // A part only passes through the account that it shares with its payment.
-                freeze: payment.map_or([false; 2], |[payer, payee]| {
-                    [
-                        is_covered[0] && debit == payee,
-                        is_covered[1] && credit == payer,
-                    ]
-                }),
-                closing: false,
+                freeze: passes,
+                closing: passes.map(|passes| passes && cluster_version >= since::PARTS_PASS_CLOSED),
             }
         };
-        if planned.waiver.closing && mutants::on(Mutant::ForceLimited) {
+        if is_forced && mutants::on(Mutant::ForceLimited) {
             planned.waiver.debt = [0; 2];
         }
         add(&mut flows.entry(debit).or_default().later.debits, moved);

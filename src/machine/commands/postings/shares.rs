@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::since;
+
 /// Maximum number of decimal places of a percentage.
 pub const SHARE_PLACES: u8 = 9;
 /// The share that stands for 100%.
@@ -16,22 +18,73 @@ pub struct Share {
     pub rounds_up: bool,
 }
 
+impl Share {
+    /// Returns this share of `paid`, rounded.
+    fn of(self, paid: u128) -> u128 {
+        if self.rounds_up {
+            let others = WHOLE_SHARE.saturating_sub(self.size);
+            paid.saturating_sub(fraction(paid, others.into(), WHOLE_SHARE.into()))
+        } else {
+            fraction(paid, self.size.into(), WHOLE_SHARE.into())
+        }
+    }
+}
+
 /// Returns the amounts of the `parts` of a payment, each of which has a fixed amount and a share.
 /// Returns `None` if they exceed `paid` together.
 ///
-/// The running total of the shares is rounded, so shares of 100% leave nothing over.
-pub fn divide(paid: u128, parts: impl Iterator<Item = (u128, Share)>) -> Option<Vec<u128>> {
+/// A part that is rounded up takes its further unit from the payee. If the payee has no rest, the unit comes from the last
+/// part that has more than its exact share.
+pub fn divide(
+    paid: u128,
+    parts: impl Iterator<Item = (u128, Share)> + Clone,
+    cluster_version: u8,
+) -> Option<Vec<u128>> {
+    if cluster_version < since::FEE_ROUNDED_ALONE
+        || parts.clone().all(|(_, share)| !share.rounds_up)
+    {
+        return by_running_total(paid, parts);
+    }
+    let parts = Vec::from_iter(parts);
+    let rounded_down = parts.iter().map(|&(fixed, share)| {
+        (
+            fixed,
+            Share {
+                rounds_up: false,
+                ..share
+            },
+        )
+    });
+    let mut amounts = by_running_total(paid, rounded_down)?;
+    let alone = |place: usize| parts[place].0.saturating_add(parts[place].1.of(paid));
+    for place in (0..parts.len()).filter(|place| parts[*place].1.rounds_up) {
+        if amounts[place] >= alone(place) {
+            continue;
+        }
+        if amounts.iter().sum::<u128>() == paid {
+            let Some(giver) = (0..parts.len()).rfind(|other| amounts[*other] > alone(*other))
+            else {
+                continue;
+            };
+            amounts[giver] = alone(giver);
+        }
+        amounts[place] = alone(place);
+    }
+    Some(amounts)
+}
+
+/// Rounds the running total of the shares, so that shares of 100% leave nothing over.
+fn by_running_total(paid: u128, parts: impl Iterator<Item = (u128, Share)>) -> Option<Vec<u128>> {
     let (mut shares, mut shared, mut rest) = (0u64, 0u128, paid);
     let amount = |(fixed, share): (u128, Share)| {
         shares = shares
             .checked_add(share.size)
             .filter(|sum| *sum <= WHOLE_SHARE)?;
-        let total = if share.rounds_up {
-            let others = WHOLE_SHARE.saturating_sub(shares);
-            paid.saturating_sub(fraction(paid, others.into(), WHOLE_SHARE.into()))
-        } else {
-            fraction(paid, shares.into(), WHOLE_SHARE.into())
-        };
+        let total = Share {
+            size: shares,
+            ..share
+        }
+        .of(paid);
         let amount = total.saturating_sub(shared).checked_add(fixed)?;
         shared = shared.max(total);
         rest = rest.checked_sub(amount)?;

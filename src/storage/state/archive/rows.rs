@@ -259,7 +259,7 @@ impl Core {
         .next()
     }
 
-    /// Calls `each` for the first of `positions`, which is an archived transfer, and for the
+    /// Calls `each` for the first of `positions`, which is an archived record, and for the
     /// following ones in the same block. Returns the number of these calls.
     pub fn archived_records(
         &self,
@@ -281,6 +281,7 @@ impl Core {
             let (at, time_ns, stub) = &row.items[place];
             let found = match &stored {
                 Some(stored) => stored[place].2.record().map(Found::Whole),
+                None if *stub == Stub::Nothing => return Err(period.archived().into()),
                 None => stub.past().map(|past| Found::Archived(past, &period)),
             };
             each(*at, *time_ns, self.db.intact(Table::History, what, found)?)?;

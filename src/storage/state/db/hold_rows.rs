@@ -125,10 +125,14 @@ const TERMS_LEN: usize = 32;
 pub fn push_hold(hold: &Hold, row: &mut Vec<u8>) {
     let place = u8::try_from(hold.at.record % PAGE_RECORDS).expect("a page is small");
     let status = match hold.status {
-        HoldStatus::Whole { is_linked: false } => 0,
+        HoldStatus::Whole {
+            is_linked: false, ..
+        } => 0,
         HoldStatus::Ended { how, .. } => how as u8,
         HoldStatus::Partial => 4,
-        HoldStatus::Whole { is_linked: true } => 5,
+        HoldStatus::Whole {
+            is_linked: true, ..
+        } => 5,
     };
     row.extend_from_slice(&[place, status]);
     if let HoldStatus::Ended { by, .. } = hold.status {
@@ -160,12 +164,18 @@ fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
         ends_ns: 0,
         amount: 0,
         status: match status {
-            0 => HoldStatus::Whole { is_linked: false },
+            0 => HoldStatus::Whole {
+                is_linked: false,
+                code: None,
+            },
             1 => ended(Ending::Captured)?,
             2 => ended(Ending::Voided)?,
             3 => ended(Ending::Expired)?,
             4 => HoldStatus::Partial,
-            5 => HoldStatus::Whole { is_linked: true },
+            5 => HoldStatus::Whole {
+                is_linked: true,
+                code: None,
+            },
             _ => return None,
         },
     };

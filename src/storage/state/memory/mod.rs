@@ -19,6 +19,7 @@
 pub mod accounts;
 pub mod bit_sets;
 pub mod cache;
+pub mod closes;
 pub mod filter;
 pub mod holds;
 pub mod key_counts;

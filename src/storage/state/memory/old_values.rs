@@ -114,6 +114,11 @@ impl<K: Ord + Clone, V: Clone> Versions<K, V> {
         generations.back_mut().expect("it was just added")
     }
 
+    /// Returns whether a value may be missing that an entry after `index` has overwritten.
+    pub fn has_forgotten(&self, index: u64) -> bool {
+        index < self.since
+    }
+
     /// Returns the value of `key` after the entry at `index`, if a later entry has overwritten it.
     pub fn get(&self, index: u64, key: &K) -> Result<Option<V>, Forgotten> {
         let (later, mut found) = ((key.clone(), index + 1)..(key.clone(), u64::MAX), None);
@@ -164,7 +169,7 @@ impl<K: Ord + Clone, V: Clone> Versions<K, V> {
         index: u64,
         mut each: impl FnMut(&BTreeMap<(K, u64), V>),
     ) -> Result<(), Forgotten> {
-        if index < self.since {
+        if self.has_forgotten(index) {
             return Err(Forgotten);
         }
         let mut generations = self.generations.lock();

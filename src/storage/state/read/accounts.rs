@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_machine::change_index::{Subject, former_pair_key};
 use quorate_machine::id::AccountNumber;
 use quorate_machine::metadata::pairs;
 use quorate_machine::mutants::{self, Mutant};
@@ -72,24 +73,24 @@ pub struct AccountPage<T = ListedAccount> {
     pub more: Option<String>,
 }
 
+impl Standing {
+    fn includes(self, state: &Locked<'_>, number: AccountNumber) -> Result<bool, Fault> {
+        Ok(match self {
+            Standing::Negative => state.is_below_zero(number)?,
+            Standing::Frozen => state.mark(FROZEN, number)?.is_some(),
+            Standing::Closed => state.mark(CLOSED, number)?.is_some(),
+        })
+    }
+}
+
 impl AccountQuery {
-    fn accepts(
-        &self,
-        state: &Locked<'_>,
-        ListedAccount { number, row }: &ListedAccount,
-    ) -> Result<bool, Fault> {
-        let has_standing = match self.standing {
-            None => true,
-            Some(Standing::Negative) => state.is_below_zero(*number)?,
-            Some(Standing::Frozen) => state.mark(FROZEN, *number)?.is_some(),
-            Some(Standing::Closed) => row.is_closed,
-        };
-        Ok(has_standing
-            && self.ledger.as_ref().is_none_or(|id| *id == row.ledger)
+    /// Compares all conditions but the standing.
+    fn accepts(&self, row: &AccountRow) -> bool {
+        self.ledger.as_ref().is_none_or(|id| *id == row.ledger)
             && row.id.starts_with(&self.prefix)
             && self.ids.as_ref().is_none_or(|ids| ids.contains(&row.id))
             && self.code.is_none_or(|code| code == row.code)
-            && pairs(&self.metadata).all(|wanted| pairs(&row.metadata).any(|pair| pair == wanted)))
+            && pairs(&self.metadata).all(|wanted| pairs(&row.metadata).any(|pair| pair == wanted))
     }
 
     fn place_of(&self, account: &ListedAccount) -> String {
@@ -123,7 +124,7 @@ impl Reading<'_> {
             return Ok(None);
         };
         let state = self.lock()?;
-        let found = self.add_sums(&state, self.listed(&state, number, fixed)?)?;
+        let found = self.add_sums(&state, self.listed(&state, number, fixed, Locked::mark)?)?;
         drop(state);
         self.rewind(found).map(Some)
     }
@@ -146,12 +147,9 @@ impl Reading<'_> {
                 Some(standing) => self.next_in(standing, after.as_deref(), count)?,
                 None => self.next_by_id(query, after.as_deref(), count)?,
             };
-            let mut candidates = self.core.fixed_of(next.rows)?;
-            candidates.retain(|(_, fixed)| fixed.created.index <= self.index);
-            let (state, before) = (self.lock()?, rows.len());
-            for (number, fixed) in candidates {
-                let account = self.listed(&state, number, fixed)?;
-                if !query.accepts(&state, &account)? {
+            let before = rows.len();
+            for account in self.candidates(next.rows, query.standing)? {
+                if !query.accepts(&account.row) {
                     continue;
                 }
                 if rows.len() == limit {
@@ -166,6 +164,39 @@ impl Reading<'_> {
                 return Ok(AccountPage { rows, more: after });
             }
         }
+    }
+
+    /// Returns the accounts with these `numbers` that exist and have the `standing`.
+    fn candidates(
+        &self,
+        numbers: Vec<AccountNumber>,
+        standing: Option<Standing>,
+    ) -> Result<Vec<ListedAccount>, Fault> {
+        let (all, mut found) = (self.core.fixed_of(numbers)?, Vec::new());
+        let state = self.lock()?;
+        let is_forgotten = state.has_forgotten_rows();
+        for (number, fixed) in all {
+            if fixed.created.index <= self.index
+                && standing.map_or(Ok(true), |standing| standing.includes(&state, number))?
+            {
+                let mark = if is_forgotten {
+                    Locked::present_mark
+                } else {
+                    Locked::mark
+                };
+                found.push(self.listed(&state, number, fixed, mark)?);
+            }
+        }
+        drop(state);
+        if is_forgotten {
+            let changes = self.change_index()?;
+            for ListedAccount { number, row } in &mut found {
+                if let Some(old) = changes.before_first(Subject::Account(*number))? {
+                    (row.metadata, row.is_closed) = (old.metadata, old.is_closed);
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Adds to `accounts` their sums, credit limits and freezes.
@@ -254,7 +285,7 @@ impl Reading<'_> {
         Ok(AccountPage { rows, more })
     }
 
-    /// Returns the next ids of the accounts that have `pair`, or have got it since.
+    /// Returns the next ids of the accounts that have `pair`, among them some that have it only at other times.
     pub(super) fn accounts_with(
         &self,
         pair: &str,
@@ -262,28 +293,42 @@ impl Reading<'_> {
         after: Option<&str>,
         limit: usize,
     ) -> Result<BTreeSet<String>, Fault> {
-        let first = account_pair_key(pair, prefix);
-        let to = after_prefix(&first).expect("the key starts with a letter");
-        let from = match after.filter(|after| *after >= prefix) {
-            Some(after) => [&account_pair_key(pair, after)[..], &[0]].concat(),
-            None => first,
+        let state = self.lock()?;
+        let is_forgotten = state.has_forgotten_rows();
+        let ids_in = |key: fn(&str, &str) -> Vec<u8>| {
+            let (first, start) = (key(pair, prefix), key(pair, "").len());
+            let to = after_prefix(&first).expect("the key starts with a letter");
+            let from = match after.filter(|after| *after >= prefix) {
+                Some(after) => [&key(pair, after)[..], &[0]].concat(),
+                None => first,
+            };
+            Ok::<_, Fault>(if is_forgotten {
+                let rows = self
+                    .core
+                    .auxiliary_rows(state.present(), &from, &to, limit)?;
+                BTreeSet::from_iter(rows.iter().map(|(key, _)| key[start..].to_vec()))
+            } else {
+                let keys = state.row_keys([&from, &to], Order::Ascending, limit)?;
+                BTreeSet::from_iter(keys.iter().map(|key| key[start..].to_vec()))
+            })
         };
-        let start = account_pair_key(pair, "").len();
-        let keys = self
-            .lock()?
-            .row_keys([&from, &to], Order::Ascending, limit)?;
-        let ids = keys
-            .iter()
-            .map(|key| String::from_utf8(key[start..].to_vec()));
+        let mut ids = ids_in(account_pair_key)?;
+        if is_forgotten {
+            ids.extend(ids_in(former_pair_key)?);
+            drop(state);
+            self.change_index()?;
+        }
+        let ids = ids.into_iter().take(limit).map(String::from_utf8);
         let ids = ids.collect::<Result<_, _>>();
         ids.map_err(|error| self.core.db.damaged(Table::KeyedCommand, error))
     }
 
-    fn listed(
+    fn listed<'s>(
         &self,
-        state: &Locked<'_>,
+        state: &Locked<'s>,
         number: AccountNumber,
         fixed: AccountFixed,
+        mark: impl Fn(&Locked<'s>, u8, AccountNumber) -> Result<Option<Vec<u8>>, Fault>,
     ) -> Result<ListedAccount, Fault> {
         let ledger = ledger_of(self.core, state.present(), &fixed)?.fixed;
         let row = AccountRow {
@@ -295,8 +340,8 @@ impl Reading<'_> {
             limits: fixed.limits,
             balance: Balance::default(),
             pending: Balance::default(),
-            metadata: parse_metadata(state.mark(HAS_METADATA, number)?)?.unwrap_or_default(),
-            is_closed: state.mark(CLOSED, number)?.is_some(),
+            metadata: parse_metadata(mark(state, HAS_METADATA, number)?)?.unwrap_or_default(),
+            is_closed: mark(state, CLOSED, number)?.is_some(),
             created: fixed.created,
             created_ns: fixed.created_ns,
         };

@@ -171,6 +171,23 @@ impl BalanceReader {
         })))
     }
 
+    /// Returns the balance of the account `id`, which is zero if it did not exist yet.
+    pub fn of_account<E: From<Fault>>(
+        &mut self,
+        id: &str,
+        proceed: Proceed<'_, E>,
+    ) -> Result<Balance, E> {
+        let number = self
+            .view
+            .core
+            .account_number(id)?
+            .filter(|number| *number <= self.last_account);
+        Ok(self
+            .read(number.as_slice(), proceed)?
+            .pop()
+            .unwrap_or_default())
+    }
+
     fn read<E: From<Fault>>(
         &mut self,
         numbers: &[AccountNumber],

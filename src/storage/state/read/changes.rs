@@ -5,10 +5,15 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
+use std::ops;
 use std::sync::Arc;
 
+use quorate_machine::closes::{Boundary, parse_boundary_key};
+use quorate_machine::day::Day;
+use quorate_machine::id::LedgerNumber;
 use quorate_machine::rows::LedgerRow;
-use quorate_machine::store::{FROZEN, parse_mark};
+use quorate_machine::store::{FROZEN, parse_mark, parse_row};
+use quorate_machine::zone::Zone;
 use quorate_machine::{Changed, Fault, Position, Record};
 
 use super::links::{KeyChange, PastError};
@@ -19,6 +24,7 @@ use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
 use crate::state::db::layout::journal_key;
 use crate::state::db::{Caching, Range, Table};
+use crate::state::memory::closes::Closes;
 
 /// A read ends with the entry in which it has passed this many bytes of records.
 pub const PART_BYTES: usize = 256 << 10;
@@ -45,6 +51,21 @@ pub enum StateChange {
 /// The changes of consecutive entries with the positions of their records. The log index is that of the last of these entries.
 pub type StateChanges = At<Vec<(Position, StateChange)>>;
 
+/// A close that has begun.
+#[derive(Debug)]
+pub struct NewClose {
+    /// Position of its first record.
+    pub at: Position,
+    /// Id of the ledger.
+    pub ledger: String,
+    /// The first open day.
+    pub before: Day,
+    /// The time zone of the days.
+    pub zone: Zone,
+    /// The days that were open until then, with their log times.
+    pub days: Vec<(Day, ops::Range<u64>)>,
+}
+
 /// Function that receives the records of the journal.
 pub type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), Fault> + 'a;
 
@@ -56,17 +77,19 @@ impl View {
     pub fn ledger_changes(&self, index: u64) -> Result<StateChanges, Fault> {
         Ok(self
             .read(None, |reading| reading.changes_of_ledgers(index, None))?
-            .value)
+            .value
+            .0)
     }
 }
 
 impl Reading<'_> {
     /// Does the same as [`View::ledger_changes`]. If `only` names ledgers, it leaves out the new accounts and transfers of the others.
+    /// The closes come apart from the other changes, whose type is released.
     pub fn changes_of_ledgers(
         &self,
         index: u64,
         only: Option<&BTreeSet<String>>,
-    ) -> Result<StateChanges, Fault> {
+    ) -> Result<(StateChanges, Vec<NewClose>), Fault> {
         let is_wanted = |ledger| {
             let Some(only) = only else { return Ok(true) };
             let live = self.core.read()?;
@@ -85,12 +108,18 @@ impl Reading<'_> {
                 Entry::Vacant(new) => *new.insert(is_wanted(self.core.fixed(number)?.ledger)?),
             })
         };
-        let (mut value, mut transfers) = (Vec::new(), Vec::new());
+        let (mut value, mut transfers, mut closes) = (Vec::new(), Vec::new(), Vec::new());
         let mut each = |at, record: Record<'_>| {
             if let Record::AccountCreated(new) = &record
                 && !is_wanted(new.ledger)?
             {
                 return Ok(());
+            }
+            if let Record::LedgerRow(key, Some(boundary)) = record
+                && let Some(ledger) = parse_boundary_key(key)
+                && is_wanted(ledger)?
+            {
+                closes.push(self.new_close(at, ledger, parse_row::<Boundary>(boundary)?.before)?);
             }
             match record.transfer() {
                 Some(transfer) if transfer.refusal != 0 => {}
@@ -115,7 +144,42 @@ impl Reading<'_> {
             value.push((row.position, StateChange::Transfer(row)));
         }
         value.sort_by_key(|(at, _)| *at);
-        Ok(At { index, value })
+        Ok((At { index, value }, closes))
+    }
+
+    fn new_close(
+        &self,
+        at: Position,
+        ledger: LedgerNumber,
+        before: Day,
+    ) -> Result<NewClose, Fault> {
+        let Closes {
+            all,
+            days,
+            created_ns,
+            ..
+        } = self.core.closes(ledger)?;
+        let time_ns = self.view.time_after(at.index - 1)?.unwrap_or(created_ns);
+        let was_open = all
+            .iter()
+            .map(|close| close.before)
+            .rfind(|day| *day < before);
+        let first = days
+            .date(None, created_ns)
+            .max(was_open.unwrap_or(Day::FIRST));
+        let times = |day: Day| (day, days.start_ns(day)..days.start_ns(day.next()));
+        let ledger = self
+            .core
+            .read()?
+            .ledger(ledger)
+            .map(|found| found.fixed.id.clone());
+        Ok(NewClose {
+            at,
+            ledger: ledger.unwrap_or_default(),
+            before,
+            zone: days.zone(),
+            days: first.through(days.date(None, time_ns)).map(times).collect(),
+        })
     }
 
     /// Returns the change of the ledger in a record that is not a transfer.

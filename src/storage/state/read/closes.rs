@@ -2,14 +2,17 @@
 //! [`quorate_machine::closes`].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_machine::closes::{
-    Close, ClosedRow, DaySum, Opening, carried_key, close_key, opening_key,
+    Boundary, Close, ClosedRow, DaySum, Opening, boundary_key, carried_key, close_key, days_key,
+    opening_key,
 };
+use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::store::parse_row;
-use quorate_machine::zone::Zone;
+use quorate_machine::zone::{Zone, ZoneRules};
 use quorate_machine::{Balance, Fault, Position};
 use serde::de::DeserializeOwned;
 
@@ -17,46 +20,12 @@ use super::movements::{Days, Movements, Proceed, Unread, add};
 use super::{View, Wanted};
 use crate::state::core::Core;
 use crate::state::db::Table;
+use crate::state::memory::closes::Closes;
 
 /// Number of accounts that are added up together.
 const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 512 };
 /// Number of positions in a [`ClosedRow::Carried`].
 const CARRIED_PER_ROW: usize = if cfg!(test) { 2 } else { 128 };
-
-/// The closes of a ledger.
-#[derive(Clone, Debug)]
-pub struct Closes {
-    /// Number of the ledger.
-    pub ledger: LedgerNumber,
-    /// The time zone of the closes, or UTC if there is none.
-    pub zone: Zone,
-    /// The closes, the earliest first. They become complete in this order.
-    pub all: Vec<Close>,
-    /// Log index of the state that has these closes.
-    pub index: u64,
-}
-
-impl Closes {
-    /// Leaves out the closes after the entry at `index`. They have transfers that this state lacks, and can have another zone.
-    pub(super) fn until(mut self, index: u64) -> Closes {
-        self.all.retain(|close| close.index <= index);
-        if self.all.is_empty() {
-            self.zone = Zone::default();
-        }
-        self
-    }
-
-    /// Returns the complete closes, the earliest first, if they apply to days in `zone`. `None`
-    /// stands for the time zone of the ledger.
-    pub fn usable(&self, zone: Option<Zone>) -> impl DoubleEndedIterator<Item = &Close> {
-        let all = if zone.is_none_or(|zone| zone == self.zone) {
-            &self.all[..]
-        } else {
-            &[]
-        };
-        all.iter().filter(|close| close.open_from.is_some())
-    }
-}
 
 /// The results of a close for some accounts.
 #[derive(Debug, Default)]
@@ -163,9 +132,7 @@ impl View {
         // A closed date cannot change, and an open one stays open.
         Movements::new(close.index, Days::Latest).for_each(core, unread, proceed, |movement| {
             let tally = tallies.entry(movement.account).or_default();
-            let day = movement
-                .day
-                .unwrap_or_else(|| closes.zone.day(movement.time_ns));
+            let day = movement.date(&closes.days);
             if day < close.before {
                 add(
                     tally.closed.entry((day, movement.code)).or_default(),
@@ -208,7 +175,7 @@ impl View {
         // The files may have only other ledgers, closed transfers, or transfers without metadata.
         let trial = Close {
             before,
-            time_zone: closes.zone.name().to_owned(),
+            time_zone: closes.days.zone().name().to_owned(),
             index,
             open_from: None,
         };
@@ -236,30 +203,61 @@ impl View {
 
 impl Core {
     pub(super) fn closes(&self, ledger: LedgerNumber) -> Result<Closes, Fault> {
-        let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
-        let (index, rows) = {
-            let live = self.read()?;
-            (
-                live.index,
-                self.auxiliary_rows(&live, &from, &to, usize::MAX)?,
-            )
+        let live = self.read()?;
+        let mut closes = Closes {
+            ledger,
+            created_ns: live
+                .ledger(ledger)
+                .map_or(0, |found| found.fixed.created_ns),
+            days: Arc::default(),
+            all: Arc::default(),
+            index: live.index,
         };
-        let all = rows
+        let Some(boundary) = self.auxiliary_row(&live, &boundary_key(ledger))? else {
+            return Ok(closes);
+        };
+        if let Some(known) = self
+            .closes
+            .lock()
+            .get(ledger, parse_row::<Boundary>(&boundary)?.before)
+        {
+            return Ok(Closes {
+                index: live.index,
+                ..known
+            });
+        }
+        let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
+        let rows = self.auxiliary_rows(&live, &from, &to, usize::MAX)?;
+        drop(live);
+        closes.all = rows
             .iter()
             .map(|(_, row)| parse_row(row))
-            .collect::<Result<Vec<Close>, _>>()?;
-        let zone = match all.first() {
-            None => Zone::default(),
-            Some(Close { time_zone, .. }) => Zone::parse(time_zone).ok_or_else(|| {
-                Fault::new(format!("the time zone {time_zone} needs a newer version"))
-            })?,
+            .collect::<Result<_, _>>()?;
+        closes.days = Arc::new(self.closed_days(&closes)?);
+        self.closes.lock().offer(&closes);
+        Ok(closes)
+    }
+
+    fn closed_days(&self, closes: &Closes) -> Result<Dating, Fault> {
+        let Some(Close { time_zone, .. }) = closes.all.first() else {
+            return Ok(Dating::default());
         };
-        Ok(Closes {
-            ledger,
-            zone,
-            all,
-            index,
-        })
+        let unknown = || Fault::new(format!("the time zone {time_zone} needs a newer version"));
+        let zone = Zone::parse(time_zone).ok_or_else(unknown)?;
+        let mut days = Dating::new(zone);
+        for &Close { before, .. } in &*closes.all {
+            let stored = self.auxiliary_row(&*self.read()?, &days_key(closes.ledger, before))?;
+            days.fix(match stored {
+                Some(row) => parse_row(&row)?,
+                None => zone
+                    .starts(
+                        ZoneRules::Of2025b,
+                        days.days_to_fix(closes.created_ns, before),
+                    )
+                    .ok_or_else(unknown)?,
+            });
+        }
+        Ok(days)
     }
 
     /// Returns the value of the last auxiliary row from `from` (inclusive) to `to` (exclusive).

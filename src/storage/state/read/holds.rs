@@ -9,6 +9,7 @@ use quorate_machine::{Fault, Position, hold_key, holds_key, parse_hold_key};
 
 use super::transfers::recent;
 use super::{Order, View};
+use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::classes::Class;
 use crate::state::db::hold_rows::{HoldList, read_holds};
@@ -26,11 +27,13 @@ pub struct SimpleHold {
     pub accounts: [String; 2],
     /// Amount that it has reserved.
     pub amount: u128,
+    /// Its code.
+    pub code: u32,
 }
 
 impl View {
-    /// Returns for each of `ids` its hold, if that is simple and a page or the memory still has all its
-    /// fields. This reads no record. The fields never change, so the result belongs to no log index.
+    /// Returns for each of `ids` its hold, if that is simple and a page or the memory still has its
+    /// accounts and its amount. The fields never change, so the result belongs to no log index.
     #[doc(hidden)]
     pub fn simple_holds(&self, ids: &[&str]) -> Result<Vec<Option<SimpleHold>>, Fault> {
         let core = &self.core;
@@ -50,13 +53,22 @@ impl View {
         }
         stored.sort_unstable();
         holds.extend(read_holds(&core.db, &stored)?);
-        holds.retain(|hold| hold.status == HoldStatus::Whole { is_linked: false });
+        holds.retain(|hold| {
+            matches!(
+                hold.status,
+                HoldStatus::Whole {
+                    is_linked: false,
+                    ..
+                }
+            )
+        });
         holds.sort_by_key(|hold| hold.at);
+        let codes = core.codes_of(&holds)?;
         let note_key = |at| ByPosition::Notes.key(at);
         let may_have_notes = core.may_have_rows(holds.iter().map(|hold| hold.at), note_key)?;
         let simple = |at: Option<Position>| {
             let place = at.and_then(|at| holds.binary_search_by_key(&at, |hold| hold.at).ok());
-            let Some(hold) = place.map(|place| &holds[place]) else {
+            let Some((hold, code)) = place.map(|place| (&holds[place], codes[place])) else {
                 return Ok(None);
             };
             if may_have_notes
@@ -71,6 +83,7 @@ impl View {
                 position: hold.at,
                 accounts: [core.fixed(debit)?.id, core.fixed(credit)?.id],
                 amount: hold.amount,
+                code,
             }))
         };
         positions.into_iter().map(simple).collect()
@@ -78,6 +91,31 @@ impl View {
 }
 
 impl Core {
+    /// Returns the code of each of the sorted `holds`. Pages lack the codes, so the records of older holds are read.
+    fn codes_of(&self, holds: &[Hold]) -> Result<Vec<u32>, Fault> {
+        let (mut codes, mut places, floor) = (vec![0; holds.len()], Vec::new(), self.floor());
+        for (place, hold) in holds.iter().enumerate() {
+            match hold.status {
+                HoldStatus::Whole {
+                    code: Some(code), ..
+                } => codes[place] = code,
+                // A step must not depend on a period file.
+                _ if hold.at.index <= floor => codes[place] = self.past(hold.at)?.code,
+                _ => places.push(place),
+            }
+        }
+        let positions = Vec::from_iter(places.iter().map(|place| holds[*place].at));
+        let mut places = places.into_iter();
+        self.records(&positions, &mut |at, _, found| {
+            codes[places.next().expect("each position has one record")] = match found {
+                Found::Whole(record) => self.db.intact(Table::Journal, at, record.transfer())?.code,
+                Found::Archived(past, _) => past.code,
+            };
+            Ok(())
+        })?;
+        Ok(codes)
+    }
+
     /// Returns up to `limit` holds of an account that are open now, the oldest first, beginning after the position `after`.
     pub(super) fn open_holds_of(
         &self,

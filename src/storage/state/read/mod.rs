@@ -36,9 +36,11 @@
 
 pub mod accounts;
 pub mod balances;
+pub mod by_date;
 mod calendars;
 pub mod changes;
 pub mod closes;
+mod disputes;
 mod first_changes;
 pub mod holds;
 pub mod inheritance;
@@ -48,6 +50,7 @@ mod key_snapshot;
 pub mod keys;
 pub mod links;
 mod movements;
+mod past_metadata;
 mod plan;
 pub mod provenance;
 pub mod query;

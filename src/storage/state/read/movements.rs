@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::id::AccountNumber;
 use quorate_machine::store::HAS_CHANGES;
@@ -34,11 +35,17 @@ pub(super) struct Unread {
 pub(super) struct Movement {
     pub account: AccountNumber,
     pub at: Position,
-    pub time_ns: u64,
+    time_ns: u64,
     /// The day in the metadata of the transfer.
-    pub day: Option<Day>,
+    day: Option<Day>,
     pub code: u32,
     pub amount: Balance,
+}
+
+impl Movement {
+    pub fn date(&self, days: &Dating) -> Day {
+        days.date(self.day, self.time_ns)
+    }
 }
 
 /// Adds `amount` to `sum`. Sums cannot overflow, because they are at most the totals of their ledger.

@@ -35,7 +35,8 @@ impl Plan {
         query: &TransferQuery,
         entries: RangeInclusive<u64>,
     ) -> Result<Plan, Fault> {
-        let mut sources = Vec::from_iter(query.is_forced.then_some(Source::Forced));
+        let is_forced = query.is_forced || query.disputes.is_some();
+        let mut sources = Vec::from_iter(is_forced.then_some(Source::Forced));
         sources.extend(match query.status {
             _ if query.is_of_open_holds() => None,
             None | Some(Status::Posted) => None,

@@ -1,7 +1,7 @@
 //! The conditions of a list of transfers, and the one place that compares a transfer with them.
 
 use quorate_machine::day::Day;
-use quorate_machine::kinds::{Kind, Status};
+use quorate_machine::kinds::{Dispute, Kind, Status};
 use quorate_machine::zone::Zone;
 use quorate_machine::{Fault, metadata};
 
@@ -81,6 +81,8 @@ pub struct TransferQuery {
     pub author: Option<String>,
     /// Set if only forced transfers count.
     pub is_forced: bool,
+    /// Only chargebacks in one of these states count.
+    pub disputes: Option<&'static [Dispute]>,
 }
 
 impl TransferQuery {
@@ -113,7 +115,7 @@ impl TransferQuery {
         self.listed == Listed::Transfers
             && (matches!(self.status, None | Some(Status::Posted)) || self.is_of_open_holds())
             && (self.kind.is_none() && self.prefix.is_none() && self.author.is_none())
-            && !(self.inherits || self.is_forced)
+            && !(self.inherits || self.is_forced || self.disputes.is_some())
     }
 
     /// Keeps the `rows` that meet the conditions other than the log time, or may do so with their missing period files.
@@ -138,6 +140,16 @@ impl TransferQuery {
                 (note.label.is_forced || !self.is_forced)
                     && (note.part_of.is_none() || !skips_parts)
             });
+        }
+        if let Some(wanted) = self.disputes {
+            for (note, row) in reading.notes(&rows)?.iter().zip(std::mem::take(&mut rows)) {
+                if reading
+                    .dispute(&row, note)?
+                    .is_some_and(|own| wanted.contains(&own))
+                {
+                    rows.push(row);
+                }
+            }
         }
         if self.dates.is_none() && self.metadata.is_empty() {
             return Ok(rows);
@@ -193,7 +205,7 @@ impl TransferQuery {
         };
         let calendar = calendars.of(reading.view, row.ledger.as_deref())?;
         let is_closed = row.is_posted() && Some(row.position) < calendar.open_from;
-        let date = calendar.zone.date_of(&row.metadata, row.time_ns);
+        let date = calendar.date_of(row);
         let is_within = from <= Some(date) && to.is_none_or(|to| date < to);
         Ok(!is_closed && (is_within || row.lacks_metadata))
     }

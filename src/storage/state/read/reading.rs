@@ -94,6 +94,11 @@ impl Locked<'_> {
         &self.live
     }
 
+    /// Returns whether the old auxiliary rows are gone, so that only the index of changes has the metadata.
+    pub fn has_forgotten_rows(&self) -> bool {
+        self.live.old.rows.has_forgotten(self.reading.index)
+    }
+
     /// Returns the value of a key if a later entry has overwritten it.
     fn old<K: Ord + Clone, V: Clone>(
         &self,
@@ -139,12 +144,22 @@ impl Locked<'_> {
 
     /// Returns the auxiliary row that gives an account this `mark`.
     pub fn mark(&self, mark: u8, account: AccountNumber) -> Result<Option<Vec<u8>>, Fault> {
-        let key = || mark_key(mark, account);
-        match self.old(&self.live.old.rows, || RowKey::new(&key()))? {
+        match self.old(&self.live.old.rows, || {
+            RowKey::new(&mark_key(mark, account))
+        })? {
             Some(old) => Ok(old.map(|value| value.to_vec())),
-            None if self.live.accounts.marks(account) & mark == 0 => Ok(None),
-            None => self.reading.core.auxiliary_row(&self.live, &key()),
+            None => self.present_mark(mark, account),
         }
+    }
+
+    /// Does the same as [`Locked::mark`] for the present state.
+    pub fn present_mark(&self, mark: u8, account: AccountNumber) -> Result<Option<Vec<u8>>, Fault> {
+        if self.live.accounts.marks(account) & mark == 0 {
+            return Ok(None);
+        }
+        self.reading
+            .core
+            .auxiliary_row(&self.live, &mark_key(mark, account))
     }
 
     /// Returns the first keys of auxiliary rows in a range, among them those of later rows.

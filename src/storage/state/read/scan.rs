@@ -7,7 +7,9 @@ use std::sync::Arc;
 use quorate_machine::day::Day;
 use quorate_machine::{Balance, Fault, Position};
 
+use super::by_date::{ByDate, DatePlace};
 use super::calendars::Calendars;
+use super::movements::Proceed;
 use super::plan::Plan;
 use super::query::{Listed, Side, TransferQuery};
 use super::reading::Reading;
@@ -29,6 +31,8 @@ pub struct TransferScan {
     is_seen: Visibility,
     plan: Arc<Plan>,
     calendars: Calendars,
+    /// Set if the list is sorted by date instead of by position.
+    by_date: Option<ByDate>,
     /// The next part begins after this position.
     pub after: Option<Position>,
 }
@@ -59,6 +63,7 @@ impl Reading<'_> {
             query: Arc::new(query),
             is_seen,
             calendars,
+            by_date: None,
             after: None,
         })
     }
@@ -101,6 +106,7 @@ impl TransferScan {
         let query = TransferQuery {
             listed: Listed::Steps,
             order: self.query.order,
+            zone: self.query.zone,
             ..TransferQuery::default()
         };
         let plan = Plan {
@@ -131,20 +137,52 @@ impl TransferScan {
         &mut self,
         reading: &Reading<'_>,
         rows: &[TransferRow],
-    ) -> Result<Vec<Day>, Fault> {
-        let date = |row: &TransferRow| {
-            let zone = self.calendars.of(reading.view, row.ledger.as_deref())?.zone;
-            Ok(zone.date_of(&row.metadata, row.time_ns))
-        };
-        rows.iter().map(date).collect()
+    ) -> Result<Vec<Option<Day>>, Fault> {
+        self.calendars.dates(reading.view, rows)
+    }
+
+    /// Sorts the rest after `place` by date. The query must have only an account and dates. Each `at_once` transfers
+    /// cost a search, the first of which happens now.
+    pub fn sort_by_date<E: From<Fault>>(
+        &mut self,
+        reading: &Reading<'_>,
+        place: DatePlace,
+        at_once: usize,
+        proceed: Proceed<'_, E>,
+    ) -> Result<(), E> {
+        let by_date = self.by_date.insert(ByDate {
+            account: self.query.account.clone().unwrap_or_default(),
+            zone: self.query.zone,
+            to: self
+                .query
+                .dates
+                .and_then(|dates| dates.to)
+                .unwrap_or(Day::LAST),
+            last: *self.plan.entries.end(),
+            place,
+            at_once,
+            found: Arc::default(),
+        });
+        by_date.search(reading, proceed)
+    }
+
+    /// Returns the place of a list that is sorted by date.
+    pub fn date_place(&self) -> Option<DatePlace> {
+        self.by_date.as_ref().map(|by_date| by_date.place)
     }
 
     /// Returns up to `limit` further transfers. The result ends before a transfer whose period file is missing. If that is
     /// the next transfer, the call fails.
     pub fn next(&mut self, reading: &Reading<'_>, limit: usize) -> Result<Part, Fault> {
         let mut rows = Vec::new();
-        let has_more = self.fill(reading, &mut rows, limit)?;
-        let more = if has_more { self.after } else { None };
+        let (has_more, after) = match &mut self.by_date {
+            Some(by_date) => (
+                by_date.fill(reading, &mut rows, limit)?,
+                by_date.place.after,
+            ),
+            None => (self.fill(reading, &mut rows, limit)?, self.after),
+        };
+        let more = if has_more { after } else { None };
         Ok(Part {
             rows,
             more,
@@ -254,6 +292,7 @@ impl TransferScan {
         missing.retain(|period| reading.view.period_path(period).is_none());
         for period in missing {
             let (mut scan, entries) = (self.clone(), period.after + 1..=period.last);
+            scan.by_date = None;
             scan.skip_to(&entries);
             while scan
                 .after

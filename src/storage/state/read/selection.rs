@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::sync::Arc;
 
 use quorate_machine::closes::{DaySum, sum_key};
+use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::position::end_of;
@@ -45,9 +47,9 @@ pub enum Span {
 }
 
 /// How the days of one ledger are read.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Calendar {
-    zone: Zone,
+    dating: Arc<Dating>,
     /// The first day without stored sums.
     open: Day,
 }
@@ -149,9 +151,9 @@ impl Selection {
         zone: Option<Zone>,
         proceed: Proceed<'_, E>,
     ) -> Result<(), E> {
-        let (mut unread, mut zones) = (Vec::new(), BTreeMap::new());
+        let (mut unread, mut datings) = (Vec::new(), BTreeMap::new());
         for &account in numbers {
-            let Calendar { zone, open } = self.calendar(core, account, zone)?;
+            let Calendar { dating, open } = self.calendar(core, account, zone)?;
             let opening = if open > Day::FIRST {
                 core.opening(account, open)?
             } else {
@@ -179,14 +181,11 @@ impl Selection {
             }
             if open < days.end {
                 unread.push(core.unread(account, opening)?);
-                zones.insert(account, zone);
+                datings.insert(account, dating);
             }
         }
         self.movements.for_each(core, unread, proceed, |movement| {
-            let day = movement
-                .day
-                .unwrap_or_else(|| zones[&movement.account].day(movement.time_ns));
-            if days.contains(&day) {
+            if days.contains(&movement.date(&datings[&movement.account])) {
                 self.sums
                     .add(movement.account, movement.code, movement.amount);
             }
@@ -226,16 +225,17 @@ impl Selection {
         let found = core.read()?.accounts.get(&core.db, account)?;
         Ok(
             match self.calendars.entry(found.map_or(0, |found| found.ledger)) {
-                Entry::Occupied(known) => *known.get(),
+                Entry::Occupied(known) => known.get().clone(),
                 Entry::Vacant(new) => {
                     let closes = core.closes(*new.key())?.until(self.index);
-                    *new.insert(Calendar {
-                        zone: zone.unwrap_or(closes.zone),
+                    new.insert(Calendar {
+                        dating: closes.dating(zone),
                         open: closes
                             .usable(zone)
                             .next_back()
                             .map_or(Day::FIRST, |close| close.before),
                     })
+                    .clone()
                 }
             },
         )

@@ -78,7 +78,7 @@ impl Reading<'_> {
         }))
     }
 
-    /// Returns the sum of the refunds of each transfer, or `None` for a transfer that moved no money.
+    /// Returns the amount of each transfer that no refund can take any more, or `None` for a transfer that moved no money.
     pub fn refunded(&self, rows: &[TransferRow]) -> Result<Vec<Option<u128>>, Fault> {
         let may_have_refunds = self
             .core
@@ -117,7 +117,7 @@ impl Reading<'_> {
 impl View {
     /// Returns how much was left to refund of a payment of `paid` minor units when the state refused the refund `id`. The state has only
     /// the present remainder, so the later refunds are added to it. Returns `None` if they are not among the next `limit` transfers of an
-    /// account.
+    /// account, or if a reversal has raised the remainder.
     #[doc(hidden)]
     pub fn left_at_refusal(
         &self,
@@ -134,6 +134,13 @@ impl View {
         };
         let At { index, value: left } = {
             let live = self.core.read()?;
+            if self
+                .core
+                .auxiliary_row(&live, &ByPosition::Reversals.key(payment))?
+                .is_some()
+            {
+                return Ok(None);
+            }
             let row = self.core.auxiliary_row(&live, &left_key(payment))?;
             let hold = self.core.paged_hold(&live, payment)?;
             live.at(hold.map_or(Left::of(row.as_deref(), paid).amount, |hold| hold.amount))

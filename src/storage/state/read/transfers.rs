@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use quorate_machine::change_index::Subject;
 use quorate_machine::kinds::Kind;
 use quorate_machine::store::HAS_CHANGES;
 use quorate_machine::{Fault, Position, Record, Step, id, metadata_key, parse_metadata};
@@ -75,7 +76,7 @@ impl Reading<'_> {
 
     /// Calls `each` with the transfer at each of `positions`, without what [`Reading::complete`] adds.
     /// Reads every account only once.
-    fn recorded_rows(
+    pub(super) fn recorded_rows(
         &self,
         positions: &[Position],
         mut each: impl FnMut(TransferRow),
@@ -174,16 +175,30 @@ impl Reading<'_> {
     /// Sets the metadata of `row`, and the remainder of a hold.
     fn read_mutable_fields(&self, row: &mut TransferRow) -> Result<(), Fault> {
         let state = self.lock()?;
-        let changed = state.lasting_row(&metadata_key(row.position))?;
-        row.is_changed = changed.is_some();
-        if let Some(metadata) = parse_metadata(changed)? {
-            (row.metadata, row.index, row.lacks_metadata) = (metadata, self.index, false);
-        }
         if row.is_accepted_hold()
             && let Some(step) = &mut row.step
         {
             step.left = Some(state.left_of_hold(row.position, row.amount)?);
             row.index = self.index;
+        }
+        let (key, is_forgotten) = (metadata_key(row.position), state.has_forgotten_rows());
+        let mut changed = parse_metadata(if is_forgotten {
+            self.core.auxiliary_row(state.present(), &key)?
+        } else {
+            state.lasting_row(&key)?
+        })?;
+        drop(state);
+        if is_forgotten
+            && changed.is_some()
+            && let Some(old) = self
+                .change_index()?
+                .before_first(Subject::Transfer(row.position))?
+        {
+            changed = Some(old.metadata);
+        }
+        row.is_changed = changed.is_some();
+        if let Some(metadata) = changed {
+            (row.metadata, row.index, row.lacks_metadata) = (metadata, self.index, false);
         }
         Ok(())
     }

@@ -24,8 +24,8 @@ use quorate_machine::store::{ByteKeyVisitor, parse_mark, text_keys};
 use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
     Account, AuxiliaryRow, Balance, COUNTER_KEY, Fault, KeyRange, KeyRecord, KvMeta, Ledger, Left,
-    NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, left_key,
-    timers,
+    NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, is_left_key,
+    left_key, timers,
 };
 
 use super::ahead::Ahead;
@@ -450,7 +450,7 @@ fn put_journal(batch: &mut DbBatch<'_>, overlay: &Overlay) -> u64 {
 fn has_rows_for_readers(record: &Record<'_>) -> bool {
     match record {
         Record::Changed(_) | Record::CreditLimit(_) | Record::Step(_) => true,
-        Record::LedgerRow(key, _) => parse_mark(key).is_some(),
+        Record::LedgerRow(key, _) => parse_mark(key).is_some() || is_left_key(key),
         _ => false,
     }
 }

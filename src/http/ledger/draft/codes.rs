@@ -1,0 +1,111 @@
+//! A step without a code has the code of its earlier transfer. Up to cluster version 5 it has the code 0, and so has the
+//! repetition of such a step for ever.
+
+use quorate_machine::id::is_posting;
+use quorate_machine::{Fault, Step, since};
+use quorate_storage::state::Reading;
+
+use super::Draft;
+use crate::app::{Shared, blocking_unless};
+use crate::core::Result;
+
+/// Maximum number of ids that are looked up on the thread of the request.
+const LIGHT_MAX: usize = 8;
+
+/// The origin of the code of a transfer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum DraftCode {
+    #[default]
+    Absent,
+    Named(u32),
+    Inherited(u32),
+}
+
+impl DraftCode {
+    pub(super) fn number(self) -> u32 {
+        match self {
+            DraftCode::Absent => 0,
+            DraftCode::Named(code) | DraftCode::Inherited(code) => code,
+        }
+    }
+
+    pub(super) fn inherit(&mut self, earlier: u32) {
+        if *self == DraftCode::Absent && earlier != 0 {
+            *self = DraftCode::Inherited(earlier);
+        }
+    }
+}
+
+fn inherits(draft: &Draft<'_>) -> bool {
+    matches!(draft.code, DraftCode::Inherited(_))
+}
+
+/// Takes the inherited codes from the transactions in `drafts` to which the older rule applies.
+pub async fn keep_older_codes(app: &Shared, drafts: &mut [Draft<'_>]) -> Result<()> {
+    if !drafts.iter().any(inherits) {
+        return Ok(());
+    }
+    let transactions = drafts.chunk_by_mut(|_, next| is_posting(&next.id));
+    let transactions =
+        Vec::from_iter(transactions.filter(|postings| postings.iter().any(inherits)));
+    let are_older = if app.raft.cluster_version() < since::INHERITED_CODES {
+        vec![true; transactions.len()]
+    } else {
+        let heirs = Vec::from_iter(
+            transactions
+                .iter()
+                .filter_map(|postings| Heir::first_in(postings)),
+        );
+        let view = app.raft.view();
+        let read = blocking_unless(heirs.len() <= LIGHT_MAX, move || {
+            view.read(None, |reading| {
+                heirs.iter().map(|heir| heir.is_older(reading)).collect()
+            })
+        });
+        read.await?.value
+    };
+    for (postings, is_older) in transactions.into_iter().zip(are_older) {
+        for draft in postings
+            .iter_mut()
+            .filter(|draft| is_older && inherits(draft))
+        {
+            draft.code = DraftCode::Absent;
+        }
+    }
+    Ok(())
+}
+
+/// A posting that inherits a code.
+struct Heir {
+    transaction: String,
+    id: String,
+    step: Step,
+}
+
+impl Heir {
+    fn first_in(postings: &[Draft<'_>]) -> Option<Heir> {
+        let heir = postings.iter().find(|draft| inherits(draft))?;
+        Some(Heir {
+            transaction: postings[0].id.to_string(),
+            id: heir.id.to_string(),
+            step: heir.step,
+        })
+    }
+
+    /// Returns whether its transaction is recorded without inherited codes.
+    fn is_older(&self, reading: &Reading<'_>) -> Result<bool, Fault> {
+        let Some(first) = reading.transfer(&self.transaction)? else {
+            return Ok(false);
+        };
+        if reading
+            .start_of_version(since::INHERITED_CODES)?
+            .is_none_or(|start| first.position.index < start)
+        {
+            return Ok(true);
+        }
+        // A request can be prepared before the end of an upgrade, and applied after it.
+        let own = reading.transfer(&self.id)?;
+        Ok(own
+            .is_some_and(|own| own.code == 0 && own.step.is_some_and(|own| own.step == self.step)))
+    }
+}

@@ -1,0 +1,57 @@
+//! Reversals. A *reversal* is a refund of a refund that makes the payment refundable again, as a won dispute does.
+//!
+//! The right to a refund passes from the reversed refund to its payment, and nothing is left of the reversal itself. No
+//! sequence of steps can therefore return more than was paid.
+//!
+//! | key | value |
+//! |---|---|
+//! | `V`, position of a transfer (big-endian) | the number of reversals of its refunds, encoded with `postcard` |
+
+use crate::bytes::to_postcard;
+use crate::commands::notes::ByPosition;
+use crate::commands::{Left, Step};
+use crate::mutants::{self, Mutant};
+use crate::store::parse_row;
+use crate::{Fault, Position, Record, Store};
+
+/// Returns the payment that `step` restores as a reversal, or `None` if it is no refund of a refund.
+pub(super) fn payment_of<S: Store>(store: &mut S, step: Step) -> Result<Option<Position>, Fault> {
+    if let Step::Refund { of: refund } = step
+        && let Step::Refund { of: payment } = store.past(refund)?.step
+    {
+        return Ok(Some(payment));
+    }
+    Ok(None)
+}
+
+/// Returns how many reversals have restored the transfer at `payment`.
+pub(super) fn count<S: Store>(store: &mut S, payment: Position) -> Result<u128, Fault> {
+    store
+        .row(&ByPosition::Reversals.key(payment))?
+        .as_deref()
+        .map_or(Ok(0), parse_row)
+}
+
+/// Adds the amount of the posted reversal at `at` to the remainder of its payment.
+pub(super) fn restore<S: Store>(store: &mut S, at: Position) -> Result<(), Fault> {
+    let reversal = store.past(at)?;
+    let payment =
+        payment_of(store, reversal.step)?.ok_or_else(|| Fault::new("a reversal has no payment"))?;
+    let left = store.referred(payment)?.left.amount;
+    set_left(store, payment, left.saturating_add(reversal.amount))?;
+    if !mutants::on(Mutant::ReversalRefundable) {
+        set_left(store, at, 0)?;
+    }
+    let count = to_postcard(&count(store, payment)?.saturating_add(1));
+    store.append(&Record::LedgerRow(
+        &ByPosition::Reversals.key(payment),
+        Some(&count),
+    ))?;
+    Ok(())
+}
+
+fn set_left<S: Store>(store: &mut S, at: Position, amount: u128) -> Result<(), Fault> {
+    let row = Left::of(None, amount).row(at);
+    store.append(&Record::LedgerRow(&row.key, row.value.as_deref()))?;
+    Ok(())
+}
