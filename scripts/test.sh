@@ -115,6 +115,8 @@ area_steps() {
     'tests/journals/journals.sh'
   program_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
     'tests/postgres/postgres.sh'
+  program_step closed-month 1 '' "a closed month keeps its figures in the API, in spreadsheets, in journals and in SQL" \
+    'tests/postgres/closed-month.sh'
   program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
     'tests/undo/undo.sh'
   program_step playground 1 '' "the tour of replication in the terminal" \
@@ -220,13 +222,13 @@ tier release release_steps
 
 # The areas of the product. A path that no area claims, such as Cargo.toml or scripts/lib, selects all steps.
 area consensus 'slow-units clusters scenarios half-failures zones simulation' 'src/raft src/net src/node src/node.rs src/config'
-area durability 'slow-units damage disk-errors power-cuts full-disks simulation' 'src/storage src/machine'
+area durability 'slow-units damage disk-errors power-cuts full-disks simulation closed-month' 'src/storage src/machine'
 area backups 'slow-units backups' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
-area HTTP 'slow-units description clusters' 'src/http'
+area HTTP 'slow-units description clusters closed-month' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
 area console 'browser' 'src/http/console'
 area clients 'slow-units clients clusters' 'src/client tests/openapi.json'
-area 'command line' 'slow-units clusters journals postgres undo playground' 'src/cli src/interchange'
+area 'command line' 'slow-units clusters journals postgres closed-month undo playground' 'src/cli src/interchange'
 area packages 'packages kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
 area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/lint .ruff.toml'
 area shell 'scripts' '*.sh'
@@ -246,7 +248,7 @@ area 'tests of upgrades' 'upgrades' 'tests/cluster/upgrade* tests/cluster/postin
 area 'tests of clients' 'clients grpc recipes long-clients long-waits proxies' 'tests/clients scripts/package/package-clients.sh'
 area 'tests of backups' 'backups recipes long-waits' 'tests/backups'
 area 'tests of the console' 'browser' 'tests/browser'
-area 'tests of commands' 'journals postgres undo recipes long-undo' 'tests/journals tests/postgres tests/undo'
+area 'tests of commands' 'journals postgres closed-month undo recipes long-undo' 'tests/journals tests/postgres tests/undo'
 area 'tests of limits' 'limits all-limits' 'tests/limits'
 area 'tests of the description' 'description long-clients' 'tests/compat/schemathesis.*'
 area 'tests of etcd' 'etcd migration etcd-checks' 'tests/compat/etcd* tests/compat/migration.sh tests/compat/bump_revision.py benches/compare/peers.sh'

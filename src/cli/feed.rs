@@ -81,7 +81,8 @@ impl Feed {
         let source = sql::Source::read(&client, ledger, since).await;
         let source = source.map_err(|error| Failure::of(error, &client))?;
         print(&source.check());
-        let mut changes = Following::new(global, client.feed(ledger, since).within(source.session));
+        let events = client.feed(ledger, since).with_closes();
+        let mut changes = Following::new(global, events.within(source.session));
         // A feed that the node refuses must not claim the tables.
         let mut claim = Some(source.claim());
         let mut is_open = false;

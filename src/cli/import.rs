@@ -36,7 +36,7 @@ use super::unit::Unit;
 pub use journal::{ImportJournal, name_of};
 pub use post::CreateAll;
 pub use selection::Selection;
-pub use transactions::{Gap, Posted, Sources, Transactions};
+pub use transactions::{Gap, Posted, Sources, Transactions, set_date};
 use whole::{AT_ONCE, GROUP_LEN_MAX, find};
 pub use whole::{each, list as whole_list};
 

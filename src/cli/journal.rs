@@ -2,6 +2,7 @@
 
 mod export;
 mod names;
+mod reversals;
 mod spool;
 mod writer;
 

@@ -21,7 +21,7 @@ use super::Global;
 use super::amount::Number;
 use super::arguments::{check_once, checked_id};
 use super::changes::{Pairs, pair};
-use super::format::{Format, WithJson, decode, footer, print_record};
+use super::format::{Format, decode, footer, print_record};
 use super::import::CreateAll;
 use super::list::{Length, list, list_with};
 use super::output::Result;
@@ -297,13 +297,13 @@ impl Account {
                 let ask = accounts(global, ledger.as_deref(), prefix.as_deref());
                 let ask = ask.metadata(&metadata.into_iter().collect());
                 let ask = past.of(ask.param("status", status.as_deref()));
-                let (cells, all) = (WithJson::cells, async |row| Some(row));
+                let (cells, all) = (layout::account_cells, async |row| Some(row));
                 list_with(
                     global,
                     &ask,
                     layout::ACCOUNTS,
                     cells,
-                    &["STATUS"],
+                    &["STATUS", "frozen"],
                     amount,
                     all,
                 )

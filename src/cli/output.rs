@@ -140,7 +140,6 @@ impl Failure {
     }
 
     /// Returns the exit code.
-    #[cfg(test)]
     pub fn exit(&self) -> Exit {
         self.exit
     }

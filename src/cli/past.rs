@@ -1,9 +1,14 @@
-//! The options `--at`, `--by` and `--time-zone`, and the closed days of a ledger.
+//! The options `--at`, `--by` and `--time-zone`, the closed days of a ledger, and the dates of transfers.
+
+use std::collections::BTreeMap;
 
 use clap::{Args, ValueEnum};
+use quorate_client::api::transfers::TransferBody;
 use quorate_client::books::LedgerClose;
 use quorate_client::ledgers::path;
 use quorate_client::{AsOf, Ask, Error};
+use quorate_interchange::metadata_json;
+use quorate_machine::calendar::parse_time;
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
 
@@ -44,7 +49,7 @@ impl Past {
 }
 
 /// Selects the time zone of days.
-#[derive(Clone, Copy, Debug, Args)]
+#[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ZoneOption {
     /// The time zone in which days begin, such as Europe/Berlin [default: UTC; for the dates in a closed ledger, that of its close].
     #[arg(long, value_name = "NAME", value_parser = zone)]
@@ -105,4 +110,62 @@ impl ClosedDays {
             is_complete: close.complete,
         }))
     }
+}
+
+/// The closed days of some ledgers, and the time zone that the user has named.
+#[derive(Default)]
+pub struct Calendars {
+    zone: ZoneOption,
+    closes: BTreeMap<String, ClosedDays>,
+}
+
+impl Calendars {
+    /// Reads the closed days of these `ledgers`.
+    pub async fn read(global: &Global, zone: ZoneOption, ledgers: &[&str]) -> Result<Calendars> {
+        let mut closes = BTreeMap::new();
+        for &id in ledgers {
+            if let Some(closed) = ClosedDays::read(global, id).await? {
+                closes.insert(id.to_owned(), closed);
+            }
+        }
+        Ok(Calendars { zone, closes })
+    }
+
+    /// Returns the date of a transfer from a list with `Prefer: dates`.
+    pub fn date_of(&self, transfer: &TransferBody) -> Day {
+        let given = transfer.date.as_deref().and_then(Day::parse);
+        given.unwrap_or_else(|| {
+            let zone = self.zone.of_dates(self.close_of(transfer));
+            date_for_older_node(zone, transfer.metadata.as_ref(), &transfer.created_at)
+        })
+    }
+
+    /// Returns the date of a transfer if that day is closed.
+    pub fn closed_date_of(&self, transfer: &TransferBody) -> Option<Day> {
+        let (date, closed) = (self.date_of(transfer), self.close_of(transfer)?);
+        (date < closed.before).then_some(date)
+    }
+
+    /// Returns true if `ledger` has stored sums for all days before `end`.
+    pub fn has_sums(&self, ledger: &str, end: Day) -> bool {
+        self.closes.get(ledger).is_some_and(|&closed| {
+            closed.is_complete
+                && end <= closed.before
+                && self.zone.of_dates(Some(closed)) == closed.zone
+        })
+    }
+
+    fn close_of(&self, transfer: &TransferBody) -> Option<ClosedDays> {
+        self.closes.get(transfer.ledger.as_deref()?).copied()
+    }
+}
+
+/// Derives the date of a transfer, which nodes up to release 0.1.5 do not send.
+pub fn date_for_older_node(
+    zone: Zone,
+    metadata: Option<&BTreeMap<String, String>>,
+    created_at: &str,
+) -> Day {
+    let metadata = metadata.map(metadata_json).unwrap_or_default();
+    zone.date_of(&metadata, parse_time(created_at).unwrap_or_default())
 }

@@ -268,6 +268,12 @@ impl Events {
         self
     }
 
+    /// Adds the event `close` to a feed. Call it before the first [`Events::next`].
+    pub fn with_closes(mut self) -> Events {
+        self.ask = self.ask.header("prefer", "closes");
+        self
+    }
+
     /// Accepts only the lineage of `session`. By default, the first answer decides.
     pub fn within(mut self, session: Session) -> Events {
         self.session = Some(session);

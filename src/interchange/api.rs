@@ -79,6 +79,19 @@ pub struct CreditAccount {
     pub credit_limit: Option<Amount>,
 }
 
+/// An account in a file, with the states that a list shows and a new account cannot have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct AccountInFile {
+    /// The fields of a new account.
+    pub terms: CreditAccount,
+    /// Set if the listed account was closed.
+    pub is_closed: bool,
+    /// Set if a side of the listed account was frozen.
+    pub is_frozen: bool,
+}
+
 /// Returns metadata in the form that the ledger stores: a canonical JSON object, or an empty string if there is no
 /// metadata.
 pub fn metadata_json(metadata: &BTreeMap<String, String>) -> String {

@@ -9,6 +9,7 @@ pub(super) mod ledger;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
+use quorate_machine::day::Day;
 use quorate_machine::id::{self, ID_LEN_MAX};
 use quorate_machine::{METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX};
 
@@ -173,27 +174,12 @@ fn names_date(comment: &str) -> bool {
 /// Returns a date in the form `2026-01-31`, if the day exists. ledger and old versions of hledger write `2026/01/31`.
 pub fn date(text: &str) -> Option<String> {
     let date = text.replace('/', "-");
-    let parts: Vec<&str> = date.split('-').collect();
-    let [year, month, day] = parts[..] else {
-        return None;
-    };
-    if [year.len(), month.len(), day.len()] != [4, 2, 2] || !id::is_digits(&parts.concat()) {
-        return None;
-    }
-    let year: u16 = year.parse().ok()?;
-    let is_leap = year.is_multiple_of(4) && !year.is_multiple_of(100) || year.is_multiple_of(400);
-    let days = match month.parse::<u8>().ok()? {
-        2 => 28 + u8::from(is_leap),
-        4 | 6 | 9 | 11 => 30,
-        1 | 3 | 5 | 7 | 8 | 10 | 12 => 31,
-        _ => return None,
-    };
-    (1..=days).contains(&day.parse().ok()?).then_some(date)
+    is_day(&date).then_some(date)
 }
 
 /// Returns true if `text` is a day in the form `2026-01-31`. Such texts have the order of their days.
 pub fn is_day(text: &str) -> bool {
-    date(text).is_some_and(|date| date == text)
+    Day::parse(text).is_some()
 }
 
 /// Returns the name of an account without the brackets that mark a virtual posting.

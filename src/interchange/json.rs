@@ -8,7 +8,7 @@ use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor}
 use serde_json::value::RawValue;
 
 use super::api::{Problem, Unreadable};
-use super::row::{Draft, Field, Row, field, shown};
+use super::row::{Draft, Field, Row, fields, shown};
 use super::text::line_ends;
 
 /// Largest integer that programs can store exactly if they treat every JSON number as floating point.
@@ -95,8 +95,9 @@ fn row<R: Row>(
 ) -> Option<R> {
     let mut draft = Draft::<R>::new(line, major_units, wrong);
     let mut seen = HashSet::new();
-    for (name, value) in &object.0 {
-        let Some(field) = field::<R>(name) else {
+    let fields = fields::<R>(object.0.iter().map(|(name, _)| name));
+    for ((name, value), field) in object.0.iter().zip(fields) {
+        let Some(field) = field else {
             let name = shown(name);
             draft.refuse(format!("unknown field {name}. Valid fields: {}", R::VALID));
             continue;

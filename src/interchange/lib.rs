@@ -30,7 +30,8 @@ use std::collections::HashMap;
 
 pub use amount::Amount;
 pub use api::{
-    Account, CreditAccount, Format, Options, Problem, Remedy, Transfer, Unreadable, metadata_json,
+    Account, AccountInFile, CreditAccount, Format, Options, Problem, Remedy, Transfer, Unreadable,
+    metadata_json,
 };
 use row::Row;
 pub use text::decode;
@@ -129,7 +130,8 @@ pub fn read_accounts_with_credit(
     bytes: &[u8],
     options: &Options<'_>,
 ) -> Result<Vec<CreditAccount>, Unreadable> {
-    rows(bytes, options)
+    let accounts: Vec<AccountInFile> = rows(bytes, options)?;
+    Ok(accounts.into_iter().map(|row| row.terms).collect())
 }
 
 /// Does the same as [`read_accounts_with_credit`], with the rules of [`read_with_decimals`] for the credit limits.
@@ -140,19 +142,19 @@ pub fn read_accounts_with_credit(
 pub fn read_accounts_with_decimals(
     bytes: &[u8],
     options: &Options<'_>,
-) -> Result<Vec<CreditAccount>, Unreadable> {
-    let mut accounts = read_accounts_with_credit(bytes, options)?;
+) -> Result<Vec<AccountInFile>, Unreadable> {
+    let mut accounts: Vec<AccountInFile> = rows(bytes, options)?;
     if options.major_units {
         for limit in accounts
             .iter_mut()
-            .filter_map(|row| row.credit_limit.as_mut())
+            .filter_map(|row| row.terms.credit_limit.as_mut())
         {
             limit.take_as_major();
         }
     } else {
         let limits = accounts
             .iter()
-            .filter_map(|row| Some((row.account.line, row.credit_limit.as_ref()?)));
+            .filter_map(|row| Some((row.terms.account.line, row.terms.credit_limit.as_ref()?)));
         // Zero is the same in both units.
         check_one_unit(
             "credit_limit",

@@ -7,7 +7,9 @@ use quorate_machine::{
 };
 
 use super::amount::Amount;
-use super::api::{Account, CreditAccount, Problem, Remedy, Transfer, Unreadable, metadata_json};
+use super::api::{
+    Account, AccountInFile, CreditAccount, Problem, Remedy, Transfer, Unreadable, metadata_json,
+};
 use super::json::Object;
 
 /// Maximum length of a wrong value in an error message, in characters. A longer value is shortened.
@@ -35,6 +37,8 @@ pub trait Row: Sized {
     const NEEDED: &'static [&'static str];
     /// The names of fields that only exports contain. They can be objects.
     const EXPORTED: &'static [&'static str];
+    /// The names of fields that are ignored only beside the log index of an export. In another file, the user means them to count.
+    const DERIVED: &'static [&'static str] = &[];
 
     /// Returns an object without values, which begins on line `line`.
     fn new(line: usize) -> Self;
@@ -47,6 +51,15 @@ pub trait Row: Sized {
 
     /// Checks the rules that involve several fields.
     fn check(_draft: &mut Draft<'_, Self>) {}
+}
+
+/// Returns the field of `R` for each of the `names` in a heading or an object.
+pub fn fields<'a, R: Row>(names: impl Iterator<Item = &'a String> + Clone) -> Vec<Option<Field>> {
+    let is_export = names.clone().any(|name| is_same(name, "created_index"));
+    let is_derived = |name| is_export && R::DERIVED.iter().any(|known| is_same(name, known));
+    names
+        .map(|name| field::<R>(name).or_else(|| is_derived(name).then_some(Field::Exported)))
+        .collect()
 }
 
 /// Returns the field of `R` that is called `name`. Ignores spaces, hyphens, underscores and letter case, except in the name of a
@@ -229,6 +242,7 @@ impl Row for Transfer {
         "of_id",
         "force",
         "forced",
+        "reversal",
         "created_index",
         "seq",
     ];
@@ -240,6 +254,7 @@ impl Row for Transfer {
         "index",
         "refunded",
         "refundable",
+        "dispute",
         "author",
         "keep",
         "remaining",
@@ -250,6 +265,7 @@ impl Row for Transfer {
         "credit_debits_posted",
         "credit_credits_posted",
     ];
+    const DERIVED: &'static [&'static str] = &["date"];
 
     fn new(line: usize) -> Transfer {
         Transfer {
@@ -302,8 +318,8 @@ impl Row for Transfer {
                     shown(text)
                 ));
             }
-            "force" | "forced" if text.eq_ignore_ascii_case("false") => {}
-            "kind" | "of" | "of_id" | "force" | "forced" if !draft.is_step => {
+            "force" | "forced" | "reversal" if text.eq_ignore_ascii_case("false") => {}
+            "kind" | "of" | "of_id" | "force" | "forced" | "reversal" if !draft.is_step => {
                 draft.is_step = true;
                 draft.refuse(format!(
                     "the row has {name} {}: {ONLY_TRANSFERS}",
@@ -354,7 +370,7 @@ impl Row for Transfer {
     }
 }
 
-impl Row for CreditAccount {
+impl Row for AccountInFile {
     const VALID: &'static str = "id, ledger, code, debits_must_not_exceed_credits, credits_must_not_exceed_debits, credit_limit, metadata.NAME";
     const FIELDS: &'static [&'static str] = &[
         "id",
@@ -365,6 +381,8 @@ impl Row for CreditAccount {
         "debits_must_not_exceed_credits",
         "credits_must_not_exceed_debits",
         "metadata",
+        "closed",
+        "frozen",
     ];
     const NEEDED: &'static [&'static str] = &["id", "ledger"];
     const EXPORTED: &'static [&'static str] = &[
@@ -376,11 +394,9 @@ impl Row for CreditAccount {
         "credits_pending",
         "available",
         "spendable",
-        "closed",
-        "frozen",
     ];
 
-    fn new(line: usize) -> CreditAccount {
+    fn new(line: usize) -> AccountInFile {
         let account = Account {
             line,
             id: String::new(),
@@ -390,43 +406,52 @@ impl Row for CreditAccount {
             credits_must_not_exceed_debits: false,
             metadata: BTreeMap::new(),
         };
-        CreditAccount {
-            account,
-            credit_limit: None,
+        AccountInFile {
+            terms: CreditAccount {
+                account,
+                credit_limit: None,
+            },
+            is_closed: false,
+            is_frozen: false,
         }
     }
 
     /// Adds a metadata entry, whose limits the node checks.
-    fn add_metadata(draft: &mut Draft<'_, CreditAccount>, name: &str, value: &str) {
+    fn add_metadata(draft: &mut Draft<'_, AccountInFile>, name: &str, value: &str) {
         draft
             .row
+            .terms
             .account
             .metadata
             .insert(name.to_owned(), value.to_owned());
     }
 
-    fn set(draft: &mut Draft<'_, CreditAccount>, name: &'static str, text: &str) {
+    fn set(draft: &mut Draft<'_, AccountInFile>, name: &'static str, text: &str) {
         match name {
-            "id" => draft.row.account.id = draft.id(name, text),
-            "ledger" => draft.row.account.ledger = draft.id(name, text),
-            "code" => draft.row.account.code = draft.number(name, text).unwrap_or_default(),
+            "id" => draft.row.terms.account.id = draft.id(name, text),
+            "ledger" => draft.row.terms.account.ledger = draft.id(name, text),
+            "code" => draft.row.terms.account.code = draft.number(name, text).unwrap_or_default(),
             "debits_must_not_exceed_credits" => {
-                draft.row.account.debits_must_not_exceed_credits = draft.flag(name, text);
+                draft.row.terms.account.debits_must_not_exceed_credits = draft.flag(name, text);
             }
             "credits_must_not_exceed_debits" => {
-                draft.row.account.credits_must_not_exceed_debits = draft.flag(name, text);
+                draft.row.terms.account.credits_must_not_exceed_debits = draft.flag(name, text);
             }
             "metadata" => match Object::<String>::parse(text) {
                 Ok(pairs) => pairs
                     .iter()
-                    .for_each(|(name, value)| CreditAccount::add_metadata(draft, name, value)),
+                    .for_each(|(name, value)| AccountInFile::add_metadata(draft, name, value)),
                 Err(why) => draft.refuse(format!(
                     "metadata {} is not a JSON object of strings: {why}",
                     shown(text)
                 )),
             },
+            "closed" => draft.row.is_closed = !text.eq_ignore_ascii_case("false"),
+            "frozen" => draft.row.is_frozen = !text.eq_ignore_ascii_case("none"),
             "credit_limit" => match Amount::parse(text, text.contains('.')) {
-                Ok(limit) if decimal::split(text).is_ok() => draft.row.credit_limit = Some(limit),
+                Ok(limit) if decimal::split(text).is_ok() => {
+                    draft.row.terms.credit_limit = Some(limit)
+                }
                 _ => draft.refuse(format!(
                     "credit_limit {} is not a number such as 1000.00",
                     shown(text)
@@ -440,9 +465,9 @@ impl Row for CreditAccount {
                 )),
                 Ok(limits) => {
                     for (name, value) in limits {
-                        match field::<CreditAccount>(&name) {
+                        match field::<AccountInFile>(&name) {
                             Some(Field::Named(limit)) if limit.contains("_must_not_exceed_") => {
-                                CreditAccount::set(draft, limit, &value.to_string());
+                                AccountInFile::set(draft, limit, &value.to_string());
                             }
                             _ => draft.refuse(format!("unknown limit {}", shown(&name))),
                         }

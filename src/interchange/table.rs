@@ -6,7 +6,7 @@ use std::collections::hash_map::Entry;
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
 use super::api::{LISTED_MAX, Problem, Unreadable};
-use super::row::{Draft, Field, Row, field, shown};
+use super::row::{Draft, Field, Row, field, fields, shown};
 use super::text::line_ends;
 
 /// Possible separators of values, the most frequent first.
@@ -112,7 +112,7 @@ fn missing<R: Row>(fields: &[Field]) -> Vec<&'static str> {
 /// Returns the field of each column, or `None` for a column without a name.
 fn columns<R: Row>(heading: &Record) -> Result<Vec<Option<Field>>, Unreadable> {
     let line = heading.line;
-    let fields: Vec<_> = heading.cells.iter().map(|name| field::<R>(name)).collect();
+    let fields = fields::<R>(heading.cells.iter());
     if fields.iter().all(Option::is_none) {
         let first = shown(&heading.cells.join(","));
         let detail = format!(

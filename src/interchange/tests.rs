@@ -128,6 +128,7 @@ fn a_problem_has_a_line_a_value_and_a_remedy() {
         ("", "2", "\"2\" stands in column 5, which has no name"),
         ("linked", "WAHR", "\"WAHR\" is neither true nor false"),
         ("linked", "true", "linked to the next transfer, but"),
+        ("reversal", "true", "only ordinary transfers"),
         ("status", "refused", "is not \"posted\": remove the row"),
         ("status", "COMPLETED", "and then the status"),
     ] {
@@ -426,4 +427,18 @@ fn a_credit_limit_is_read_and_never_dropped() {
     let limits = rows.into_iter().map(|row| row.credit_limit?.minor(2).ok());
     assert_eq!(limits.collect::<Vec<_>>(), [Some(5000), Some(50), None]);
     assert!(read_accounts(text, &Options::default()).is_err());
+}
+
+#[test]
+fn a_date_is_ignored_only_in_an_export() {
+    let fields =
+        r#""id":"t","debit_account":"a","credit_account":"b","amount":"1","date":"2026-01-31""#;
+    let why = rows(&format!("{{{fields}}}")).unwrap_err();
+    assert!(why.contains("unknown field \"date\""), "{why}");
+    for export in [
+        &format!(r#"{{{fields},"created_index":"7"}}"#),
+        "id,debit_account,credit_account,amount,date,dispute,reversal,created_index\nt,a,b,1,2026-01-31,,false,7",
+    ] {
+        assert!(rows(export).unwrap()[0].metadata.is_empty());
+    }
 }

@@ -413,11 +413,12 @@ fn a_statement_by_date_counts_each_transfer_on_the_day_in_its_metadata() {
                 "closing   2020-02-01  -      -              -      -       4.50     USD    false",
             ]
         );
+        let rest = statement("--from 2020-02-01 -o json").await;
         assert!(
-            january.err.contains("today counts on the day of posting"),
-            "{january:?}"
+            rest.err.contains("today counts on the day of posting"),
+            "{rest:?}"
         );
-        let rest = statement("--from 2020-02-01 -o json").await.json();
+        let rest = rest.json();
         let [_, february, today, closing] = &rest["data"].as_array().unwrap()[..] else {
             panic!("{rest}")
         };
@@ -438,7 +439,11 @@ fn a_statement_by_date_counts_each_transfer_on_the_day_in_its_metadata() {
         let huge = transfer("huge", lent, &(1_u128 << 127).to_string(), "2020-03-01");
         assert_eq!(nodes.post(1, "/v1/transfers", &huge).await.status, 201);
         let ran = statement("-o csv").await;
-        assert!(ran.code != 0 && ran.err.contains("2^127"), "{ran:?}");
+        assert!(
+            ran.out
+                .contains(",1701411834604692317316873037158841061.94,"),
+            "{ran:?}"
+        );
         nodes.end().await;
     });
 }

@@ -140,3 +140,30 @@ fn csv_has_the_column_forced_only_with_a_forced_transfer() {
         cluster.0.end().await;
     });
 }
+
+#[test]
+fn a_copy_of_accounts_warns_of_the_states_that_it_lacks() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ok = async |line: &str| expect(&url, 0, line).await;
+        let warnings = async |format: &str| {
+            let list = ok(&format!("account list -o {format}")).await;
+            let (_dir, path) = file("accounts.txt", list.out);
+            ok(&format!("account batch {path}")).await.err
+        };
+        assert!(!warnings("csv").await.contains("warning"));
+        ok("account close bank").await;
+        ok("account freeze users:alice --side credits").await;
+        for format in ["csv", "jsonl"] {
+            let text = warnings(format).await;
+            assert!(
+                text.contains("bank is closed") && text.contains("users:alice is frozen"),
+                "{text}"
+            );
+        }
+        let sheet = ok("account list -o spreadsheet").await;
+        sheet.assert_shows(",final,frozen,other_metadata");
+        assert!(sheet.out.ends_with(",credits,\r\n"), "{sheet:?}");
+        nodes.end().await;
+    });
+}

@@ -120,6 +120,31 @@ class Cases(unittest.TestCase):
         name = json.loads(run(QUORATE, "transfer", "list", "--ledger", "eur", "-o", "jsonl").stdout)["id"]
         run(QUORATE, "transfer", "refund", name, "--id", f"{name}.reversed", "--amount", "1.00")
         self.assertIn("its reversal has another amount", export().stderr)
+        self.assertEqual(sums(hledger(export().stdout)), balances())
+
+    def test_a_reversal_leaves_a_closed_month_alone(self):
+        for amount in ("5.00 EUR", "500.00 EUR"):
+            post(hledger(paid("2025-01-01", "rent", "rent", amount)), "--edited", "replace")
+        name = json.loads(run(QUORATE, "transfer", "list", "--ledger", "eur", "-o", "json").stdout)["data"][-1]["id"]
+        january = export("--to", "2025-02-01").stdout
+        run(QUORATE, "ledger", "close", "eur", "--before", "2025-02-01")
+        run(QUORATE, "transfer", "refund", name, "--id", f"{name}.reversed")
+        self.assertEqual(export("--to", "2025-02-01").stdout, january)
+        for period in ([], ["--from", "2025-02-01"]):
+            table = hledger(export(*period).stdout)
+            self.assertEqual((len(rows(table)), sums(table), created(table)), (4, {}, 0))
+
+    def test_each_posting_has_its_own_date(self):
+        create("USD", "ann", "shop", "fees")
+        url = ENVIRONMENT["QUORATE_ENDPOINTS"]
+        payment = {"debit_account": "ann", "credit_account": "shop", "amount": "9.00", "fee": {"account": "fees", "amount": "1.00"}}
+        testbed.ask(url, "POST", "/v1/transactions", {"id": "o", "postings": [payment], "metadata": {"date": "2025-02-03"}})
+        whole = hledger(export().stdout)
+        testbed.ask(url, "PATCH", "/v1/transfers/o/2", {"metadata": {"date": "0025-02-03"}})
+        early = hledger(export("--to", "2025-02-01").stdout)
+        self.assertEqual(sums(early), {"shop@USD": -1, "fees@USD": 1})
+        self.assertEqual([created(table) for table in (whole, early, hledger(export().stdout))], [0, 0, 0])
+        post(early.replace("1.00", "2.00"), code=2)
 
     def test_an_edit_is_not_posted_twice(self):
         rest = paid("2025-06-01", "power", "home", "60 EUR") + paid("2025-06-28", "water", "home", "20 EUR")

@@ -116,9 +116,9 @@ class Node:
         shutil.rmtree(self.folder)
         _free_slots.append(self.slot)
 
-    def start(self, *flags, data=None, env=None):
+    def start(self, *flags, data=None, env=None, program=BINARY):
         addresses = ["--listen", f"127.0.0.1:{self.port}", "--peer-listen", self.peer]
-        command = [BINARY, "serve", "--node-id", "1", "--data-dir", data or self.folder / "data", *addresses, *flags]
+        command = [program, "serve", "--node-id", "1", "--data-dir", data or self.folder / "data", *addresses, *flags]
         with self.log.open("a") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env=env)
         return self

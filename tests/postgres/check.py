@@ -4,7 +4,6 @@ import itertools
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -13,8 +12,9 @@ import unittest
 from contextlib import contextmanager
 from pathlib import Path
 
+import server
 import testbed
-from testbed import BINARY, PATIENCE, wait_for
+from testbed import PATIENCE, wait_for
 
 POSTGRES = sys.argv[1]
 HERE = Path(__file__).parent
@@ -25,10 +25,7 @@ RELEASED_RECIPE = """quorate feed --sql --since "$(psql -Atc 'select position fr
 NODE = unittest.enterModuleContext(testbed.Node())
 NUMBERS = itertools.count()
 WORK = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="quorate-postgres.")))
-ENV = {
-    "PATH": f"{WORK}:{POSTGRES}:{os.environ['PATH']}", "QUORATE_ENDPOINTS": NODE.url,
-    "PGHOST": str(WORK / "postgres"), "PGUSER": "postgres", "PGDATABASE": "postgres", "PSQLRC": "/dev/null",
-}
+ENV = {**server.environment(POSTGRES, WORK), "QUORATE_ENDPOINTS": NODE.url}
 
 
 def run(*command, env=ENV, **options):
@@ -49,17 +46,7 @@ def log_index():
 
 
 def setUpModule():
-    (WORK / "quorate").symlink_to(BINARY)
-    data = WORK / "postgres"
-    data.mkdir()
-    # The server refuses to run as root. It listens only on a socket in its own folder.
-    user = "postgres" if os.getuid() == 0 else None
-    if user:
-        WORK.chmod(0o755)
-        shutil.chown(data, user)
-    run("initdb", "--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", data, user=user)
-    run("pg_ctl", "start", "-t", PATIENCE, "-D", data, "-l", data / "log", "-o", f"-F -h '' -k '{data}'", user=user)
-    unittest.addModuleCleanup(run, "pg_ctl", "stop", "-D", data, "--mode=immediate", user=user)
+    server.start(WORK, ENV)
     NODE.start().form()
     ENV["QUORATE_TOKEN"] = testbed.ask(NODE.url, "POST", "/v1/tokens", {"name": "billing", "scopes": ["admin"]})["secret"]
     # Only a node that requires tokens records authors.
@@ -234,6 +221,42 @@ class Feed(unittest.TestCase):
         # With the events of older nodes, the view must not guess.
         early.sql("update quorate_events set data = data - 'keep'")
         self.assertEqual(early.sql(query).splitlines(), ["|", expected[1], "|", *expected[3:]])
+
+    def test_refunds_and_disputes_agree_with_the_node(self):
+        payment = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "1000", "fee": {"account": "usd:a", "share": "10%"}}
+        ask("POST", "/v1/transactions", id="ride", postings=[payment])
+        forced, won = {"force": True, "amount": "100"}, {"force": True, "reversal": True}
+        for name, earlier, terms in [
+            ("ride-won", "ride", forced), ("ride-a", "ride-won", won), ("ride-half", "ride", forced), ("ride-b", "ride-half", won | {"amount": "50"}),
+            ("ride-plain", "ride", forced), ("ride-c", "ride-plain", forced), ("ride-d", "ride-c", won | {"amount": "10"}),
+            ("undo-ride", "ride", forced), ("ride-fee", "ride/fee", {"force": True}),
+        ]:
+            ask("POST", "/v1/transfers", id=name, kind="refund", of=earlier, **terms)
+        self.assert_continues(copy := new_copy())
+        columns = "id, reversal, refunded::text, refundable::text, dispute"
+        copied = json.loads(copy.sql(f"select json_agg(json_build_array({columns})) from quorate_transfers where id ~ 'ride'"))
+        rows = [row for whole in ask("GET", "/v1/transactions?ledger=usd&limit=1000")["data"] for row in whole["postings"] if "ride" in row["id"]]
+        self.assertCountEqual(copied, [[row["id"], "reversal" in row, row["refunded"], row["refundable"], row.get("dispute")] for row in rows])
+        self.assertEqual({row[-1] for row in copied}, {None, "open", "won"})
+
+    def test_the_last_nanosecond_of_a_day_belongs_to_it(self):
+        midnight = "2026-01-31T23:00:00.000000000Z"
+        events = [("transfer", {"date": "2026-01-31", "created_at": time}) for time in ("2026-01-31T22:59:59.999999999Z", midnight)]
+        events.append(("close", {"days": [{"day": "2026-02-01", "from": midnight, "to": "2026-02-01T23:00:00.000000000Z"}]}))
+        copy = new_copy()
+        for index, (event, data) in enumerate(events):
+            copy.sql(f"insert into quorate_events values ({index}, 0, '{event}', '{json.dumps(data | {'ledger': 'usd'})}')")
+        self.assertEqual(copy.sql("select date from quorate_transfers order by log_index").split(), ["2026-01-31", "2026-02-01"])
+
+    def test_the_rows_of_an_older_node_get_dates(self):
+        query = f"select date from quorate_transfers where id = '{post(date='0000-02-29')}'"
+        self.assert_continues(copy := new_copy())
+        copy.sql("update quorate_events set data = data - 'date'")
+        self.assertEqual(copy.sql(query), "")
+        self.assertIn("have no date", testbed.run("bash", "-c", SCHEMA, env=copy.env).stderr)
+        copy.sql(re.search(r"```sql\n(.*?)```", MANUAL, re.DOTALL)[1])
+        self.assert_continues(copy)
+        self.assertEqual(copy.sql(query), "0001-02-29 BC")
 
     def test_accounts_follow_their_changes(self):
         copy = new_copy()

@@ -33,7 +33,7 @@ begin
         using hint = apart || ' ' || confirm;
     end if;
     select jsonb_build_object('id', log_index || '.' || seq, 'event', event, 'data', jsonb_build_object('created_at', data->'created_at'))
-      into newest from quorate_events where log_index <= reached order by log_index desc, seq desc limit 1;
+      into newest from quorate_events where log_index <= reached and event <> 'close' order by log_index desc, seq desc limit 1;
     if since = reached and newest is not null and source->'last_change' <> '"unknown"' then
       if newest is distinct from source->'last_change'->'found' then
         raise 'the copy has another history: its last change, %, is not the last one of the cluster up to position %',

@@ -14,11 +14,21 @@ create index if not exists quorate_ids on quorate_events ((data->>'id'));
 create index if not exists quorate_hold_steps
   on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event in ('capture', 'void');
 create index if not exists quorate_expiries on quorate_events ((data->>'created_index'), (data->>'seq')) where event = 'expired';
+create index if not exists quorate_refunds on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event = 'refund';
+create index if not exists quorate_closes on quorate_events (log_index) where event = 'close';
 -- An amount times `minor_unit` has exactly the decimal places of the asset. A division would round.
 create or replace view quorate_ledgers as
   select data->>'id' as id, data->>'asset' as asset, (data->>'scale')::int as scale,
     ('1e-' || (data->>'scale'))::numeric as minor_unit
   from quorate_events where event = 'ledger';
+-- The days of all closes as one object, so that a query builds it once. A key is a ledger and a day in UTC, which these days overlap.
+create or replace view quorate_calendar as
+  select jsonb_object_agg(key, days) as days from (
+    select (data->>'ledger') || to_char(utc_day, ' YYYY-MM-DD') as key, jsonb_agg(day || jsonb_build_object('close', log_index)) as days
+    from quorate_events, jsonb_array_elements(data->'days') as days (day),
+      generate_series(left(day->>'from', 10)::timestamp, left(day->>'to', 10)::timestamp, '1 day') utc_day
+    where event = 'close' group by 1
+  ) keys;
 -- New columns go at the end, because PostgreSQL cannot replace the view otherwise.
 create or replace view quorate_postings as
   select log_index, seq, event, data->>'id' as id, data->>'ledger' as ledger, data->>'debit_account' as debit_account,
@@ -34,14 +44,47 @@ create or replace view quorate_postings as
     -- The API calls the first posting ID/1 here, but its id is that of its transaction.
     regexp_replace(data->>'of', '/1$', '') as "of",
     data->>'name' as name, data->>'role' as role, data->>'part_of' as part_of,
-    coalesce((data->>'forced')::boolean, false) as forced, data->>'author' as author
+    coalesce((data->>'forced')::boolean, false) as forced, data->>'author' as author,
+    (
+      -- Unlike a cast, to_date reads the year 0.
+      select to_date(case when data->'metadata'->'date' = data->'date' then data->>'date' else coalesce((
+        select day->>'day'
+        from jsonb_array_elements((select days from quorate_calendar)->((data->>'ledger') || ' ' || left(data->>'created_at', 10))) as days (day)
+        -- The times are compared as text. As a timestamp, the last nanosecond of a day would be rounded into the next one.
+        where (day->>'close')::bigint > latest.log_index
+          and day->>'from' <= (data->>'created_at') collate "C" and (data->>'created_at') collate "C" < day->>'to'
+        order by (day->>'close')::bigint desc limit 1
+      ), data->>'date') end, 'YYYY-MM-DD')
+      from (
+        select change.log_index, change.seq, change.data from quorate_events change
+        where change.event = 'transfer_changed'
+          and change.data->>'created_index' = posted.log_index::text and change.data->>'seq' = posted.seq::text
+        union all select posted.log_index, posted.seq, posted.data
+        order by 1 desc, 2 desc limit 1
+      ) latest
+      where data ? 'date'
+    ) as date,
+    coalesce((data->>'reversal')::boolean, false) as reversal
   -- A copy that began after the creation of a ledger does not know its asset.
   from quorate_events posted left join quorate_ledgers ledgers on ledgers.id = data->>'ledger'
   where event in ('transfer', 'hold', 'capture', 'void', 'refund');
 create or replace view quorate_transfers as
   select log_index, seq, event, id, ledger, debit_account, credit_account, amount, code, created_at, metadata, decimal_amount, asset, "of",
-    name, role, part_of, forced, author
-  from quorate_postings where event in ('transfer', 'capture', 'refund');
+    name, role, part_of, forced, author, date, reversal, refunded, case when reversal then 0 else amount - refunded end as refundable,
+    case when event = 'refund' and forced and role is null and not reversal and id not like 'undo-%'
+      and not exists (select from quorate_events earlier where earlier.data->>'id' = moved."of" and earlier.event = 'refund')
+    then case when refunded = amount then 'won' else 'open' end end as dispute
+  from (
+    select *, (
+      -- A refund counts as far as no reversal has taken it back.
+      select coalesce(sum((refund.data->>'amount')::numeric - (
+        select coalesce(sum((back.data->>'amount')::numeric), 0) from quorate_events back
+        where back.event = 'refund' and back.data ? 'reversal' and regexp_replace(back.data->>'of', '/1$', '') = refund.data->>'id'
+      )), 0)
+      from quorate_events refund where refund.event = 'refund' and regexp_replace(refund.data->>'of', '/1$', '') = posting.id
+    ) as refunded
+    from quorate_postings posting where event in ('transfer', 'capture', 'refund')
+  ) moved;
 -- A view of its own, so that other queries do not pay for the recursion. Of two values with one name, the later one counts.
 create or replace view quorate_steps as
   select log_index, seq, event, id, ledger, debit_account, credit_account, amount, code, created_at,
@@ -61,12 +104,12 @@ create or replace view quorate_steps as
       )
       select pairs from ancestors order by depth desc limit 1
     ) end as metadata,
-    decimal_amount, asset, "of", name, role, part_of, forced, author
+    decimal_amount, asset, "of", name, role, part_of, forced, author, date, reversal
   from quorate_postings step;
 -- The event of a hold has its state at the time of reading. The later events complete it.
 create or replace view quorate_holds as
   select log_index, seq, hold.id, ledger, debit_account, credit_account, amount, code, created_at, metadata, decimal_amount, hold.asset,
-    name, author, (data->>'expires_at')::timestamptz as expires_at, status, remaining, remaining * minor_unit as decimal_remaining
+    name, author, (data->>'expires_at')::timestamptz as expires_at, status, remaining, remaining * minor_unit as decimal_remaining, date
   from quorate_postings hold join quorate_events using (log_index, seq) left join quorate_ledgers ledgers on ledgers.id = ledger,
   lateral (
     select coalesce(sum((step.data->>'amount')::numeric), 0) as taken, bool_or(step.event = 'void') as is_voided,

@@ -18,6 +18,7 @@ pub const PREAMBLE: &str = "\\set ON_ERROR_STOP on\nset client_encoding = 'UTF8'
 pub const FAILURE: &str = "do $$ begin raise 'quorate feed has failed'; end $$;\n";
 
 const SCHEMA: &str = include_str!("schema.sql");
+const UNDATED: &str = include_str!("undated.sql");
 const CHECK: &str = include_str!("check.sql");
 const CLAIM: &str = include_str!("claim.sql");
 
@@ -28,7 +29,7 @@ const WIDENING: u64 = 8;
 
 /// Returns the statements that create the tables, or bring existing ones up to date.
 pub fn schema() -> String {
-    format!("begin;\n{SCHEMA}commit;\n")
+    format!("begin;\n{SCHEMA}commit;\n{UNDATED}")
 }
 
 /// The lineage and the filter that the positions of a feed belong to.

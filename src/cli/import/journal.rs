@@ -31,6 +31,7 @@ use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, optional, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note, print};
+use crate::cli::past::ZoneOption;
 
 /// Post the transactions of a journal.
 #[derive(Debug, Args)]
@@ -276,7 +277,8 @@ impl ImportJournal {
         let mut edited = Vec::new();
         if known.has_others() {
             edits.look_for(&new);
-            let mut lists = Transactions::open(global, client, &sources).await?;
+            let mut lists =
+                Transactions::open(global, client, &sources, ZoneOption::default()).await?;
             while let Some(posted) = lists.next().await? {
                 if posted.index() <= index && known.is_other(&posted) {
                     edits.compare(posted.chain());

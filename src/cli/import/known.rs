@@ -13,6 +13,7 @@ use super::transactions::{Gap, Posted, REVERSED, Sources, Transactions, transact
 use super::whole::find;
 use crate::cli::Global;
 use crate::cli::output::Result;
+use crate::cli::past::{Calendars, ZoneOption};
 
 /// What the cluster has of one journal.
 #[derive(Default)]
@@ -21,7 +22,7 @@ pub struct Known {
     posted: HashSet<String>,
     /// Ids of such transactions that were reversed.
     reversed: HashSet<String>,
-    /// The posted transactions that tags in the journal name.
+    /// The posted transactions that tags in the journal name. One with several dates also has an entry for each date.
     named: HashMap<String, Vec<Transfer>>,
     /// Ids of the posted transactions that the journal does contain.
     matched: HashSet<String>,
@@ -34,7 +35,13 @@ pub struct Known {
 /// Returns the id that an export wrote into `chain`. It is the last value of its tag, which a comment can contain too.
 fn named_id(chain: &[Transfer]) -> Option<&str> {
     let last = field(chain, ID).rsplit(' ').next();
-    last.map(transaction_of).filter(|id| id::is_valid(id))
+    last.filter(|id| id::is_valid(transaction_of(id)))
+}
+
+/// Returns true if the reversal of `id` is among the `named` transactions. An export that has a reversal does not ask to post the
+/// reversed transaction again, so both count as posted.
+fn has_reversal(named: &HashSet<&str>, id: &str) -> bool {
+    named.contains(format!("{id}{REVERSED}").as_str())
 }
 
 impl Known {
@@ -49,24 +56,32 @@ impl Known {
         let hashes: HashSet<&str> = transactions.iter().map(|chain| &*chain[0].id).collect();
         let named: HashSet<&str> = transactions
             .iter()
-            .filter_map(|chain| named_id(chain))
+            .filter_map(|chain| named_id(chain).map(transaction_of))
             .collect();
         let mut known = Known::default();
-        let mut lists = Transactions::open(global, client, sources).await?;
+        let mut lists = Transactions::open(global, client, sources, ZoneOption::default()).await?;
         while let Some(posted) = lists.next().await? {
-            let id = posted.reverses().unwrap_or(posted.id());
+            let original = posted.reverses().unwrap_or(posted.id());
+            let is_cancelled = posted.is_cancelled && !has_reversal(&named, original);
+            let id = if is_cancelled { original } else { posted.id() };
             let hash = id.split_once('.').map_or(id, |(hash, _)| hash);
-            known.imported += usize::from(id.starts_with(PREFIX) && !posted.is_cancelled);
+            known.imported += usize::from(id.starts_with(PREFIX) && !is_cancelled);
             if !hashes.contains(hash) && !named.contains(id) {
                 continue;
             }
-            if posted.is_cancelled {
+            if is_cancelled {
                 known.reversed.insert(id.to_owned());
                 continue;
             }
             known.posted.insert(id.to_owned());
             if named.contains(id) && posted.index() <= index {
-                known.named.insert(id.to_owned(), posted.chain());
+                for chain in posted.chains_by_date(&Calendars::default()) {
+                    known.named.insert(chain[0].id.clone(), chain);
+                }
+                known
+                    .named
+                    .entry(id.to_owned())
+                    .or_insert_with(|| posted.chain());
             }
         }
         known.gap = lists.gap;
@@ -104,7 +119,9 @@ impl Known {
             let unseen = ids.iter().filter(|id| !self.posted.contains(*id));
             let found = posted_of(unseen.cloned().collect()).await?;
             self.posted.extend(found);
-            ids.retain(|id| id.starts_with(PREFIX) && self.posted.contains(id));
+            ids.retain(|id| {
+                id.starts_with(PREFIX) && self.posted.contains(id) && !has_reversal(named, id)
+            });
             let found = posted_of(ids.into_iter().map(|id| id + REVERSED).collect()).await?;
             let reversed = found.iter().filter_map(|id| id.strip_suffix(REVERSED));
             self.reversed.extend(reversed.map(str::to_owned));
@@ -140,19 +157,27 @@ impl Known {
         for (id, mut chain) in self.ids(&transactions).into_iter().zip(transactions) {
             if self.posted.remove(&id) {
                 self.matched.insert(id);
-            } else if let Some(named) = named_id(&chain).and_then(|id| self.posted.take(id)) {
-                exported.extend(
-                    self.named
-                        .remove(&named)
-                        .map(|old| Versions { new: chain, old }),
-                );
-                self.matched.insert(named);
+            } else if let Some(named) = named_id(&chain).filter(|id| self.claim(id)) {
+                let whole = self.named.get(transaction_of(named));
+                let old = self.named.get(named).or(whole).cloned();
+                exported.extend(old.map(|old| Versions { new: chain, old }));
             } else {
                 journal::name(&mut chain, &id);
                 new.push(chain);
             }
         }
         (new, exported)
+    }
+
+    /// Marks the posted transaction that the tag `named` refers to as found. Returns false if there is none left. The entries for the
+    /// dates of one transaction share it.
+    fn claim(&mut self, named: &str) -> bool {
+        let transaction = transaction_of(named);
+        let Some(id) = self.posted.take(transaction) else {
+            return id::is_posting(named) && self.matched.contains(transaction);
+        };
+        self.matched.insert(id);
+        true
     }
 
     /// Returns true if the cluster may have imported transactions that the journal lacks.

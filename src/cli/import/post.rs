@@ -13,17 +13,17 @@ use quorate_client::answer::{Created, Existence};
 use quorate_client::api::batch::{BatchBody, BatchRow};
 use quorate_client::ledgers::{Batch, BatchFate, Limits, NewTransfer};
 use quorate_client::{Ask, Client, Error, Repeat};
-use quorate_interchange::{Amount, CreditAccount};
+use quorate_interchange::{AccountInFile, Amount, CreditAccount};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::Source;
+use super::{File, Source};
 use crate::cli::Global;
 use crate::cli::amount::Number;
 use crate::cli::format::{
     Column, Csv, Format, WithJson, cells_of, decode, fields, optional, show, tabulate,
 };
-use crate::cli::output::{Exit, Failure, Progress, Result, print};
+use crate::cli::output::{Exit, Failure, Progress, Result, note, print};
 
 /// Maximum size of a batch as JSON, in bytes. It is below the limit that a node has by default, which is 8 MiB.
 const BATCH_BYTES_MAX: usize = 7 << 20;
@@ -299,7 +299,7 @@ pub const AT_ONCE: usize = 256;
 
 A CSV file has a heading with the columns id and ledger, and optionally code, credit_limit, debits_must_not_exceed_credits and
 credits_must_not_exceed_debits. Each line of a JSONL file is an account as the API takes it. Files from `account list -o csv` and
-`-o jsonl` can be used too; the new accounts have no balance, and only JSONL has the credit limits.
+`-o jsonl` can be used too; the new accounts have no balance and are neither frozen nor closed. Only JSONL has the credit limits.
 
 Nothing is sent if a row cannot be read. It is safe to run the command again: accounts that exist with the same fields stay as they
 are. The exit code is 5 if any account was refused, and 10 if the command stopped after some accounts.")]
@@ -320,14 +320,25 @@ impl CreateAll {
         )?;
         let client = global.client()?;
         let mut results = Results::default();
-        let whole = file.rows.iter().find_map(|row| match row.credit_limit {
-            Some(Amount::Minor(minor @ 1..)) => Some((row.account.line, Number::Whole(minor))),
-            _ => None,
-        });
+        let whole = file
+            .rows
+            .iter()
+            .find_map(|row| match row.terms.credit_limit {
+                Some(Amount::Minor(minor @ 1..)) => {
+                    Some((row.terms.account.line, Number::Whole(minor)))
+                }
+                _ => None,
+            });
         if let Some((line, number)) = whole {
             number.warn(&format!("{}, line {line}: credit_limit", file.name), None);
         }
-        let accounts: Vec<_> = file.rows.into_iter().map(terms).collect::<Result<_>>()?;
+        warn_of_state(&file, "frozen", "freeze", |row| row.is_frozen);
+        warn_of_state(&file, "closed", "close", |row| row.is_closed);
+        let accounts: Vec<_> = file
+            .rows
+            .into_iter()
+            .map(|row| terms(row.terms))
+            .collect::<Result<_>>()?;
         let asks = accounts
             .into_iter()
             .map(|(id, terms)| (id, create_account(&terms)));
@@ -337,6 +348,23 @@ impl CreateAll {
             })
             .await;
         results.end(global, &client, "accounts")
+    }
+}
+
+/// Warns of the accounts whose `state` is not copied. With that state, a copy would refuse the transfers that give it its balance.
+fn warn_of_state(
+    file: &File<AccountInFile>,
+    state: &str,
+    command: &str,
+    has_state: fn(&AccountInFile) -> bool,
+) {
+    let mut rows = file.rows.iter().filter(|row| has_state(row));
+    if let Some(first) = rows.next() {
+        let (account, count) = (&first.terms.account, 1 + rows.count());
+        note(&format!(
+            "warning: {}, line {}: {} is {state} ({count} in all), but a new account is not. Use `quorate account {command}` after its transfers are posted",
+            file.name, account.line, account.id
+        ));
     }
 }
 

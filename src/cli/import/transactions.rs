@@ -3,22 +3,22 @@
 //! The API lists transfers by account or by ledger, and a transaction can span both. Several lists are therefore merged by the position in
 //! the log. The newest transaction comes first, so a reversal is known before the transaction that it reverses.
 
-use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap, HashSet, VecDeque};
 use std::fmt;
-use std::time::UNIX_EPOCH;
 
+use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::{Account, path};
-use quorate_client::transactions::TransferState;
 use quorate_client::{Ask, Client, Error, Level, Page};
-use quorate_interchange::Amount;
-use quorate_interchange::journal::{DATE, PREFIX, add_pair, date};
-use quorate_machine::units::nanos;
-use quorate_machine::zone::Zone;
+use quorate_interchange::journal::{DATE, PREFIX, add_pair};
+use quorate_interchange::{Amount, Transfer};
+use quorate_machine::day::Day;
+use quorate_machine::id;
 use serde::Deserialize;
 
 use super::whole::GROUP_LEN_MAX;
 use crate::cli::Global;
-use crate::cli::output::{Failure, Result, note};
+use crate::cli::output::{Failure, Result};
+use crate::cli::past::{Calendars, ZoneOption};
 
 /// The end of the id of a transaction that reverses an imported one.
 pub const REVERSED: &str = ".reversed";
@@ -94,7 +94,7 @@ impl fmt::Display for Gap {
 /// A posted transaction. A single transfer is a transaction too.
 pub struct Posted {
     /// The transfers that the lists contain, in the order of the log. There is at least one.
-    pub transfers: Vec<TransferState>,
+    pub transfers: Vec<TransferBody>,
     /// Set for the old version of an edited transaction, and for its reversal.
     pub is_cancelled: bool,
 }
@@ -117,44 +117,63 @@ impl Posted {
             .filter(|id| id.starts_with(PREFIX))
     }
 
-    /// Gives the transaction a valid date: that of its metadata, unless it is before `earliest`, or else the day of posting. Returns false
-    /// if the metadata has another value, which then gets another name.
-    pub fn settle_date(&mut self, earliest: &str, zone: Zone) -> bool {
-        let TransferState {
-            metadata,
-            created_at,
-            ..
-        } = &mut self.transfers[0];
-        let valid = metadata.get(DATE).and_then(|text| date(text));
-        if let Some(date) = valid.filter(|date| date.as_str() >= earliest) {
-            metadata.insert(DATE.to_owned(), date);
-            return true;
-        }
-        let day = zone.day(created_at.duration_since(UNIX_EPOCH).map_or(0, nanos));
-        if let Some(other) = metadata.insert(DATE.to_owned(), day.to_string()) {
-            add_pair(metadata, DATE, other);
-            return false;
-        }
-        true
+    /// Converts the whole transaction to the form that it has in a file, with the date of its first posting.
+    pub fn chain(&self) -> Vec<Transfer> {
+        let date = Calendars::default().date_of(&self.transfers[0]);
+        chain(self.id().to_owned(), date, &Vec::from_iter(&self.transfers))
     }
 
-    /// Converts the transaction to the form that it has in a file.
-    pub fn chain(mut self) -> Vec<quorate_interchange::Transfer> {
-        self.settle_date("", Zone::default());
-        self.transfers[0].id = self.id().to_owned();
-        let row = |transfer: TransferState| quorate_interchange::Transfer {
-            line: 0,
-            id: transfer.id,
-            debit_account: transfer.debit_account,
-            credit_account: transfer.credit_account,
-            amount: Amount::Minor(transfer.minor_units),
-            code: transfer.code,
-            linked: transfer.linked,
-            metadata: transfer.metadata,
-            ledger: transfer.ledger,
-            position: Some((transfer.created_index, transfer.seq)),
+    /// Converts the transaction to one transaction of a file for each date of its postings. If there are several, each has the
+    /// number of its first posting in its id.
+    pub fn chains_by_date(&self, calendars: &Calendars) -> Vec<Vec<Transfer>> {
+        let mut days: BTreeMap<Day, Vec<&TransferBody>> = BTreeMap::new();
+        for transfer in &self.transfers {
+            days.entry(calendars.date_of(transfer))
+                .or_default()
+                .push(transfer);
+        }
+        let id_of = |first: &TransferBody| {
+            if days.len() == 1 {
+                self.id().to_owned()
+            } else if id::is_posting(&first.id) {
+                first.id.clone()
+            } else {
+                id::posting(&first.id, 1)
+            }
         };
-        self.transfers.into_iter().map(row).collect()
+        days.iter()
+            .map(|(date, postings)| chain(id_of(postings[0]), *date, postings))
+            .collect()
+    }
+}
+
+/// Converts `postings` to a transaction of a file, in which only the first row has metadata.
+fn chain(id: String, date: Day, postings: &[&TransferBody]) -> Vec<Transfer> {
+    let row = |transfer: &&TransferBody| Transfer {
+        line: 0,
+        id: transfer.id.clone(),
+        debit_account: transfer.debit_account.clone(),
+        credit_account: transfer.credit_account.clone(),
+        amount: Amount::Minor(transfer.amount),
+        code: transfer.code,
+        linked: transfer.linked,
+        metadata: BTreeMap::new(),
+        ledger: transfer.ledger.clone(),
+        position: Some((transfer.created_index, transfer.seq)),
+    };
+    let mut rows = Vec::from_iter(postings.iter().map(row));
+    rows[0].id = id;
+    rows[0].metadata = postings[0].metadata.clone().unwrap_or_default();
+    set_date(&mut rows[0].metadata, &date.to_string());
+    rows
+}
+
+/// Sets the date in `metadata`. Another value is kept under the name `original-date`.
+pub fn set_date(metadata: &mut BTreeMap<String, String>, date: &str) {
+    if let Some(other) = metadata.insert(DATE.to_owned(), date.to_owned())
+        && other != date
+    {
+        add_pair(metadata, DATE, other);
     }
 }
 
@@ -171,7 +190,7 @@ struct List {
     /// The log time before which the list continues after a missing file.
     before: Option<String>,
     cursor: Option<String>,
-    page: VecDeque<TransferState>,
+    page: VecDeque<TransferBody>,
     is_last_page: bool,
 }
 
@@ -179,21 +198,23 @@ struct List {
 pub struct Transactions<'a> {
     global: &'a Global,
     client: &'a Client,
+    zone: ZoneOption,
     lists: Vec<List>,
     /// The position of the next transfer of each list, and the number of the list.
     heads: BinaryHeap<((u64, u32), usize)>,
-    /// Ids of reversed transactions that have not come yet, each with the amount of its reversal.
-    reversed: HashMap<String, u128>,
+    /// Ids of reversed transactions that have not come yet.
+    reversed: HashSet<String>,
     /// The part that was skipped so far.
     pub gap: Option<Gap>,
 }
 
 impl<'a> Transactions<'a> {
-    /// Reads the first page of each list.
+    /// Reads the first page of each list. The node dates the transfers in `zone`.
     pub async fn open(
         global: &'a Global,
         client: &'a Client,
         sources: &Sources,
+        zone: ZoneOption,
     ) -> Result<Transactions<'a>> {
         let list = |target| List {
             target,
@@ -202,9 +223,10 @@ impl<'a> Transactions<'a> {
         let mut transactions = Transactions {
             global,
             client,
+            zone,
             lists: sources.targets().into_iter().map(list).collect(),
             heads: BinaryHeap::new(),
-            reversed: HashMap::new(),
+            reversed: HashSet::new(),
             gap: None,
         };
         for number in 0..transactions.lists.len() {
@@ -215,7 +237,7 @@ impl<'a> Transactions<'a> {
 
     /// Returns the next older transaction.
     pub async fn next(&mut self) -> Result<Option<Posted>> {
-        let mut transfers: Vec<TransferState> = Vec::new();
+        let mut transfers: Vec<TransferBody> = Vec::new();
         while let Some(&(_, number)) = self.heads.peek() {
             let page = &mut self.lists[number].page;
             let id = transaction_of(&page[0].id);
@@ -237,19 +259,10 @@ impl<'a> Transactions<'a> {
             transfers,
             is_cancelled: true,
         };
-        let amounts = posted.transfers.iter().map(|transfer| transfer.minor_units);
-        let amount = amounts.fold(0, u128::saturating_add);
         if let Some(id) = posted.reverses() {
-            self.reversed.insert(id.to_owned(), amount);
+            self.reversed.insert(id.to_owned());
         } else {
-            let reversed = self.reversed.remove(posted.id());
-            posted.is_cancelled = reversed.is_some();
-            if reversed.is_some_and(|reversed| reversed != amount) {
-                note(&format!(
-                    "warning: {} counts as undone, but its reversal has another amount. An export lacks the difference",
-                    posted.id()
-                ));
-            }
+            posted.is_cancelled = self.reversed.remove(posted.id());
         }
         Ok(Some(posted))
     }
@@ -260,19 +273,26 @@ impl<'a> Transactions<'a> {
         let list = &mut self.lists[number];
         while list.page.is_empty() && !list.is_last_page {
             let ask = Ask::read(&list.target, Level::Leader)
-                .header("prefer", "authors")
+                .header("prefer", "authors, dates")
                 .param("sort", Some("-created_at"))
                 .param("limit", Some(&limit.to_string()))
                 .param("to", list.before.as_deref())
                 .param("cursor", list.cursor.as_deref());
-            match self.global.try_ask(self.client, &ask).await {
+            match self.global.try_ask(self.client, &self.zone.of(ask)).await {
                 Ok(answer) => {
                     let wrong =
                         |error| Failure::refused(format!("the list {}: {error}", list.target));
-                    let page: Page<TransferState> =
+                    let page: Page<TransferBody> =
                         serde_json::from_slice(&answer.body).map_err(wrong)?;
                     list.is_last_page = page.next_cursor.is_none();
                     (list.page, list.cursor) = (page.data.into(), page.next_cursor);
+                }
+                // A node that knows no time zones sends no dates either.
+                Err(error)
+                    if error.code() == Some("unknown_parameter")
+                        && self.zone.time_zone.is_some() =>
+                {
+                    self.zone = ZoneOption::default();
                 }
                 Err(error) => {
                     let is_further =

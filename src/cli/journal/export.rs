@@ -3,16 +3,24 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use quorate_client::AsOf;
 use quorate_client::accounts::AccountState;
-use quorate_client::ledgers::{Ledger, Sums};
-use quorate_interchange::journal::{DATE, changes};
+use quorate_client::api::sums::PrefixSums;
+use quorate_client::api::transfers::TransferBody;
+use quorate_client::ledgers::{Ledger, Sums, path};
+use quorate_interchange::journal::{DATE, changes, field, is_day};
+use quorate_machine::day::Day;
 
+use super::reversals::{Decided, Reversals};
 use super::spool::Spool;
 use super::writer::{Form, Writer, author_line};
 use crate::cli::Global;
-use crate::cli::import::{Gap, Posted, Selection, Sources, Transactions, each, whole_list};
+use crate::cli::format::decode;
+use crate::cli::import::{
+    Gap, Posted, Selection, Sources, Transactions, each, set_date, whole_list,
+};
 use crate::cli::output::{Failure, Result, at, hint, note, print};
-use crate::cli::past::{ClosedDays, ZoneOption};
+use crate::cli::past::{Calendars, ZoneOption};
 use crate::cli::unit::Unit;
 
 /// The first day that ledger accepts.
@@ -28,7 +36,7 @@ const FIRST_DAY: &str = "1400-01-01";
 hledger and ledger read the journal. A credit is positive, as in `quorate journal import`, so an account whose balance is debits minus
 credits has the opposite sign. --debits-positive gives the signs that accountants expect for books that were not imported.
 
-The date of a transaction is its metadata `date`, or else the day of posting. Transactions before --from, and those in missing period
+Each posting has the date that it has in the reports of the node. Transactions before --from, and those in missing period
 files, become opening balances. Accounts such as assets:bank@EUR and assets:bank@USD become one account again. Prices and balance
 assertions are not kept. Held money is not included. The tag quorate-id shows `quorate journal import` that a transaction is posted.")]
 pub struct Export {
@@ -56,14 +64,8 @@ impl Export {
                 "credits are positive: for books that were not imported, --debits-positive gives the usual signs",
             );
         }
-        let mut closes = BTreeMap::new();
-        for &id in scales.keys().filter(|id| selection.has_ledger(id)) {
-            closes.extend(
-                ClosedDays::read(global, id)
-                    .await?
-                    .map(|closed| (id, closed)),
-            );
-        }
+        let selected = Vec::from_iter(scales.keys().copied().filter(|id| selection.has_ledger(id)));
+        let calendars = Calendars::read(global, self.zone, &selected).await?;
         let mut writer = Writer::new(self.form);
         let (mut sources, mut openings) = (Sources::default(), Openings::default());
         let add = |state: AccountState| {
@@ -91,33 +93,18 @@ impl Export {
         let index = each(global, &client, "/v1/accounts", add).await?;
         writer.name_accounts();
         let (mut spool, temporary) = (Spool::default(), std::env::temp_dir());
-        let mut transactions = Transactions::open(global, &client, &sources).await?;
-        while let Some(mut posted) = transactions.next().await? {
-            let author = posted.transfers[0].author.take();
-            if posted.is_cancelled || self.author.is_some() && author != self.author {
-                continue;
-            }
-            let closed = posted
-                .transfers
-                .iter()
-                .find_map(|transfer| closes.get(transfer.ledger.as_deref()?).copied());
-            let has_valid_date = posted.settle_date(FIRST_DAY, self.zone.of_dates(closed));
-            let date = posted.transfers[0].metadata[DATE].clone();
-            let is_newer = posted.index() > index;
-            if is_newer || !selection.is_early(&date) {
-                openings.subtract(&posted);
-            }
-            let chain = posted.chain();
-            let changes = changes(&chain);
-            if is_newer || !selection.has(&chain) || changes.is_empty() {
-                continue;
-            }
-            if !has_valid_date {
-                writer.remark("have a date that is not a day such as 2026-01-31: they get the day of posting, and the tag original-date", &chain[0].id);
-            }
-            let entry = writer.entry(&chain[0].id, &chain[0].metadata, &changes)?;
-            let entry = author.as_deref().map(author_line).unwrap_or_default() + &entry;
-            spool.add(&date, &entry).map_err(at(&temporary))?;
+        let mut transactions = Transactions::open(global, &client, &sources, self.zone).await?;
+        let mut entries = Entries {
+            export: &self,
+            calendars: &calendars,
+            writer: &mut writer,
+            openings: &mut openings,
+            spool: &mut spool,
+        };
+        entries.read(&mut transactions, index).await?;
+        if let Some(gap) = &transactions.gap {
+            self.check_closed_period(global, gap, &calendars, &openings)
+                .await?;
         }
         if let Some(date) = self.opening_date(transactions.gap.as_ref(), &spool)? {
             for (ledger, accounts) in openings.0.iter().rev() {
@@ -148,6 +135,37 @@ impl Export {
         Ok(())
     }
 
+    /// Fails if the missing files would change the figures of a closed period. They do not if all their transfers have earlier dates,
+    /// which the stored sums show.
+    async fn check_closed_period(
+        &self,
+        global: &Global,
+        gap: &Gap,
+        calendars: &Calendars,
+        openings: &Openings,
+    ) -> Result {
+        let to = self.selection.to.as_deref().and_then(Day::parse);
+        let (Some(from), Some(to)) = (&self.selection.from, to) else {
+            return Ok(());
+        };
+        for (ledger, accounts) in openings
+            .0
+            .iter()
+            .filter(|(id, _)| calendars.has_sums(id, to))
+        {
+            let ask =
+                AsOf::DatedBefore(from.clone()).of(global.read(&path("ledgers", ledger, "/sums")));
+            let stored: PrefixSums = decode(&global.ask(&ask).await?)?;
+            let debits = accounts.values().map(|opening| opening.rest.debits_posted);
+            if debits.fold(0, u128::saturating_add) != stored.total.debits_posted {
+                return Err(Failure::refused(format!(
+                    "{gap}, so the journal would differ from the closed books of {ledger}: restore the files (see `quorate period list`)"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the date of the opening balances, if the journal needs them.
     fn opening_date(&self, gap: Option<&Gap>, spool: &Spool) -> Result<Option<String>> {
         if self.author.is_some() {
@@ -165,6 +183,86 @@ impl Export {
     }
 }
 
+/// Divides the posted transactions into the entries of the journal and its opening balances.
+struct Entries<'a> {
+    export: &'a Export,
+    calendars: &'a Calendars,
+    writer: &'a mut Writer,
+    openings: &'a mut Openings,
+    spool: &'a mut Spool,
+}
+
+impl Entries<'_> {
+    /// Reads all `transactions`. The journal shows the state at the log index `index`.
+    async fn read(&mut self, transactions: &mut Transactions<'_>, index: u64) -> Result {
+        let mut reversals = Reversals::default();
+        while let Some(posted) = transactions.next().await? {
+            if posted.index() > index {
+                self.openings.subtract(&posted, |_| true);
+            } else {
+                self.add(reversals.add(posted, self.calendars))?;
+            }
+        }
+        self.add(reversals.finish())
+    }
+
+    fn add(&mut self, decided: Decided) -> Result {
+        let (selection, calendars) = (&self.export.selection, self.calendars);
+        let is_early = |date: Day| selection.is_early(&date.to_string());
+        match decided {
+            Decided::Shown(transactions) => {
+                for posted in &transactions {
+                    self.openings
+                        .subtract(posted, |transfer| !is_early(calendars.date_of(transfer)));
+                    self.write(posted)?;
+                }
+            }
+            // On open days, the beginning of the period can lie between the two.
+            Decided::Cancelled(pair) => {
+                for posted in &pair {
+                    self.openings.subtract(posted, |transfer| {
+                        !calendars.closed_date_of(transfer).is_some_and(is_early)
+                    });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes an entry for each selected date of a transaction.
+    fn write(&mut self, posted: &Posted) -> Result {
+        let author = &posted.transfers[0].author;
+        if self.export.author.is_some() && *author != self.export.author {
+            return Ok(());
+        }
+        let mut own_dates = posted
+            .transfers
+            .iter()
+            .filter_map(|transfer| transfer.metadata.as_ref()?.get(DATE));
+        let has_odd_date = own_dates.any(|text| !is_day(text) || text.as_str() < FIRST_DAY);
+        for chain in posted.chains_by_date(self.calendars) {
+            let changes = changes(&chain);
+            if !self.export.selection.has(&chain) || changes.is_empty() {
+                continue;
+            }
+            if has_odd_date {
+                self.writer.remark("have a date that is not a day such as 2026-01-31, or before 1400: they get the day of posting or 1400-01-01, and the tag original-date", posted.id());
+            }
+            let (date, mut metadata) = (
+                field(&chain, DATE).max(FIRST_DAY),
+                chain[0].metadata.clone(),
+            );
+            set_date(&mut metadata, date);
+            let entry = self.writer.entry(&chain[0].id, &metadata, &changes)?;
+            let entry = author.as_deref().map(author_line).unwrap_or_default() + &entry;
+            self.spool
+                .add(date, &entry)
+                .map_err(|error| at(&std::env::temp_dir())(error))?;
+        }
+        Ok(())
+    }
+}
+
 /// The opening balances, by ledger and account. They are the present balances without the later transfers, because the earlier transfers
 /// may be in missing files.
 #[derive(Default)]
@@ -178,9 +276,14 @@ struct Opening {
 }
 
 impl Openings {
-    /// Takes a transaction out of the balances. Sums only grow, so they show whether the list of accounts included a transfer.
-    fn subtract(&mut self, posted: &Posted) {
-        for transfer in &posted.transfers {
+    /// Takes the postings that `is_later` selects out of the balances. Sums only grow, so they show whether the list of accounts
+    /// included a transfer.
+    fn subtract(&mut self, posted: &Posted, is_later: impl Fn(&TransferBody) -> bool) {
+        for transfer in posted
+            .transfers
+            .iter()
+            .filter(|transfer| is_later(transfer))
+        {
             let Some(accounts) = transfer.ledger.as_ref().and_then(|id| self.0.get_mut(id)) else {
                 continue;
             };
@@ -189,12 +292,12 @@ impl Openings {
             if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.debit_account)
                 && after.is_none_or(|after| after.debit.debits_posted <= listed.debits_posted)
             {
-                rest.debits_posted = rest.debits_posted.saturating_sub(transfer.minor_units);
+                rest.debits_posted = rest.debits_posted.saturating_sub(transfer.amount);
             }
             if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.credit_account)
                 && after.is_none_or(|after| after.credit.credits_posted <= listed.credits_posted)
             {
-                rest.credits_posted = rest.credits_posted.saturating_sub(transfer.minor_units);
+                rest.credits_posted = rest.credits_posted.saturating_sub(transfer.amount);
             }
         }
     }

@@ -10,7 +10,9 @@ use quorate_machine::calendar::parse_time;
 use quorate_machine::zone::Zone;
 use quorate_machine::{decimal, id};
 
-use crate::cli::format::{Column, FORCED, nonzero, optional, record_lines, seconds};
+use crate::cli::format::{
+    Cells, Column, FORCED, WithJson, nonzero, optional, record_lines, seconds,
+};
 use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;
 
@@ -83,6 +85,16 @@ pub const ACCOUNTS: &[Column<AccountBody>] = &[
         Vec::from_iter(closed.into_iter().chain(frozen)).join(", ")
     }),
 ];
+
+/// Returns the cells of an account in a list as CSV. At the end, `frozen` shifts no other column.
+pub fn account_cells(row: &WithJson<AccountBody>) -> Cells {
+    let frozen = row
+        .value
+        .frozen
+        .clone()
+        .map(|sides| ("frozen".to_owned(), sides));
+    row.cells().into_iter().chain(frozen).collect()
+}
 
 /// Describes an account.
 pub fn account(body: &AccountBody) -> String {

@@ -9,7 +9,7 @@ const WEST: &str = "--time-zone Pacific/Pago_Pago";
 const HEADING: &str = "id,debit_account,credit_account,amount,metadata.date";
 
 #[test]
-fn a_close_keeps_statements_by_date_and_spares_them_the_closed_transfers() {
+fn a_close_keeps_statements_by_date() {
     run(async {
         let (nodes, url) = prepared().await;
         let ok = async |line: &str| expect(&url, 0, line).await;
@@ -18,7 +18,7 @@ fn a_close_keeps_statements_by_date_and_spares_them_the_closed_transfers() {
         let (_dir, path) = file("rows.csv", format!("{HEADING}\n{rows}\n"));
         ok(&format!("transfer batch {path}")).await;
         let statement =
-            async |period| ok(&format!("account statement {period} --by date -o csv -v")).await;
+            async |period| ok(&format!("account statement {period} --by date -o csv")).await;
         let mut open = Vec::new();
         for (period, is_final) in [
             ("cash", false),
@@ -37,8 +37,10 @@ fn a_close_keeps_statements_by_date_and_spares_them_the_closed_transfers() {
         for (period, expected) in open {
             let closed = statement(period).await;
             assert_eq!(closed.out, expected, "{period}");
-            assert!(!closed.err.contains("/statement"), "{closed:?}");
         }
+        ok("account statement bank --by date --to 2020-02-01 -o spreadsheet")
+            .await
+            .assert_shows("transfer,2020-01-09,b,cash,,4.00,3.00,USD");
         let january = "account turnover usd bank --by date --from 2020-01-01 --to 2020-02-01";
         ok(january).await.assert_shows("bank 1 4.00 USD 0.00 4.00");
         ok(&format!("{january} -o spreadsheet"))

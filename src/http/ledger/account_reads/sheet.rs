@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use quorate_machine::{Fault, decimal};
+use quorate_machine::{Fault, Freeze, decimal};
 use quorate_storage::state::{AccountPage, AccountRow, BalanceReader, Reading};
 
 use super::{Report, account_body};
@@ -47,7 +47,7 @@ pub(super) async fn answer(call: &ClientRequest, mut download: Download, report:
         Ok((sheet.lines(reading, None)?, sheet))
     });
     let ((first, sheet), shown) = begin.await?;
-    let text = sheet.columns.header(&COLUMNS) + &first.rows.concat();
+    let text = sheet.columns.header() + &first.rows.concat();
     if first.more.is_none() {
         return Ok(Response::bytes(CSV_WITH_HEADER, text.into()).read(&shown));
     }
@@ -75,20 +75,37 @@ pub(super) async fn answer(call: &ClientRequest, mut download: Download, report:
     Ok(Response::stream(CSV_WITH_HEADER, body).read(&shown))
 }
 
-/// Chooses the columns for metadata.
-fn survey(reading: &Reading<'_>, report: &Report) -> Result<MetadataColumns, Fault> {
-    let (mut columns, mut after) = (MetadataColumns::default(), None);
+/// The columns that follow [`COLUMNS`].
+#[derive(Default)]
+struct OptionalColumns {
+    has_frozen: bool,
+    metadata: MetadataColumns,
+}
+
+impl OptionalColumns {
+    fn header(&self) -> String {
+        let frozen = self.has_frozen.then_some("frozen");
+        self.metadata
+            .header(&Vec::from_iter(COLUMNS.into_iter().chain(frozen)))
+    }
+}
+
+/// Chooses the columns that the list may need.
+fn survey(reading: &Reading<'_>, report: &Report) -> Result<OptionalColumns, Fault> {
+    let (mut columns, mut after) = (OptionalColumns::default(), None);
     for _ in 0..SURVEYED_ROWS / CHUNK {
         let found = reading.accounts(&report.query, after, CHUNK)?;
-        found
-            .rows
-            .iter()
-            .for_each(|row| columns.add(row.metadata()));
+        for row in &found.rows {
+            columns.metadata.add(row.metadata());
+        }
+        columns.has_frozen |= !reading.freezes(&found.rows)?.is_empty();
         after = found.more;
         if after.is_none() {
             break;
         }
     }
+    // The freezes of the past are not known.
+    columns.has_frozen = report.past.is_none() && (columns.has_frozen || after.is_some());
     Ok(columns)
 }
 
@@ -96,7 +113,7 @@ struct Sheet {
     report: Arc<Report>,
     /// All balances are those of one log index, however long the download takes.
     balances: BalanceReader,
-    columns: MetadataColumns,
+    columns: OptionalColumns,
     /// Time for each part. The time of the whole answer depends on the client.
     timeout: Duration,
 }
@@ -122,15 +139,20 @@ impl Sheet {
         after: Option<String>,
     ) -> Result<AccountPage<String>> {
         let AccountPage { rows, more } = reading.accounts(&self.report.query, after, CHUNK)?;
+        let freezes = reading.freezes(&rows)?;
         let rows = self
             .balances
             .of(rows, &in_time(Instant::now() + self.timeout))?;
         let is_final = self.report.is_final(reading);
-        let rows = Vec::from_iter(rows.into_iter().map(|row| self.line(row, is_final)));
+        let line = |row: AccountRow| {
+            let freeze = freezes.get(&row.id).copied();
+            self.line(row, freeze, is_final)
+        };
+        let rows = Vec::from_iter(rows.into_iter().map(line));
         Ok(AccountPage { rows, more })
     }
 
-    fn line(&self, mut row: AccountRow, is_final: Option<bool>) -> String {
+    fn line(&self, mut row: AccountRow, freeze: Option<Freeze>, is_final: Option<bool>) -> String {
         let metadata = std::mem::take(&mut row.metadata);
         let debits = decimal::format(row.balance.debits, row.scale);
         let credits = decimal::format(row.balance.credits, row.scale);
@@ -148,6 +170,10 @@ impl Sheet {
             body.posted.created_at,
             is_final.map_or_else(String::new, |is_final| is_final.to_string()),
         ];
-        self.columns.row(&cells, &metadata)
+        let mut cells = Vec::from(cells);
+        if self.columns.has_frozen {
+            cells.push(freeze.map_or("", Freeze::name).to_owned());
+        }
+        self.columns.metadata.row(&cells, &metadata)
     }
 }

@@ -1,6 +1,6 @@
 //! Single accounts and lists of accounts. As for transfers, an index gives the candidates, and one comparison decides.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::change_index::{Subject, former_pair_key};
 use quorate_machine::id::AccountNumber;
@@ -9,7 +9,7 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::store::{
     CLOSED, FROZEN, HAS_CREDIT_LIMIT, HAS_METADATA, mark_key, parse_amount, parse_mark, parse_row,
 };
-use quorate_machine::{Balance, Fault, account_pair_key, parse_metadata};
+use quorate_machine::{Balance, Fault, Freeze, account_pair_key, parse_metadata};
 
 use super::balances::may_have_changed;
 use super::reading::{Locked, Reading};
@@ -197,6 +197,26 @@ impl Reading<'_> {
             }
         }
         Ok(found)
+    }
+
+    /// Returns the frozen sides of those `accounts` that have any, by id. If the node has forgotten the freezes of the log
+    /// index, they are the present ones.
+    pub fn freezes(&self, accounts: &[ListedAccount]) -> Result<BTreeMap<String, Freeze>, Fault> {
+        let mut freezes = BTreeMap::new();
+        for part in accounts.chunks(AT_ONCE) {
+            let state = self.lock()?;
+            for account in part {
+                let mark = if state.has_forgotten_rows() {
+                    state.present_mark(FROZEN, account.number)
+                } else {
+                    state.mark(FROZEN, account.number)
+                };
+                if let Some(mark) = mark? {
+                    freezes.insert(account.row.id.clone(), parse_row(&mark)?);
+                }
+            }
+        }
+        Ok(freezes)
     }
 
     /// Adds to `accounts` their sums, credit limits and freezes.

@@ -1,0 +1,7 @@
+-- A query by date would silently leave out the transfers that an older node has sent.
+do $$ begin
+  if exists (select from quorate_events where event in ('transfer', 'capture', 'refund') and not data ? 'date') then
+    raise warning 'some transfers have no date, because an older node has sent them'
+      using hint = 'Once all nodes are upgraded, copy them again: see "Dates" in docs/changes.md.';
+  end if;
+end $$;

@@ -1,0 +1,67 @@
+//! Finds the imported transactions that an export leaves out together with their reversals.
+
+use std::collections::BTreeMap;
+
+use quorate_machine::day::Day;
+
+use crate::cli::import::Posted;
+use crate::cli::output::note;
+use crate::cli::past::Calendars;
+
+/// Reversals that wait for their transactions, by the ids of these. The lists begin with the newest transaction.
+#[derive(Default)]
+pub struct Reversals(BTreeMap<String, Posted>);
+
+/// Transactions whose place in an export is decided, the newest first.
+pub enum Decided {
+    Shown(Vec<Posted>),
+    Cancelled([Posted; 2]),
+}
+
+impl Reversals {
+    /// Takes the next older transaction.
+    pub fn add(&mut self, posted: Posted, calendars: &Calendars) -> Decided {
+        if let Some(id) = posted.reverses() {
+            self.0.insert(id.to_owned(), posted);
+            return Decided::Shown(Vec::new());
+        }
+        let Some(reversal) = self.0.remove(posted.id()) else {
+            return Decided::Shown(vec![posted]);
+        };
+        if total(&reversal) != total(&posted) {
+            note(&format!(
+                "warning: an import counts {} as undone, but its reversal has another amount. The export has both",
+                posted.id()
+            ));
+        }
+        let pair = [reversal, posted];
+        if cancels_out(&pair, calendars) {
+            Decided::Cancelled(pair)
+        } else {
+            Decided::Shown(pair.into())
+        }
+    }
+
+    /// Returns the reversals whose transactions the lists lack, such as those in missing period files.
+    pub fn finish(self) -> Decided {
+        Decided::Shown(self.0.into_values().collect())
+    }
+}
+
+fn total(posted: &Posted) -> u128 {
+    let amounts = posted.transfers.iter().map(|transfer| transfer.amount);
+    amounts.fold(0, u128::saturating_add)
+}
+
+/// Returns true if `pair` changes no balance on any closed day, and none over all open days together.
+fn cancels_out(pair: &[Posted; 2], calendars: &Calendars) -> bool {
+    let mut changes: BTreeMap<(&str, Option<Day>), u128> = BTreeMap::new();
+    for transfer in pair.iter().flat_map(|posted| &posted.transfers) {
+        let day = calendars.closed_date_of(transfer);
+        let debited = changes.entry((&transfer.debit_account, day)).or_default();
+        *debited = debited.wrapping_sub(transfer.amount);
+        let credited = changes.entry((&transfer.credit_account, day)).or_default();
+        *credited = credited.wrapping_add(transfer.amount);
+    }
+    changes.values().all(|change| *change == 0)
+}
