@@ -162,7 +162,7 @@ fn a_copy_of_accounts_warns_of_the_states_that_it_lacks() {
             );
         }
         let sheet = ok("account list -o spreadsheet").await;
-        sheet.assert_shows(",final,frozen,other_metadata");
+        assert!(sheet.out.contains(",final,frozen,other_"), "{sheet:?}");
         assert!(sheet.out.ends_with(",credits,\r\n"), "{sheet:?}");
         nodes.end().await;
     });

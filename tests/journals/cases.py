@@ -140,7 +140,7 @@ class Cases(unittest.TestCase):
         payment = {"debit_account": "ann", "credit_account": "shop", "amount": "9.00", "fee": {"account": "fees", "amount": "1.00"}}
         testbed.ask(url, "POST", "/v1/transactions", {"id": "o", "postings": [payment], "metadata": {"date": "2025-02-03"}})
         whole = hledger(export().stdout)
-        testbed.ask(url, "PATCH", "/v1/transfers/o/2", {"metadata": {"date": "0025-02-03"}})
+        testbed.ask(url, "PATCH", "/v1/transfers/o%2F2", {"metadata": {"date": "0025-02-03"}})
         early = hledger(export("--to", "2025-02-01").stdout)
         self.assertEqual(sums(early), {"shop@USD": -1, "fees@USD": 1})
         self.assertEqual([created(table) for table in (whole, early, hledger(export().stdout))], [0, 0, 0])

@@ -200,7 +200,7 @@ class Business:
         self.step("reversal", "refund", {"kind": "refund", "reversal": True, "force": True})
 
     def change(self) -> None:
-        name = self.dice.choice(self.ids["payment"]) + self.dice.choice(["", "/1", "/2"])
+        name = self.dice.choice(self.ids["payment"]) + self.dice.choice(["", "%2F1", "%2F2"])
         metadata = self.dice.choice([{"date": self.dice.choice(DATES)}, {"date": None}, {"description": "changed"}])
         self.send("change", "PATCH", f"/v1/transfers/{name}", metadata=metadata)
 
