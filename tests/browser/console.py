@@ -20,6 +20,7 @@ import urllib.parse
 import urllib.request
 
 import ledger
+import payments
 from harness import CHROMIUM, FOLDER, SCRIPT, URL, Tab, ask, button, refuse, wait_until
 from playwright.sync_api import expect, sync_playwright
 from testbed import PATIENCE
@@ -551,6 +552,7 @@ def test_keyboard_and_phone(browser):
     views = {
         "ledger": "#accounts .group",
         f"ledger?account={account['id']}": "#transfers",
+        f"ledger?account={account['id']}&by=date": "#transfers .badge.warn",
         f"ledger?transfer={'0' * 100}": "#timeline",
         "ledger?tab=payments": "#payment-list",
         f"ledger?find=0={'0' * 64}": ".empty",
@@ -580,7 +582,7 @@ def main():
     # Chromium does not start as root with its own protection.
     protected = hasattr(os, "geteuid") and os.geteuid() != 0
     quiet = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
-    tests = [(name, test) for name, test in (vars(ledger) | globals()).items() if name.startswith("test_")]
+    tests = [(name, test) for name, test in (vars(ledger) | vars(payments) | globals()).items() if name.startswith("test_")]
     expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=quiet, chromium_sandbox=protected)

@@ -287,7 +287,7 @@ def test_order(browser):
     fill_in(page, "Refund", {"amount": "20"})
     expect(heading).to_have_text("100.00 USD Partly refunded")
     expect(page.locator("#facts")).to_contain_text("Refunded20.00 USDRemaining80.00 USD")
-    expect(page.locator("#timeline b:first-child")).to_have_text(["Hold", "Capture", "Fee", "Refund", "Refund of fee"])
+    expect(page.locator("#timeline b:first-child")).to_have_text(["Hold", "Capture", "Fee", "Refund", "Return of fee"])
     expect(page.locator("#timeline")).to_contain_text(SCRIPT)
     expect(page.locator("#net dd")).to_have_text(["-80.00 USD", "+77.44 USD", "+2.56 USD"])
     assert len(export(page)) == 6
@@ -506,7 +506,7 @@ def test_payment_list(browser):
     page = tab.page
     tab.open("ledger?ledger=list&tab=payments")
     rows, ids = page.locator("#payment-list tbody tr"), page.locator("#payment-list td:nth-child(3) > a")
-    expect(rows.locator("td:nth-child(2)")).to_have_text(["Refused", "Refund Forced", "Partly refunded", "Captured", "Posted"])
+    expect(rows.locator("td:nth-child(2)")).to_have_text(["Refused", "Dispute open Forced", "Partly refunded", "Captured", "Posted"])
     expect(rows.nth(2)).to_have_text(re.compile("^40.00 USD.*order: 31.*fee 4.00 USD.*split tip 5.00 USD"))
     page.get_by_label("Account begins with").fill("list:a")
     expect(ids).to_have_text(["list:much", "list:back", "list:paid"])
@@ -523,7 +523,7 @@ def test_payment_list(browser):
         expect(page.locator("#accounts a")).to_have_text(["list:ann"])
         find(page, "40")
         expect(ids).to_have_text(["list:paid", "list:hold"])
-    for text, heading in [("list:ann", "list:ann"), ("list:back", "8.00 USD Refund Forced")]:
+    for text, heading in [("list:ann", "list:ann"), ("list:back", "8.00 USD Dispute open Forced")]:
         tab.open("ledger?ledger=list")
         expect(page.locator("#recent")).to_be_visible()
         find(page, text)

@@ -70,6 +70,7 @@ const FILES: &[File] = files! {
     "ledger/postings.js" SCRIPT,
     "ledger/requests.js" SCRIPT,
     "ledger/search.js" SCRIPT,
+    "ledger/statement.js" SCRIPT,
     "ledger/steps.js" SCRIPT,
     "masters.js" SCRIPT,
     "overview.js" SCRIPT,

@@ -43,10 +43,11 @@ export const token = {
 /**
  * Sends a request to the node at `url`. An empty URL is the node that served this page.
  * Returns the headers, the body as text, and the duration in milliseconds. With `mayMiss`, a missing object is an answer and no failure.
+ * After a success, `warn` gets the warning of the node, or null.
  */
-export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false } = {}) {
+export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false, warn } = {}) {
   const sent = { ...headers };
-  if (method === 'GET' && /\/(transfers|transactions|kv-history)\b/.test(path)) sent.Prefer = 'refunds, authors';
+  if (method === 'GET' && /\/(transfers|transactions|kv-history)\b/.test(path)) sent.Prefer = 'refunds, authors, dates, disputes';
   if (token.get()) sent.Authorization = `Bearer ${token.get()}`;
   const began = performance.now();
   let response, bytes;
@@ -64,6 +65,7 @@ export async function ask(url, method, path, { headers = {}, body, patience = PA
   const text = new TextDecoder().decode(bytes);
   const isMissing = mayMiss && response.status === 404;
   if (!response.ok && !isMissing) throw new Failure(method, response.status, problemOf(response.status, text));
+  warn?.(response.headers.get('Quorate-Warning'));
   return { headers: response.headers, text, bytes, took, isMissing };
 }
 

@@ -44,22 +44,27 @@ export function duration(ms) {
   return ms < 120000 ? `${(ms / 1000).toFixed(1)} s` : `${Math.round(ms / 60000)} min`;
 }
 
+/** Separates the thousands of a decimal number. */
+export const grouped = (number) => number.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
+
 /** Formats an amount in minor units, such as 125000 with scale 2 as 1,250.00. */
 export function money(amount, scale) {
   const digits = `${amount}`.replace('-', '').padStart(scale + 1, '0');
-  const whole = digits.slice(0, digits.length - scale).replace(/\B(?=(\d{3})+$)/g, ',');
+  const whole = grouped(digits.slice(0, digits.length - scale));
   const sign = `${amount}`.startsWith('-') ? '-' : '';
   return sign + whole + (scale ? `.${digits.slice(-scale)}` : '');
 }
 
-/** Converts an amount such as 12.50 to minor units. Commas are accepted only as `money` sets them, because they can also mean decimals. */
-export function minor(text, scale) {
-  const [, whole, decimals = ''] = text.trim().match(/^([\d,]+)(?:\.(\d*))?$/) ?? [];
-  const units = whole && (whole.replaceAll(',', '') + decimals.padEnd(scale, '0')).replace(/^0+(?=\d)/, '');
-  if (!units || decimals.length > scale || (whole.includes(',') && money(units, scale) !== text.trim())) {
+/**
+ * Returns a typed amount in its shortest form with a point, which makes the node read it in the unit of the asset.
+ * `scale` serves only to refuse 12.500 and 12,500 for dollars, whose meaning depends on the country.
+ */
+export function decimal(text, scale) {
+  const [, whole, decimals = ''] = text.trim().match(/^(\d+|[1-9]\d{0,2}(?:,\d{3})+)(?:\.(\d*))?$/) ?? [];
+  if (!whole || decimals.length > scale || (whole.includes(',') && decimals.length < scale)) {
     throw new Error(`the amount must be a number such as ${money('125000', scale)}, with at most ${scale} decimals`);
   }
-  return units;
+  return `${BigInt(whole.replaceAll(',', ''))}.${decimals.replace(/0+$/, '') || '0'}`;
 }
 
 export const Problem = ({ failure }) => failure && html`<p class="problem" role="alert">
@@ -95,9 +100,12 @@ export const Empty = ({ title, children }) => html`<div class="empty"><b>${title
 
 export const Loading = () => html`<div class="loading" role="status">Loading…</div>`;
 
-/** Shows that a result of `useData` or `useList` has not arrived yet, or why it has failed. */
-export const Pending = ({ of: { source, failure } }) =>
-  (source || failure ? html`<${Problem} failure=${failure} />` : html`<${Loading} />`);
+/**
+ * Shows that a result of `useData` or `useList` has not arrived yet, or why it has failed. The outer element always stays: if it
+ * vanished, Preact would insert the new content above the earlier siblings.
+ */
+export const Pending = ({ of: { source, failure } }) => html`
+  <div>${source || failure ? html`<${Problem} failure=${failure} />` : html`<${Loading} />`}</div>`;
 
 export const Refresh = ({ source, refresh }) => html`
   <button type="button" aria-label="Refresh" title="Refresh" onClick=${refresh}>↻</button>

@@ -1,54 +1,51 @@
 // An account with its statement and its open holds.
 
 import { html } from '../vendor/preact.js';
-import { Act, Empty, Pending, Refresh, Tabs, address, money, useData, useList } from '../parts.js';
-import {
-  Badges, Export, Marks, Metadata, Period, Tile, Trail, accountLink, dayAfter, moment, nameOf, transferLink,
-} from './elements.js';
+import { Act, Empty, Loading, Pending, Refresh, Tabs, address, useData } from '../parts.js';
+import { Export, Marks, Metadata, Tile, Trail, dayAfter } from './elements.js';
 import { CreditLimit, EditMetadata, Freeze, NewTransfer } from './forms.js';
 import { PaymentList } from './payments.js';
-import { LIMIT, get, ledgerOfAccount, patch } from './requests.js';
+import { get, getPayments, ledgerOfAccount, patch } from './requests.js';
+import { Statement, periodOf } from './statement.js';
 
-/** The transfers of a period, the newest first, with the balance after each. */
-function Statement({ account, balance, ledger, period, turn }) {
-  const path = `/v1/accounts/${account.id}/transfers`;
-  const list = useList((cursor) => get(path, { ...period, sort: '-created_at', limit: LIMIT, cursor }), [turn]);
-  if (!list.rows) return html`<${Pending} of=${list} />`;
-  const sign = (isDebit) => (isDebit === (account.normal_side === 'debit') ? 1n : -1n);
-  const lines = list.rows.map((row) => {
-    const isDebit = row.debit_account === account.id;
-    const after = row.balances_after[isDebit ? 'debit' : 'credit'];
-    return {
-      row,
-      other: isDebit ? row.credit_account : row.debit_account,
-      change: sign(isDebit) * BigInt(row.amount),
-      balance: sign(true) * (BigInt(after.debits_posted) - BigInt(after.credits_posted)),
-    };
+/** How often the page reads an account whose state the node forgets before it has listed the holds. */
+const ATTEMPTS = 3;
+
+const isForgotten = (failure) => failure.code === 'state_forgotten';
+
+/** Returns an account and the first page of its holds in the same state, so that they add up to its pending sums. */
+async function getWithHolds(path, attempts = ATTEMPTS) {
+  const account = await get(path);
+  const read = async (index) => {
+    const filter = { account: account.id, status: 'held', at_index: index };
+    return { account, holds: { filter, first: await getPayments(filter) } };
+  };
+  return read(account.index).catch((failure) => {
+    // A node of an older release knows only the present holds.
+    if (failure.status === 400) return read(undefined);
+    if (isForgotten(failure) && attempts > 1) return getWithHolds(path, attempts - 1);
+    throw failure;
   });
-  const amount = (units) => money(units, ledger.scale);
-  const total = (text, balance) => balance !== undefined && html`<tr class="quiet">
-    <td></td><td>${text}</td><td></td><td></td><td class="number">${amount(balance)}</td></tr>`;
-  const oldest = lines.at(-1);
-  return html`<${Pending} of=${list} /><table id="transfers" class="flow">
-      <thead><tr><th>Time (UTC)</th><th>Payment</th><th>Other account</th><th class="number">Amount</th>
-        <th class="number">Balance</th></tr></thead>
-      <tbody>${total('Closing balance', lines[0]?.balance ?? balance)}
-        ${lines.map(({ row, other, change, balance }) => html`<tr key=${row.id}>
-          <td class="time quiet">${moment(row.created_at)}</td>
-          <td>${transferLink(ledger, row.id)} <small>${nameOf(row)}</small><${Badges} rows=${[row]} />
-            ${' '}<${Metadata} pairs=${row.metadata} /></td>
-          <td>${accountLink(ledger, other)}</td>
-          <td class="number"><b class=${change > 0 ? 'good' : ''}>${change > 0 ? '+' : ''}${amount(change)}</b></td>
-          <td class="number">${amount(balance)}</td></tr>`)}
-        ${!list.more && total('Opening balance', oldest ? oldest.balance - oldest.change : balance)}</tbody>
-    </table>${list.more}
-    ${!oldest && !list.more && html`<${Empty} title="No transfers">Send one with "New transfer", or choose other days.<//>`}`;
 }
 
-function Funds({ account, ledger, until }) {
+function Holds({ filter, first, done }) {
+  const next = (values) => getPayments(values).catch((failure) => {
+    if (!isForgotten(failure)) throw failure;
+    // The account and the list begin again together.
+    done();
+    return { data: [], next_cursor: values.cursor };
+  });
+  const load = async (values) => (values.cursor ? next(values) : first);
+  return html`<${PaymentList} filter=${filter} load=${load} turn=${first} done=${done}>
+      <${Empty} title="No money is held">To reserve money, choose "Only hold the money" in a new transfer.<//><//>
+    ${!filter.at_index && html`<p class="quiet">Until all nodes are upgraded, this list can be newer than the sums above.</p>`}`;
+}
+
+function Funds({ account, ledger, until, hasPeriod }) {
+  const present = hasPeriod ? 'Balance now' : 'Balance';
   const tile = (label, units) => units != null && html`<${Tile} label=${label} units=${units} ledger=${ledger} />`;
   return html`<div class="tiles" id="funds">
-    ${tile(until ? `Balance at the end of ${until}` : 'Balance', account.balance.balance)}
+    ${tile(until ? `Balance at the end of ${until}` : present, account.balance.balance)}
     ${tile('Available', account.available)}
     ${account.debits_pending !== '0' && tile('Held', account.debits_pending)}
     ${account.credits_pending !== '0' && tile('Held for this account', account.credits_pending)}
@@ -56,10 +53,14 @@ function Funds({ account, ledger, until }) {
 }
 
 export function Account({ shown, turn, done, refresh }) {
-  const { account: id, from, until } = shown;
+  const id = shown.account;
   const path = `/v1/accounts/${encodeURIComponent(id)}`;
-  const period = { from, to: dayAfter(until) };
-  const state = useData(async () => ({ account: await get(path, { at: period.to }), until }), [until, turn]);
+  const showsHolds = shown.tab === 'holds';
+  // Holds belong to the present, and a statement by date has its own closing balance.
+  const until = showsHolds || shown.by ? undefined : shown.until;
+  const load = async () => (showsHolds ? getWithHolds(path) : { account: await get(path, { at: dayAfter(until) }), until });
+  const state = useData(load, [showsHolds, until, turn]);
+  const holds = state.data?.holds;
   const account = state.data?.account;
   const ledger = account && ledgerOfAccount(account);
   // The balance of another day remains until the one of this day arrives, which can fail.
@@ -81,13 +82,11 @@ export function Account({ shown, turn, done, refresh }) {
     ${account?.closed && html`<p class="notice">This account is closed. Reopen it to move money.</p>`}
     ${account && html`<div class="pairs"><${Metadata} pairs=${account.metadata} />
         <${EditMetadata} targets=${[{ path, pairs: account.metadata }]} done=${done} /></div>
-      <${Funds} ...${state.data} ledger=${ledger} />
+      <${Funds} ...${state.data} ledger=${ledger} hasPeriod=${Boolean(shown.until)} />
       <${Tabs} label="Parts of the account" tabs=${[tab(undefined, 'Statement'), tab('holds', 'Open holds')]}>
-        ${shown.tab !== 'holds' && html`<${Export} name=${id} path=${`${path}/statement`} values=${period} />`}<//>
-      <section class="card">${shown.tab === 'holds'
-        ? html`<${PaymentList} filter=${{ account: id, status: 'held' }} turn=${turn} done=${done}>
-            <${Empty} title="No money is held">To reserve money, choose "Only hold the money" in a new transfer.<//><//>`
-        : html`<div class="bar"><${Period} shown=${shown} /></div>
-            <${Statement} key=${JSON.stringify(period)} ...${{ account, balance, ledger, period, turn }} />`}
+        ${!showsHolds && html`<${Export} name=${id} path=${`${path}/statement`} values=${periodOf(shown)} />`}<//>
+      <section class="card">
+        ${showsHolds && (holds ? html`<${Holds} ...${holds} done=${done} />` : !state.failure && html`<${Loading} />`)}
+        ${!showsHolds && html`<${Statement} ...${{ account, balance, ledger, shown, turn }} />`}
       </section>`}`;
 }

@@ -42,7 +42,7 @@ function Table({ ledger, filter, groups, shown, turn, last }) {
     <th scope="row">${link({ ...shown, prefix }, prefix)} <small>${count(accounts)}</small></th>
     <td class="extra"></td><td class="number">${amount(balance)}</td></tr>`;
   const accountRow = (row, kind = '') => html`<tr key=${row.id} class=${`${kind} ${moved.includes(row.id) ? 'chosen' : ''}`}>
-    <th scope="row">${link({ ledger: ledger.id, account: row.id, until: filter.at && !filter.by && shown.until }, row.id)}
+    <th scope="row">${link({ ledger: ledger.id, account: row.id, until: filter.at && shown.until, by: filter.by }, row.id)}
       ${' '}<small>${row.metadata?.name}</small><${Marks} account=${row} /></th>
     <td class="number extra quiet">${amount(row.available)}</td>
     <td class="number">${row.normal_side === 'debit' && html`<small>debit </small>`}${amount(row.balance.balance)}</td></tr>`;

@@ -2,7 +2,7 @@
 
 import { html } from '../vendor/preact.js';
 import { Act, Field, Select, address, money, rewrite } from '../parts.js';
-import { hasMoved, principal, totalsOf } from './postings.js';
+import { datesOf, isFee, isFeeReturn, isPaid, isRefund, principal, totalsOf } from './postings.js';
 import { download } from './requests.js';
 
 const DAY_MS = 86400000;
@@ -35,6 +35,25 @@ function addDays(day, days) {
 /** Users name the last day of a period, and the API wants the moment when it is over. */
 export const dayAfter = (day) => addDays(day, 1);
 export const dayBefore = (day) => addDays(day, -1);
+
+/** Some browsers show a plain input for a month. */
+export const MONTH = /^\d{4}-(0[1-9]|1[0-2])$/;
+
+/** Returns the first day after a month such as `2026-01`. */
+export function endOf(month) {
+  const day = new Date(`${month}-01`);
+  day.setUTCMonth(day.getUTCMonth() + 1);
+  return day.toISOString().slice(0, 10);
+}
+
+/** Names the dates of `rows`, unless the time of posting beside them shows the same day. */
+export function dated(rows) {
+  const dates = datesOf(rows);
+  return dates.some((date) => !rows[0].created_at.startsWith(date)) && `dated ${dates.join(', ')}`;
+}
+
+/** Lists show the date that the node has given. The metadata `date` can differ from it, if it is no day or is inherited. */
+export const withoutDate = (pairs) => Object.fromEntries(Object.entries(pairs ?? {}).filter(([name]) => name !== 'date'));
 
 /**
  * Parses metadata such as `order=77 customer=9`. A space or a comma ends a value only if another
@@ -82,6 +101,8 @@ export const Tile = ({ label, units, ledger, children }) => html`<div class="til
 
 const badge = (text, color = '') => html` <span class=${`badge ${color}`}>${text}</span>`;
 
+export const Finality = ({ of }) => (of.final ? badge('Final', 'good') : badge('Can still change', 'warn'));
+
 export const Marks = ({ account: { closed, frozen } }) =>
   [closed && badge('closed', 'bad'), frozen && badge(frozen === 'both' ? 'frozen' : `${frozen} frozen`, 'warn')];
 
@@ -91,16 +112,29 @@ export const Metadata = ({ pairs }) => Object.entries(pairs ?? {})
 export const Route = ({ row }) => html`<span class="route">
   ${accountLink(row.ledger, row.debit_account)} → ${accountLink(row.ledger, row.credit_account)}</span>`;
 
-/** Returns the state of a posting in words, and its color. Refunds count for all that have `moved`. */
-function stateOf({ status, kind, amount, remaining }, moved) {
+const DISPUTES = { open: ['Dispute open', 'warn'], won: ['Dispute won', 'good'] };
+
+function stateOfRefund(row) {
+  if (row.dispute) return DISPUTES[row.dispute];
+  const name = isFeeReturn(row) ? 'Return of fee' : 'Refund';
+  if (row.refundable === '0') return [`${name} taken back`, ''];
+  return Number(row.refunded) > 0 ? [`${name} partly taken back`, 'info'] : [name, ''];
+}
+
+/** Returns the state of a posting in words, and its color. Refunds count for all that are `paid`. */
+function stateOf(row, paid) {
+  const { status, kind, amount, remaining } = row;
   if (status === 'refused') return ['Refused', 'bad'];
   if (status === 'held') return [remaining === amount ? 'Held' : 'Partly captured', 'warn'];
   if (status === 'captured') return ['Captured', ''];
   if (status === 'expired') return ['Expired', ''];
   if (status === 'voided' || kind === 'void') return ['Voided', ''];
-  if (moved.every((row) => row.refundable === '0')) return ['Refunded', ''];
-  if (moved.some((row) => Number(row.refunded) > 0)) return ['Partly refunded', 'info'];
-  return kind === 'refund' ? ['Refund', ''] : ['Posted', 'good'];
+  if (row.reversal) return ['Reversal', ''];
+  if (isRefund(row)) return stateOfRefund(row);
+  const [whole, partly] = isFee(row) ? ['Returned', 'Partly returned'] : ['Refunded', 'Partly refunded'];
+  if (paid.every((row) => row.refundable === '0')) return [whole, ''];
+  if (paid.some((row) => Number(row.refunded) > 0)) return [partly, 'info'];
+  return ['Posted', 'good'];
 }
 
 export const Forced = ({ rows }) => rows.some((row) => row.forced) && badge('Forced', 'bad');
@@ -108,8 +142,8 @@ export const Forced = ({ rows }) => rows.some((row) => row.forced) && badge('For
 /** The state of the postings in `rows` together. Holds that have ended differently give several. */
 export function Badges({ rows }) {
   const own = principal(rows);
-  const moved = own.filter(hasMoved);
-  const states = new Map(own.map((row) => stateOf(row, moved)));
+  const paid = own.filter(isPaid);
+  const states = new Map(own.map((row) => stateOf(row, paid)));
   return html`${[...states].map((state) => badge(...state))}<${Forced} rows=${rows} />`;
 }
 

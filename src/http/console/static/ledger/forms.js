@@ -1,13 +1,13 @@
 // The buttons that change a ledger, with their forms.
 
 import { html, useState } from '../vendor/preact.js';
-import { Act, Check, Dialog, Field, Select, address, minor, money, useData } from '../parts.js';
+import { Act, Check, Dialog, Field, Select, address, decimal, money, useData } from '../parts.js';
 import { pairsOf } from './elements.js';
 import { get, patch, post, put, useTransfer } from './requests.js';
 
 const SUGGESTIONS = 10;
 
-export const optionalAmount = (text, ledger) => (text ? minor(text, ledger.scale) : undefined);
+export const optionalAmount = (text, ledger) => (text ? decimal(text, ledger.scale) : undefined);
 
 export const Amount = ({ ledger, label = 'Amount', name = 'amount', ...rest }) => html`
   <${Field} label=${`${label} in ${ledger.asset}`} name=${name} inputmode="decimal" ...${rest} />`;
@@ -121,7 +121,7 @@ export function CreditLimit({ account, ledger, done }) {
   const { limits, credit_limit: limit = '0' } = account;
   if (limits.debits_must_not_exceed_credits === limits.credits_must_not_exceed_debits) return null;
   const send = async ({ amount }) => {
-    await patch(`/v1/accounts/${account.id}`, { credit_limit: minor(amount, ledger.scale) });
+    await patch(`/v1/accounts/${account.id}`, { credit_limit: decimal(amount, ledger.scale) });
     done();
   };
   return html`<${Dialog} title="Credit limit" label="Save" send=${send}>

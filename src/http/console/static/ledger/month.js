@@ -2,22 +2,13 @@
 
 import { html, useState } from '../vendor/preact.js';
 import { Act, Action, Dialog, Empty, Field, Pending, Select, address, money, useData } from '../parts.js';
-import { Export, Tile, dayAfter, dayBefore, link } from './elements.js';
+import { Export, Finality, MONTH, Tile, dayAfter, dayBefore, endOf, link } from './elements.js';
 import { LIMIT, get, getTree, put } from './requests.js';
 
 const PAUSE_MS = 1000;
 const ZONES = ['UTC', ...Intl.supportedValuesOf('timeZone')];
-/** Some browsers show a plain input for a month. */
-const MONTH = /^\d{4}-(0[1-9]|1[0-2])$/;
 
 const thisMonth = () => new Date().toISOString().slice(0, 7);
-
-/** Returns the first day after a month such as `2026-01`. */
-function endOf(month) {
-  const day = new Date(`${month}-01`);
-  day.setUTCMonth(day.getUTCMonth() + 1);
-  return day.toISOString().slice(0, 10);
-}
 
 const Zone = (rest) => html`<${Field} label="Time zone" name="zone" list="zones" required ...${rest} />`;
 
@@ -45,8 +36,7 @@ function Turnover({ ledger, month, filter, shown, turn }) {
   const sums = state.data;
   if (!sums) return html`<${Pending} of=${state} />`;
   const tile = (label, units) => html`<${Tile} label=${label} units=${units} ledger=${ledger} />`;
-  return html`<${Pending} of=${state} /><div class="title"><h2>Turnover of ${month}${' '}
-        <span class=${`badge ${sums.final ? 'good' : 'warn'}`}>${sums.final ? 'Final' : 'Can still change'}</span></h2>
+  return html`<${Pending} of=${state} /><div class="title"><h2>Turnover of ${month}<${Finality} of=${sums} /></h2>
       <div class="actions"><${Export} name=${`${ledger.id}-turnover-${month}`} path=${path}
         values=${{ ...filter, depth: sums.groups.length ? 1 : 0 }} /></div></div>
     <div class="tiles" id="totals">${tile('Debits', sums.debits_posted)}${tile('Credits', sums.credits_posted)}

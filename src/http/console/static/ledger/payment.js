@@ -3,35 +3,52 @@
 import { html } from '../vendor/preact.js';
 import { Empty, Pending, Refresh, useData, useList } from '../parts.js';
 import {
-  Badges, Export, Forced, Gap, Metadata, Route, Trail, accountLink, link, moment, postingLabel, total, transferLink, withAsset,
+  Badges, Export, Forced, Gap, Metadata, Route, Trail, accountLink, dated, link, moment, postingLabel, total, transferLink, withAsset,
 } from './elements.js';
 import { EditMetadata } from './forms.js';
-import { hasMoved, mergedMetadata, netOf, postingId, principal, transactionId } from './postings.js';
+import {
+  datesOf, distinct, hasMoved, isFeeReturn, isPaid, isRefund, mergedMetadata, netOf, postingId, principal, transactionId, withoutParts,
+} from './postings.js';
 import { getPayment, getTransfers, transferPath } from './requests.js';
 import { Find } from './search.js';
-import { Refund, Settle } from './steps.js';
+import { Refund, ReverseRefund, Settle, WinDispute } from './steps.js';
 
 const TITLES = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
 
-const titleOf = ({ kind, role }) => (kind && role ? `${TITLES[kind]} of ${role}` : TITLES[kind ?? role] ?? 'Transfer');
+function stepOf(row) {
+  if (row.reversal) return 'Reversal';
+  if (row.dispute) return 'Chargeback';
+  return isFeeReturn(row) ? 'Return' : TITLES[row.kind];
+}
+
+function titleOf(row) {
+  if (!row.kind) return TITLES[row.role] ?? 'Transfer';
+  return row.role ? `${stepOf(row)} of ${row.role}` : stepOf(row);
+}
+
+/** The title of other steps says all about their state. */
+const hasState = (row) => row.dispute || !['refund', 'void'].includes(row.kind);
 
 const postingsIn = (steps, id) => steps.filter((row) => transactionId(row.id) === id);
 
-/** With `offersRefunds`, a button follows the last posting of each capture. */
-function Timeline({ id, steps, offersRefunds, done }) {
-  const refund = (row) => {
+/** With `hasAllSteps`, buttons follow each open chargeback, and on the page of a hold each capture. */
+function Timeline({ id, steps, hasAllSteps, done }) {
+  const isOfHold = postingsIn(steps, id).every((row) => row.kind === 'hold');
+  const actions = (row) => {
     const postings = postingsIn(steps, transactionId(row.id));
-    return row === postings.at(-1) && postings.some(({ kind }) => kind === 'capture')
-      && html`<div class="actions"><${Refund} postings=${postings} done=${done} /></div>`;
+    return row === postings.at(-1) && transactionId(row.id) !== id && html`<div class="actions">
+      ${isOfHold && postings.some(({ kind }) => kind === 'capture') && html`<${Refund} postings=${postings} done=${done} />`}
+      <${WinDispute} postings=${postings} done=${done} /></div>`;
   };
   const entry = (row) => html`<li key=${row.id} class=${row.status === 'refused' ? 'refused' : row.kind}
       aria-current=${transactionId(row.id) === id ? 'step' : null}>
     <div class="step"><span><b>${titleOf(row)}</b> ${row.name !== row.role && row.name}
-      <${['refund', 'void'].includes(row.kind) ? Forced : Badges} rows=${[row]} /></span>
+      <${hasState(row) ? Badges : Forced} rows=${[row]} /></span>
       <b>${withAsset(row.amount, row.ledger)}</b></div>
     <${Route} row=${row} /> <span class="bad">${row.refusal}</span>
-    <div><small>${moment(row.created_at)} UTC · ${transferLink(row.ledger, row.id)}${row.author && ` · by ${row.author}`}</small></div>
-    <${Metadata} pairs=${row.metadata} />${offersRefunds && refund(row)}</li>`;
+    <div><small>${moment(row.created_at)} UTC · ${dated([row]) && `${dated([row])} · `}
+      ${transferLink(row.ledger, row.id)}${row.author && ` · by ${row.author}`}</small></div>
+    <${Metadata} pairs=${row.metadata} />${hasAllSteps && actions(row)}</li>`;
   const expiry = (row) => html`<li key=${`expiry ${row.id}`} class="void">
     <div class="step"><b>Hold expired</b></div><small>${moment(row.expires_at)} UTC · ${row.id}</small></li>`;
   // An expiry is no transfer, so the node does not list it.
@@ -52,8 +69,9 @@ function Facts({ postings }) {
     lines([...new Map(rows.filter((row) => row[field]).map((row) => [row[field], show(row[field], row)])).values()]);
   const accounts = (side) => each(own, side, (id, row) => accountLink(row.ledger, id));
   const parts = (role) => total(postings.filter((row) => row.role === role));
-  const origins = (kind) => each(
-    postings.filter((row) => row.kind === kind && row.of).map((row) => ({ ...row, origin: transactionId(row.of) })),
+  const steps = withoutParts(postings).filter((row) => row.of);
+  const origins = (title) => each(
+    steps.filter((row) => titleOf(row) === title).map((row) => ({ ...row, origin: transactionId(row.of) })),
     'origin',
     (id, row) => link({ ledger: row.ledger.id, transfer: row.of }, id),
   );
@@ -61,13 +79,15 @@ function Facts({ postings }) {
     ['Amount', total(postings)],
     ['Fees in it', parts('fee')],
     ['Splits in it', parts('split')],
-    ['Refunded', total(postings, 'refunded')],
-    ['Remaining', total(postings, 'refundable')],
+    ['Refunded', total(postings.filter(isPaid), 'refunded')],
+    ['Taken back', total(postings.filter(isRefund), 'refunded')],
+    ['Remaining', total(postings.filter((row) => !row.reversal), 'refundable')],
     ['Still held', total(postings, 'remaining')],
     ['Refusal', postings.at(-1).refusal],
     ['From', accounts('debit_account')],
     ['To', accounts('credit_account')],
-    ...['capture', 'void', 'refund'].map((kind) => [`${TITLES[kind]} of`, origins(kind)]),
+    ...distinct(steps.map(titleOf)).map((title) => [`${title} of`, origins(title)]),
+    ['Date', lines(datesOf(postings))],
     ['Created', time(created)],
     ['Author', author],
     ['Expires', each(own.filter((row) => row.status === 'held'), 'expires_at', time)],
@@ -115,10 +135,13 @@ export function Payment({ shown, turn, done, refresh }) {
   const readable = payment.isPartial && hasAllSteps ? postingsIn(steps, id) : [];
   const postings = readable.length ? readable : payment.postings;
   const isRefused = postings.some((row) => row.status === 'refused');
+  // A refund would leave the fee and the splits behind if the page did not know them.
+  const knowsParts = !payment.isPartial || hasAllSteps;
   const isRefundLikely = principal(postings).some((row) => row.kind !== 'refund' && row.refundable !== '0');
   return html`${trail}<div class="title"><h1>${total(postings)}<${Badges} rows=${postings} /></h1>${renew}
       ${!isRefused && html`<div class="actions"><${Settle} main postings=${postings} done=${done} />
-        <${Refund} main=${isRefundLikely} postings=${postings} done=${done} />
+        ${knowsParts && html`<${Refund} main=${isRefundLikely} postings=${postings} done=${done} />
+          <${WinDispute} main postings=${postings} done=${done} /><${ReverseRefund} postings=${postings} done=${done} />`}
         <${EditMetadata} targets=${metadataTargets(id, postings)} done=${done} /></div>`}</div>
     <${Pending} of=${state} />
     ${payment.isPartial && html`<p class="notice">This is only a part of the payment. The token may not read all its postings.</p>`}
@@ -127,7 +150,7 @@ export function Payment({ shown, turn, done, refresh }) {
     <div class="panels"><section class="card">
         <div class="title"><h2>Timeline</h2>${hasSteps && html`
           <div class="actions"><${Export} name=${id} path=${path} /></div>`}</div>
-        <${Timeline} id=${id} steps=${steps} offersRefunds=${hasAllSteps && postings.every((row) => row.kind === 'hold')} done=${done} />
+        <${Timeline} id=${id} steps=${steps} hasAllSteps=${hasAllSteps} done=${done} />
         <${Pending} of=${list} />${list.more}<${Gap} page=${list.first} /></section>
       <div><${Facts} postings=${postings} />${hasAllSteps && html`<${Net} steps=${steps} />`}</div></div>`;
 }

@@ -1,9 +1,6 @@
 // What the postings of a payment mean together. None of them stands for the whole: a cart has one
 // for each seller, an exchange one for each currency, and a fee can lack its role.
 
-/** In `of`, this is the number of a posting, and never a payee. */
-const NUMBER = /^([1-9]\d{0,2}|1000)$/;
-
 export const distinct = (values) => [...new Set(values)];
 
 /** `o77/2` is the second posting of `o77`. */
@@ -14,15 +11,35 @@ export const postingId = ({ id }) => (id.includes('/') ? id : `${id}/1`);
 
 export const hasMoved = (row) => row.status === 'posted' && row.kind !== 'void';
 
+export const isPaid = (row) => hasMoved(row) && row.kind !== 'refund';
+
+export const isFee = (row) => row.role === 'fee';
+
+/** A reversal has the kind `refund` too. */
+export const isRefund = (row) => row.kind === 'refund' && !row.reversal;
+
+export const isFeeReturn = (row) => isRefund(row) && isFee(row);
+
+/** Returns the dates that the node has given to `rows`. A node of an older release gives none. */
+export const datesOf = (rows) => distinct(rows.map((row) => row.date).filter(Boolean));
+
 /** Returns the ids of the payments that `rows` capture, void or refund. */
 export const originsOf = (rows) => distinct(rows.filter((row) => row.of).map((row) => transactionId(row.of)));
 
 export const mergedMetadata = (rows) => Object.assign({}, ...rows.map((row) => row.metadata));
 
+/** Leaves out the fees and splits whose payment is among `rows`. */
+export function withoutParts(rows) {
+  const ids = new Set(rows.map((row) => row.id));
+  return rows.filter((row) => !ids.has(row.part_of));
+}
+
+/** Returns `row` with its fee and splits. */
+export const withParts = (row, postings) => postings.filter((other) => other === row || other.part_of === row.id);
+
 /** Returns the postings that give a payment its amount and its state. */
 export function principal(rows) {
-  const ids = new Set(rows.map((row) => row.id));
-  const own = rows.filter((row) => !ids.has(row.part_of));
+  const own = withoutParts(rows);
   // The node keeps only the first posting and the cause of a refused transaction.
   if (own.some((row) => row.status === 'refused')) return own.slice(-1);
   // Beside other postings, a void only frees the money for them.
@@ -54,16 +71,12 @@ export function totalsOf(rows, field = 'amount') {
   });
 }
 
-/** Returns the value of `of` for one of `postings`, and the postings that it stands for. */
+/** Returns the value of `of` for one of `postings` with its parts. `.all` comes last, because an older leader refuses it. */
 export function referenceTo(row, postings) {
   const id = transactionId(row.id);
-  const rows = postings.filter((other) => other === row || other.part_of === row.id);
+  const count = withParts(row, postings).length;
+  if (count === 1) return postingId(row);
+  if (count === postings.length) return id;
   const hasOwnName = row.name && postings.every((other) => other === row || other.name !== row.name);
-  if (hasOwnName) return { of: `${id}/${row.name}`, rows };
-  if (rows.length > 1 && rows.length === postings.length) return { of: id, rows };
-  // The payee can take the place of a name. A number would leave out the fee and the splits.
-  const payee = row.credit_account;
-  const hasOwnPayee = postings.every((other) => other.name !== payee && (other === row || other.credit_account !== payee));
-  if (rows.length > 1 && hasOwnPayee && !NUMBER.test(payee)) return { of: `${id}/${payee}`, rows };
-  return { of: postingId(row), rows: [row] };
+  return hasOwnName ? `${id}/${row.name}` : `${postingId(row)}.all`;
 }

@@ -10,13 +10,29 @@ import { transactionId } from './postings.js';
 /** The rows of one page. */
 export const LIMIT = 50;
 /** The time limit for sums and files, which can cover a whole ledger. */
-const LONG_MS = 600000;
+export const LONG_MS = 600000;
 /** Sums over more accounts are renewed only on request, because the node reads every account. */
 const MANY_ACCOUNTS = 20000;
 
-export const post = (path, value) => json(here(), 'POST', path, value);
-export const patch = (path, value) => json(here(), 'PATCH', path, value);
-export const put = (path, value) => json(here(), 'PUT', path, value);
+const [warningChanged, useWarningChanges] = signal();
+let warning = null;
+
+export function setWarning(text) {
+  warning = text;
+  warningChanged();
+}
+
+/** Returns the warning of the node about the last write, or null. */
+export function useWarning() {
+  useWarningChanges();
+  return warning;
+}
+
+const write = (method, path, value) => json(here(), method, path, value, { warn: setWarning });
+
+export const post = (path, value) => write('POST', path, value);
+export const patch = (path, value) => write('PATCH', path, value);
+export const put = (path, value) => write('PUT', path, value);
 
 export const transferPath = (id) => `/v1/transfers/${encodeURIComponent(id)}`;
 

@@ -1,7 +1,7 @@
 // The search for accounts and payments.
 
 import { html } from '../vendor/preact.js';
-import { Action, Empty, Pending, Problem, address, minor, useData } from '../parts.js';
+import { Action, Empty, Pending, Problem, address, decimal, money, useData } from '../parts.js';
 import { Marks, accountLink, pairsOf, withAsset } from './elements.js';
 import { PaymentList, Payments } from './payments.js';
 import { principal, totalsOf } from './postings.js';
@@ -49,18 +49,19 @@ function Accounts({ root, text, metadata, turn }) {
       ${' '}always found, other parts only among the first ${SCANNED} accounts.</small>`}</section>`;
 }
 
-function unitsOf(text, ledger) {
+function amountIn(text, ledger) {
   try {
-    return BigInt(minor(text, ledger.scale));
+    return decimal(text, ledger.scale);
   } catch {
     return null;
   }
 }
 
 function ByIdOrAmount({ ledger, root, text, turn, done }) {
-  const wanted = unitsOf(text, ledger);
+  const wanted = amountIn(text, ledger);
+  const isWanted = (sum) => sum.ledger.id === ledger.id && amountIn(money(sum.units, ledger.scale), ledger) === wanted;
   const hasAmount = ({ postings }) => [principal(postings), ...postings.map((row) => [row])]
-    .flatMap((rows) => totalsOf(rows)).some((sum) => sum.ledger.id === ledger.id && sum.units === wanted);
+    .flatMap((rows) => totalsOf(rows)).some(isWanted);
   const load = async (filter) => {
     const named = !filter.cursor && /^\w/.test(text) && await optional(getPayment(text));
     const page = wanted === null ? { data: [] } : await getPayments(filter);

@@ -1,34 +1,33 @@
-// The buttons that capture, void and refund a payment, or one of its postings.
+// The buttons that capture, void and refund a payment or one of its postings, and that take a refund back.
 
 import { html, useState } from '../vendor/preact.js';
 import { Check, Dialog, Select } from '../parts.js';
 import { nameOf, postingLabel, withAsset } from './elements.js';
 import { Amount, Fee, Force, Notes, feeOf, metadataOf, optionalAmount } from './forms.js';
-import { distinct, hasMoved, postingId, referenceTo, transactionId } from './postings.js';
+import { distinct, hasMoved, isFee, isPaid, isRefund, postingId, referenceTo, transactionId, withParts, withoutParts } from './postings.js';
 import { useTransfer } from './requests.js';
 
 const isHold = (row) => row.kind === 'hold' && row.status !== 'refused';
-const isFee = (row) => row.role === 'fee';
 const leftOf = (row) => row.remaining ?? row.refundable ?? row.amount;
 
 /**
  * Returns what a step can be taken for, the whole payment first. `fits` says whether a posting is of
- * the right kind. A target has the `rows` that it changes, and `single` if it can take an amount.
+ * the right kind. A target has the `rows` that it changes, the `references` for `of`, and `single`
+ * if it can take an amount.
  */
 function targetsOf(postings, fits) {
-  const isOpen = (row) => fits(row) && leftOf(row) !== '0';
-  const open = postings.filter(isOpen);
-  const targets = open.map((single) => {
-    const { of, rows } = referenceTo(single, postings);
-    return { id: postingId(single), label: postingLabel(single), of, rows: rows.filter(isOpen), single };
-  });
-  if (!open.length || targets[0].rows.length === open.length) return targets;
-  // The node refuses the id of a transaction that also has postings of another kind.
-  const of = postings.every(fits) ? transactionId(open[0].id) : undefined;
-  return [{ id: 'whole', label: 'The whole payment', of, rows: open }, ...targets];
+  const open = postings.filter((row) => fits(row) && leftOf(row) !== '0');
+  const payments = withoutParts(open);
+  const reference = (row) => referenceTo(row, postings);
+  // The receiver of a split can give it back alone. A fee has its own button for that.
+  const targets = open.filter((row) => payments.includes(row) || (isPaid(row) && !isFee(row))).map((single) => ({
+    id: postingId(single), label: postingLabel(single), references: [reference(single)], rows: withParts(single, open), single,
+  }));
+  if (payments.length < 2) return targets;
+  // The id of the transaction would also stand for the postings that do not fit.
+  const references = postings.every(fits) ? [transactionId(open[0].id)] : payments.map(reference);
+  return [{ id: 'whole', label: open.every(isFee) ? 'All fees' : 'The whole payment', references, rows: open }, ...targets];
 }
-
-const referencesOf = ({ of, rows }) => (of ? [of] : rows.map(postingId));
 
 /** The list can be renewed while its form is open, so a place in it would not do. */
 const chosen = (targets, id) => targets.find((target) => target.id === id) ?? targets[0];
@@ -64,7 +63,7 @@ function CaptureFields({ rows, single }) {
     ${ledgers.length === 1 && html`<${Fee} ledger=${ledgers[0]} payer=${single ? 'the payee' : 'each posting'} />`}`;
 }
 
-const capture = (target, values) => referencesOf(target).map((of) => ({
+const capture = (target, values) => target.references.map((of) => ({
   kind: 'capture',
   of,
   amount: optionalAmount(values.amount, target.single?.ledger),
@@ -75,7 +74,7 @@ const capture = (target, values) => referencesOf(target).map((of) => ({
 const VoidFields = ({ rows }) => html`
   <${Effects} rows=${rows} effect=${(row) => `becomes free again on ${row.debit_account}`} />`;
 
-const release = (target) => referencesOf(target).map((of) => ({ kind: 'void', of }));
+const release = (target) => target.references.map((of) => ({ kind: 'void', of }));
 
 /** The two steps that can follow open holds. */
 export function Settle({ postings, main, done }) {
@@ -84,22 +83,24 @@ export function Settle({ postings, main, done }) {
     <${Step} title="Void" Fields=${VoidFields} request=${release} ...${common} />`;
 }
 
-const withoutFees = (rows) => rows.filter((row) => !isFee(row));
+/** The money that a refund or a reversal moves back. */
+const Returns = ({ rows, single }) => html`<${Effects} rows=${rows}
+    effect=${(row) => `${single ? 'can go' : 'goes'} back from ${row.credit_account} to ${row.debit_account}`} />
+  ${single && html`<${PartialAmount} row=${single} />`}
+  ${single && rows.length > 1 && html`<p class="quiet">A part of the amount returns the same part of each fee and split above.</p>`}`;
 
 function RefundFields({ rows, single }) {
   const [keepsFee, setKeepsFee] = useState(false);
-  const returned = keepsFee ? withoutFees(rows) : rows;
-  return html`<${Effects} rows=${returned}
-      effect=${(row) => `${single ? 'can go' : 'goes'} back from ${row.credit_account} to ${row.debit_account}`} />
-    ${single && html`<${PartialAmount} row=${single} />`}
-    ${single && returned.length > 1 && html`<p class="quiet">A part of the payment returns the same part of each fee and split above.</p>`}
-    ${rows.some(isFee) && !rows.every(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" set=${setKeepsFee} />`}
-    <${Force} />`;
+  return html`<${Returns} rows=${keepsFee ? rows.filter((row) => !isFee(row)) : rows} single=${single} />
+    ${rows.some(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" set=${setKeepsFee} />`}
+    <${Force} /><p class="quiet">A forced refund of a payment is a chargeback, and opens a dispute.</p>`;
 }
 
-function refund({ of, rows, single }, { amount, keep_fee: keepsFee, force }) {
+const FeeFields = (target) => html`<p>Only the fee moves. The payer gets nothing back.</p><${Returns} ...${target} /><${Force} />`;
+
+function refund({ references, single }, { amount, keep_fee: keepsFee, force }) {
   // In reverse order, each account has the money that it gives back.
-  return referencesOf({ of, rows: keepsFee ? withoutFees(rows) : rows }).reverse().map((of) => ({
+  return [...references].reverse().map((of) => ({
     kind: 'refund',
     of,
     amount: optionalAmount(amount, single?.ledger),
@@ -108,5 +109,36 @@ function refund({ of, rows, single }, { amount, keep_fee: keepsFee, force }) {
   }));
 }
 
-export const Refund = ({ postings, ...rest }) => html`
-  <${Step} title="Refund" targets=${targetsOf(postings, hasMoved)} Fields=${RefundFields} request=${refund} ...${rest} />`;
+/** The two steps that can follow a payment. A fee that has outlasted its payment is no part of a refund. */
+export function Refund({ postings, main, done }) {
+  const isKept = (row) => isFee(row) && leftOf(row) !== '0'
+    && !postings.some((payment) => payment.id === row.part_of && leftOf(payment) !== '0');
+  const payments = targetsOf(postings, (row) => isPaid(row) && !isKept(row));
+  const fees = targetsOf(postings, (row) => isPaid(row) && isFee(row));
+  return html`<${Step} main=${main} title="Refund" targets=${payments} Fields=${RefundFields} request=${refund} done=${done} />
+    <${Step} title="Return fee" targets=${fees} Fields=${FeeFields} request=${refund} done=${done} />`;
+}
+
+const reverse = (target, values) => refund(target, values).map((posting) => ({ ...posting, reversal: true }));
+const win = (target, values) => reverse(target, { ...values, force: true });
+
+const ReversalFields = (target) => html`<p>What you take back can be refunded again.</p><${Returns} ...${target} /><${Force} />`;
+
+const WinFields = (target) => html`<p>The chargeback is reversed, in spite of limits, freezes and closed accounts. The payment can
+  ${' '}then be refunded again.</p><${Returns} ...${target} />`;
+
+/** Returns the open chargebacks with their parts. */
+const disputedIn = (postings) => postings.filter((row) => row.dispute === 'open').flatMap((row) => withParts(row, postings));
+
+export function WinDispute({ postings, ...rest }) {
+  const disputed = disputedIn(postings);
+  const targets = targetsOf(postings, (row) => disputed.includes(row));
+  return html`<${Step} title="Win dispute" targets=${targets} Fields=${WinFields} request=${win} ...${rest} />`;
+}
+
+export function ReverseRefund({ postings, done }) {
+  const disputed = disputedIn(postings);
+  const targets = targetsOf(postings, (row) => hasMoved(row) && isRefund(row) && !disputed.includes(row));
+  const title = postings.every(isFee) ? 'Reverse return' : 'Reverse refund';
+  return html`<${Step} title=${title} targets=${targets} Fields=${ReversalFields} request=${reverse} done=${done} />`;
+}

@@ -1,0 +1,233 @@
+"""The tests of disputes, parts, dates and holds on the ledger pages. console.py runs them."""
+
+import itertools
+import re
+
+from harness import Tab, ask, button, fill_in, refuse, wait_until
+from ledger import add_seller, export, move, open_wallet, pay
+from playwright.sync_api import Browser, Route, expect
+
+
+def test_dispute(browser: Browser) -> None:
+    """A dispute is won against a frozen payer. The payment is then refunded with its parts, which keep their codes."""
+    open_wallet("won")
+    add_seller("won", "tax")
+    fee, tax = {"account": "won:bank", "share": "20%", "code": 20}, {"account": "won:tax", "share": "16%", "code": 16}
+    for ride in ["won:a", "won:b"]:
+        pay(ride, move("won", "wallet", "shop", "100.00", code=7, fee=fee, splits=[tax]))
+        pay(f"{ride}-back", {"kind": "refund", "of": ride, "force": True, "keep_fee": True})
+    ask("PUT", "/v1/accounts/won:wallet/freeze", {"frozen": "debits"})
+    tab = Tab(browser)
+    page = tab.page
+    heading = page.locator("h1")
+    tab.open("ledger?transfer=won:a")
+    expect(heading).to_have_text("100.00 USD Refunded")
+    tab.shoot("chargeback")
+    fill_in(page, "Win dispute", {})
+    expect(heading).to_have_text("100.00 USD Posted")
+    titles = ["Transfer", "Fee", "Split", "Chargeback", "Refund of split", "Reversal", "Reversal of split"]
+    expect(page.locator("#timeline b:first-child")).to_have_text(titles)
+    expect(button(page, "Win dispute")).to_have_count(0)
+    page.locator(".news a").click()
+    expect(heading).to_have_text("100.00 USD Reversal Forced")
+    expect(page.locator("#facts")).to_contain_text("Reversal ofwon:a-back")
+    expect(page.locator("[aria-haspopup=dialog]")).to_have_text(["Edit metadata"])
+    tab.shoot("reversal")
+    tab.open("ledger?transfer=won:a")
+    fill_in(page, "Refund", {})
+    expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 4)
+    assert [step["code"] for step in ask("GET", "/v1/transfers/won:a/steps")["data"][-5:]] == [7, 16, 7, 20, 16]
+
+    tab.open("ledger?ledger=won&tab=payments")
+    states = page.locator("#payment-list .badge:first-child")
+    for choice, wanted in [("won", ["Dispute won"]), ("open", ["Dispute open"]), ("any", ["Dispute open", "Dispute won"])]:
+        page.get_by_label("Chargebacks").select_option(choice)
+        expect(states).to_have_text(wanted)
+    assert len(export(page)) == 3
+    tab.shoot("disputes")
+    fill_in(page, "Win dispute", {"amount": "25"})
+    expect(page.locator(".news")).to_contain_text(re.compile("25.00 USD was taken back.*split of 4.00 USD"))
+    fill_in(page, "Win dispute", {})
+    expect(states).to_have_text(["Dispute won"] * 2)
+    tab.end()
+
+
+def test_kept_fee(browser: Browser) -> None:
+    """The return of a fee is no refund. A wrong refund is reversed without force."""
+    open_wallet("kept")
+    pay("kept:1", move("kept", "wallet", "shop", "50.00", fee={"account": "kept:bank", "share": "10%"}))
+    pay("kept:back", {"kind": "refund", "of": "kept:1", "keep_fee": True})
+    tab = Tab(browser)
+    page = tab.page
+    heading, forms = page.locator("h1"), page.locator("[aria-haspopup=dialog]")
+    tab.open("ledger?transfer=kept:1")
+    expect(forms).to_have_text(["Return fee", "Edit metadata"])
+    fill_in(page, "Return fee", {})
+    expect(page.locator(".news")).to_contain_text("A fee of 5.00 USD was returned from kept:bank to kept:shop.")
+    page.locator(".news a").click()
+    expect(heading).to_have_text("5.00 USD Return of fee")
+    tab.open("ledger?transfer=kept:back")
+    expect(forms).to_have_text(["Reverse refund", "Edit metadata"])
+    fill_in(page, "Reverse refund", {})
+    expect(heading).to_have_text("50.00 USD Refund taken back")
+    expect(page.locator("#timeline .step span:has(b)").last).to_have_text("Reversal")
+    tab.open("ledger?transfer=kept:1")
+    expect(heading).to_have_text("50.00 USD Posted")
+    tab.end()
+
+
+def test_fare_and_tip(browser: Browser) -> None:
+    """A void is no second charge. A fare that has neither a name nor a payee of its own is refunded with its fee."""
+    open_wallet("fare")
+    pay("fare:hold", move("fare", "wallet", "shop", "20.00", kind="hold"))
+    fare = move("fare", "wallet", "shop", "30.00", fee={"account": "fare:bank", "share": "10%"})
+    pay("fare:1", {"kind": "void", "of": "fare:hold"}, fare, move("fare", "wallet", "shop", "4.00"))
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=fare&tab=payments")
+    expect(page.locator("#payment-list td:nth-child(4) > div").first).to_have_text("Hold of 20.00 USD on fare:wallet voided")
+    tab.shoot("void")
+    tab.open("ledger?transfer=fare:1")
+    net = page.locator("#net dd")
+    fill_in(page, "Refund", {"target": re.compile("^30.00"), "amount": "10"})
+    expect(net).to_have_text(["-24.00 USD", "+22.00 USD", "+2.00 USD"])
+    fill_in(page, "Refund", {"keep_fee": True})
+    expect(net).to_have_text(["0.00 USD", "-2.00 USD", "+2.00 USD"])
+    tab.end()
+
+
+def test_amounts(browser: Browser) -> None:
+    """The node converts an amount, also for accounts of another ledger than that of the page. Ambiguous amounts are refused."""
+    open_wallet("unit")
+    ask("POST", "/v1/ledgers", {"id": "whole", "asset": "JPY", "scale": 0})
+    for name in ["a", "b"]:
+        ask("POST", "/v1/accounts", {"id": f"whole:{name}", "ledger": "whole"})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=unit")
+    for amount in ["12.500", "12,500", "12,50", "1,2.50", "-1"]:
+        fill_in(page, "New transfer", move("unit", "wallet", "shop", amount))
+        expect(page.get_by_role("alert")).to_contain_text("a number such as 1,250.00")
+        button(page, "Cancel").click()
+    fill_in(page, "New transfer", move("whole", "a", "b", "500"))
+    expect(page.locator(".news")).to_have_text(re.compile("^500 JPY moved"))
+    tab.end()
+
+
+def test_dates(browser: Browser) -> None:
+    """A refund does not show the date of its payment. A date that is no day gets the warning of the node."""
+    open_wallet("day")
+    pay("day:1", move("day", "wallet", "shop", "9.00"), date="2020-01-31", order="5")
+    pay("day:back", {"kind": "refund", "of": "day:1"})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=day&tab=payments")
+    expect(page.locator("#payment-list .pair")).to_have_text(["order: 5"] * 2)
+    expect(page.locator("#payment-list .date")).to_have_text(["", "dated 2020-01-31", ""])
+    warning, date = page.locator("#warning"), page.locator("#facts dt:text-is('Date') + dd")
+    with page.expect_response("**/v1/transfers") as sent:
+        fill_in(page, "New transfer", move("day", "wallet", "shop", "1", pairs="date=2020/01/15"))
+    expect(warning).to_contain_text(sent.value.headers["quorate-warning"])
+    tab.shoot("warning")
+    page.locator(".news a").click()
+    expect(date).to_have_text(sent.value.json()["created_at"][:10])
+    button(page, "Dismiss").click()
+    expect(warning).to_have_count(0)
+    for text, warnings in [("soon", 1), ("2020-01-15", 0)]:
+        fill_in(page, "Edit metadata", {"name": "date", "value": text})
+        expect(page.locator("#facts .pair")).to_have_text(f"date: {text}")
+        expect(warning).to_have_count(warnings)
+    expect(date).to_have_text("2020-01-15")
+    tab.end()
+
+
+def test_statement_by_date(browser: Browser) -> None:
+    """The statement of a month and its file follow the dates. The close makes them final."""
+    open_wallet("stay")
+    pay("stay:late", move("stay", "shop", "wallet", "4.00"), date="2020-02-29")
+    for date, amount in [("2020-03-01", "8.00"), ("2020-02-01", "1200.00"), ("2020-01-31", "1.00")]:
+        pay(f"stay:{date}", move("stay", "wallet", "shop", amount), date=date)
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?account=stay:shop")
+    expect(page.get_by_label("Count by")).to_have_value("")
+    page.get_by_label("Month").fill("2020-02")
+    balances = page.locator("#transfers td:last-child")
+    expect(balances).to_have_text(["1.00", "1,201.00", "1,197.00", "1,197.00"])
+    expect(page.locator("#transfers .time")).to_have_text(["2020-02-01", "2020-02-29"])
+    expect(page.locator("#transfers b")).to_have_text(["+1,200.00", "-4.00"])
+    expect(page.locator("#transfers .badge")).to_have_text("Can still change")
+    assert [line.split(",")[6] for line in export(page)[1:]] == ["1.00", "1201.00", "1197.00", "1197.00"]
+    wait_until(page, lambda: ask("PUT", "/v1/ledgers/stay/close", {"before": "2020-03-01", "time_zone": "Europe/Berlin"})["complete"])
+    page.reload()
+    expect(page.locator("#transfers .badge")).to_have_text("Final")
+    expect(page.get_by_label("Month")).to_have_value("2020-02")
+    tab.shoot("statement-by-date")
+    tab.open("ledger?ledger=stay&until=2020-01-31&by=date")
+    page.get_by_role("link", name="stay:shop", exact=True).click()
+    expect(balances).to_have_text(["0.00", "1.00", "1.00"])
+    tab.end()
+
+
+def test_holds_add_up(browser: Browser) -> None:
+    """The open holds add up to the pending sum, although a capture comes between the two reads."""
+    open_wallet("sum")
+    pay("sum:1", move("sum", "wallet", "shop", "90.00", kind="hold", name="room"), move("sum", "wallet", "bank", "5.00", kind="hold"))
+    tab = Tab(browser)
+    page = tab.page
+    holds = re.compile("/v1/transactions.*status=held")
+    numbers = itertools.count()
+
+    def capture() -> None:
+        pay(f"sum:paid-{next(numbers)}", {"kind": "capture", "of": "sum:1/room", "amount": "10.00", "keep": True})
+
+    def overtake(route: Route) -> None:
+        capture()
+        route.continue_()
+
+    def forget(route: Route) -> None:
+        capture()
+        refuse(route, 410, "state_forgotten", "the node has forgotten this state")
+
+    def expect_held(amount: str) -> None:
+        expect(page.locator("#funds")).to_contain_text(f"Held for this account{amount}")
+        expect(page.locator("#payment-list")).to_contain_text(f"{amount} USD for this account")
+
+    page.route(holds, overtake, times=1)
+    tab.open("ledger?account=sum:shop&tab=holds&until=2020-01-01")
+    expect_held("90.00")
+    tab.shoot("holds-of-a-seller")
+    page.route(holds, forget, times=1)
+    button(page, "Refresh").click()
+    expect_held("70.00")
+
+    for number in range(50):
+        pay(f"sum:out-{number}", move("sum", "shop", "bank", "1.00", kind="hold"))
+    button(page, "Refresh").click()
+    expect(button(page, "More")).to_be_visible()
+    page.route(holds, forget, times=1)
+    button(page, "More").click()
+    expect_held("60.00")
+    button(page, "More").click()
+    expect(page.locator("#payment-list tbody tr")).to_have_count(51)
+
+    page.route(holds, forget, times=3)
+    button(page, "Refresh").click()
+    expect(page.get_by_role("alert")).to_contain_text("state_forgotten")
+    page.route(re.compile("at_index="), lambda route: refuse(route, 400, "invalid_value", "at_index is unknown"))
+    button(page, "Refresh").click()
+    expect_held("30.00")
+    expect(page.locator("main")).to_contain_text("can be newer than the sums")
+    tab.end()
+
+
+def test_heading_stays_first(browser: Browser) -> None:
+    """An account appears below its heading. Only an observer sees a wrong order, which the next rendering would correct."""
+    open_wallet("head")
+    tab = Tab(browser)
+    tab.page.add_init_script("""new MutationObserver(() => {
+        if (document.querySelector('#funds ~ .title')) console.error('the heading is below the funds');
+    }).observe(document, { childList: true, subtree: true })""")
+    tab.open("ledger?account=head:wallet")
+    expect(tab.page.locator("#transfers")).to_be_visible()
+    tab.end()
