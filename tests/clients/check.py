@@ -19,6 +19,7 @@ from functools import partial
 from pathlib import Path
 
 import testbed
+from amounts import Amounts
 from disturbances import Disturbances, Forks
 from operations import Operations, ProxiedOperations
 from payments import Payments, ProxiedPayments
@@ -30,12 +31,16 @@ PYTHON_TOOLS, NODE_MODULES = Path(os.environ["PYTHON_TOOLS"]), Path(os.environ["
 STREAM = {"quorate-served-by": "1", "content-type": "text/event-stream"}
 EXAMPLE_LINES_MAX = {"checkout.py": 30, "checkout.mts": 30, "marketplace.py": 80, "marketplace.mts": 80}
 # Each seller gets 12 payments of 19.99, less a fee of 0.87 each. The fees of the cart are 1.17 for Bob and 2.33 for Eve.
-# The refund of order 7 does not count for January.
+# The refunds of the orders 2 and 7 do not count for January.
 MARKETPLACE = "\n".join([
     "Refund of bikes 35.00 to buyers:ann",
     "Refund of bikes.fee 1.16 to sellers:eve",
     "Payout to Bob: 253.48",
     "In debt: sellers:bob -30.00",
+    "Refund after the dispute: 19.99 to buyers:ann",
+    "Refund after the dispute: 0.87 to sellers:eve",
+    "Dispute: chargeback-1 open",
+    "Dispute: chargeback-2 won",
     "The last twenty payments of Ann:",
     *(f"paid-{order} 19.99 refunded {'5.00' if order == 7 else '0.00'}" for order in range(24, 4, -1)),
     "Order 7:",
@@ -44,7 +49,7 @@ MARKETPLACE = "\n".join([
     "transfer fee 0.87 to fees posted",
     "refund payment 5.00 to buyers:ann posted",
     "refund fee 0.21 to sellers:bob posted",
-    "All sellers: 233.27 USD",
+    "All sellers: 214.15 USD",
     "Revenue of January: 23.22 USD\n",
 ])
 
@@ -276,7 +281,7 @@ class Retries:
         client.account(self.wallet)
         with self.fails("Refused", "history_changed"):
             client.get(self.name)
-        self.pay(client)
+        self.assertEqual(self.pay(client)["amount"], "1.00")
         self.assertEqual(self.balance(), "99.00")
 
     def test_a_watch_resumes_after_its_last_whole_event(self):
@@ -527,7 +532,7 @@ class Kills:
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
 
 
-class Blocking(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Retries, Locks, Disturbances, Forks, Kills, Case):
+class Blocking(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Forks, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "blocking"]
 
     def test_a_small_decimal_is_accepted_as_str_writes_it(self):
@@ -539,11 +544,11 @@ class Blocking(Requests, Operations, ProxiedOperations, Payments, ProxiedPayment
             self.q.account(self.wallet, at={"time": "2100-01-01T10:00:00"})
 
 
-class Async(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Retries, Locks, Disturbances, Kills, Case):
+class Async(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Kills, Case):
     command = [PYTHON, HERE / "driver.py", "async"]
 
 
-class Node(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Retries, Locks, Disturbances, Kills, Case):
+class Node(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Kills, Case):
     command = ["node", "driver.mjs"]
 
     def test_a_signal_ends_a_watch(self):
@@ -681,7 +686,7 @@ class Manual(unittest.TestCase):
             self.assertEqual(run(*program, env={**os.environ, "QUORATE_ENDPOINTS": ",".join(cluster.urls)}), MARKETPLACE)
             self.assertEqual(
                 {row["id"]: row["available"] for row in cluster.rows("/v1/accounts?ledger=usd")},
-                {"bank": "-34652", "buyers:ann": "9024", "fees": "2301", "sellers:bob": "-3000", "sellers:eve": "26327"},
+                {"bank": "-34652", "buyers:ann": "11023", "fees": "2214", "sellers:bob": "-3000", "sellers:eve": "24415"},
             )
 
     def test_the_rust_program_has_the_recipes(self):

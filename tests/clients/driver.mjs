@@ -34,6 +34,8 @@ async function execute(line) {
   if (method === "connect") return quorate.connect(...args, options);
   if (method.endsWith("scapeKey")) return quorate[method](...args);
   if (method === "warnings") return warnings.splice(0);
+  // JSON lacks the index, because it is not enumerable.
+  if (method === "accountIndex") return (await target.account(...args)).index;
   if (method === "lock") {
     return new Promise((resolve, reject) => {
       const work = (lock) => new Promise((end) => resolve(Object.assign(lock, { leave: () => (end(), block) })));

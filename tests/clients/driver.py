@@ -63,6 +63,8 @@ async def execute(target, method, args, options):
     if method == "warnings":
         records, WARNINGS.buffer = WARNINGS.buffer, []
         return [record.getMessage() for record in records]
+    if method == "account_index":
+        return (await run(target.account, *args)).index
     if method == "lock":
         block = target.lock(*args, **options)
         lock = await run(block.__aenter__ if IS_ASYNC else block.__enter__)

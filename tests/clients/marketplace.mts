@@ -42,8 +42,18 @@ for await (const debtor of q.accounts({ prefix: "sellers:", status: "negative" }
   console.log("In debt:", debtor.id, debtor.balance);
 }
 
+// Eve wins the dispute about order 2. The payment can then be refunded as before, with its fee.
+await q.refund("chargeback-2", "paid-2", { force: true, keepFee: true });
+await q.winDispute("won-2", "chargeback-2");
+for (const part of await q.refund("return-2", "paid-2")) {
+  console.log("Refund after the dispute:", part.amount, "to", part.creditAccount);
+}
+for await (const chargeback of q.transfers({ ledger: "usd", dispute: "any" })) {
+  console.log("Dispute:", chargeback.id, chargeback.dispute);
+}
+
 console.log("The last twenty payments of Ann:");
-for await (const payment of q.transfers("buyers:ann", { side: "debit", newestFirst: true, limit: 20 })) {
+for await (const payment of q.transfers("buyers:ann", { kind: "capture", newestFirst: true, limit: 20 })) {
   console.log(payment.id, payment.amount, "refunded", payment.refunded);
 }
 

@@ -42,8 +42,16 @@ q.refund("chargeback-1", "cart-paid/books", force=True, keep_fee=True)
 for debtor in q.accounts(prefix="sellers:", status="negative"):
     print("In debt:", debtor.id, debtor.balance)
 
+# Eve wins the dispute about order 2. The payment can then be refunded as before, with its fee.
+q.refund("chargeback-2", "paid-2", force=True, keep_fee=True)
+q.win_dispute("won-2", "chargeback-2")
+for part in q.refund("return-2", "paid-2"):
+    print("Refund after the dispute:", part.amount, "to", part.credit_account)
+for chargeback in q.transfers(ledger="usd", dispute="any"):
+    print("Dispute:", chargeback.id, chargeback.dispute)
+
 print("The last twenty payments of Ann:")
-for payment in q.transfers("buyers:ann", side="debit", newest_first=True, limit=20):
+for payment in q.transfers("buyers:ann", kind="capture", newest_first=True, limit=20):
     print(payment.id, payment.amount, "refunded", payment.refunded)
 
 print("Order 7:")

@@ -25,11 +25,15 @@ class Operations:
         self.q.create_ledger(f"{self.name}-jpy", "JPY", 0)
         yen = [self.q.create_account(f"{self.name}:{side}", f"{self.name}-jpy")["id"] for side in "ab"]
         self.q.transfer(f"{self.tid}y", *yen, "12")
+        self.q.refund(f"{self.tid}yr", f"{self.tid}y", amount="5")
         self.assertEqual([self.pay(self.q, amount)["amount"] for amount in (new("MinorUnits", count=1200), "12.0")], ["12.00"] * 2)
         self.assertEqual(self.q.warnings(), [])
         self.assertEqual([self.pay(self.q, "12")["amount"] for _ in range(2)], ["12.00"] * 2)
         [warning] = self.q.warnings()
         self.assertIn("12 was read as 12.00", warning)
+        self.connect(*CLUSTER.urls).refund(f"{self.tid}r", self.tid, amount="5")
+        [warning] = self.q.warnings()
+        self.assertIn("5 was read as 5.00", warning)
 
     def test_unclear_amounts_and_filters_are_refused(self):
         for count in (-1, 1.5, "5", True):
@@ -88,11 +92,15 @@ class Operations:
         with self.fails("Refused", "exceeds_credits"):
             self.q.transfer(f"{self.tid}x", card, self.bank, "5.01")
 
-    def test_a_list_shows_the_open_holds_of_an_earlier_index(self):
+    def test_the_open_holds_at_the_index_of_an_account_are_those_of_its_state(self):
         self.q.hold(self.tid, self.wallet, self.bank, "30.00")
-        index = self.q.keys(self.name)["index"]
+        self.q.capture(f"{self.tid}c", self.tid, amount="10.00", keep=True)
+        then = {"status": "held", "at_index": self.q.account_index(self.wallet)}
         self.q.void(f"{self.tid}v", self.tid)
-        self.assertEqual(ids(self.q.transfers(self.wallet, status="held", at_index=index)), [self.tid])
+        self.q.hold(f"{self.tid}h", self.wallet, self.bank, "5.00")
+        [transaction] = self.q.transactions(self.wallet, **then)
+        for holds in (self.q.transfers(self.wallet, **then), transaction):
+            self.assertEqual(fields(holds, "id", "status", "remaining"), [(self.tid, "held", "20.00")])
 
     def test_all_that_is_available_moves_once(self):
         self.assertEqual(self.q.hold(f"{self.tid}h", self.wallet, self.bank, new("Available", max_amount="30.00"))["amount"], "30.00")

@@ -1,4 +1,4 @@
-"""Tests of splits, chargebacks, freezes, lists for support and closes. check.py runs them for each client."""
+"""Tests of splits, disputes, freezes, lists for support, dates and closes. check.py runs them for each client."""
 
 import json
 
@@ -43,6 +43,53 @@ class Payments:
         self.q.void(f"{self.tid}v", f"{self.tid}/dollars")
         rest = self.q.capture(f"{self.tid}b", self.tid, fee=new("Fee", account=fees, amount="30"))
         self.assertEqual(fields(rest, "amount"), [("8990",), ("30",)])
+
+    def test_a_won_dispute_makes_the_payment_refundable_again(self):
+        def disputes():
+            return [ids(self.q.transfers(self.wallet, dispute=state)) for state in ("open", "won", "any")]
+
+        [fees], chargeback = self.open("fees"), f"{self.tid}c"
+        self.q.transfer(self.tid, self.wallet, self.bank, "100.00", fee=new("Fee", account=fees, share="20%"))
+        self.q.refund(chargeback, self.tid, force=True, keep_fee=True)
+        part = self.q.win_dispute(f"{self.tid}p", chargeback, amount="40.00", code=9, metadata={"case": "1"})
+        self.assertEqual(fields(part, "amount", "reversal", "forced", "code", "metadata"), [("40.00", True, True, 9, {"case": "1"})])
+        self.assertEqual(disputes(), [[chargeback], [], [chargeback]])
+        for is_new in (True, False):
+            self.assertEqual(fields(self.q.win_dispute(f"{self.tid}w", chargeback), "amount", "created"), [("60.00", is_new)])
+        self.assertEqual(disputes(), [[], [chargeback], [chargeback]])
+        [[listed]] = self.q.transactions(ledger=self.name, dispute="won")
+        self.assertEqual(fields([listed, self.q.get_transfer(chargeback)], "dispute", "reversal"), [("won", False)] * 2)
+        self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid), "amount", "credit_account"), [("100.00", self.wallet), ("20.00", self.bank)])
+
+    def test_a_wrong_refund_is_reversed_without_force(self):
+        self.q.refund(self.tid, self.name, amount="30.00")
+        self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid, reversal=True), "reversal", "forced"), [(True, False)])
+        self.assertEqual(fields([self.q.get_transfer(self.name)], "refundable", "dispute"), [("100.00", None)])
+        with self.fails("Refused", "wrong_kind"):
+            self.q.refund(f"{self.tid}x", self.name, reversal=True)
+
+    def test_a_step_keeps_the_code_of_its_posting_unless_it_names_one(self):
+        fee = new("Fee", account=self.open("fees")[0], share="10%", code=20)
+        for options, own, of_fee in [({}, 7, 20), ({"code": 0}, 0, 0), ({"code": 3}, 3, 3)]:
+            hold, paid, more, void, refund = (f"{self.tid}{step}{own}" for step in "hpmvr")
+            self.q.hold(hold, self.wallet, self.bank, "30.00", code=7)
+            self.q.capture(paid, hold, amount="10.00", keep=True, fee=fee)
+            steps = self.q.capture(more, hold, amount="1.00", keep=True, **options)
+            steps += self.q.void(void, hold, **options) + self.q.refund(refund, paid, **options)
+            self.assertEqual([step["code"] for step in steps], [own, own, own, of_fee])
+
+    def test_a_posting_is_refunded_by_its_number_with_all_its_parts(self):
+        fee = new("Fee", account=self.open("fees")[0], share="10%")
+        self.q.transaction(self.tid, [self.posting("20.00", fee=fee), self.posting("3.00")])
+        back = self.q.refund(f"{self.tid}r", f"{self.tid}/1.all", amount="10.00")
+        self.assertEqual(fields(back, "amount", "of_id"), [("10.00", self.tid), ("1.00", f"{self.tid}/2")])
+
+    def test_an_optional_posting_is_skipped_once_its_source_is_empty(self):
+        [shop] = self.open("shop")
+        credit = self.posting(new("Available", max_amount="70.00"), optional=True)
+        price = new("Posting", debit_account=self.bank, credit_account=shop, amount="70.00")
+        paid = [[row["amount"] for row in self.q.transaction(f"{self.tid}{order}", [credit, price])] for order in range(3)]
+        self.assertEqual(paid, [["70.00", "70.00"], ["30.00", "70.00"], ["70.00"]])
 
     def test_a_freeze_stops_all_but_forced_transfers(self):
         hold = self.q.hold(f"{self.tid}h", self.wallet, self.bank, "5.00")["id"]
@@ -103,6 +150,43 @@ class Payments:
         with self.fails("Refused", "date_closed"):
             pay("2020-01-15", 5)
 
+    def test_a_statement_by_date_has_the_dates_of_the_node(self):
+        for day in ("2020-01-31", "2020-02-01", "2020-01-05", "2019-12-31"):
+            self.q.transfer(f"{self.tid}{day}", self.bank, self.wallet, "1.00", metadata={"date": day})
+        self.assertEqual(self.q.get_transfer(f"{self.tid}2020-01-05")["date"], "2020-01-05")
+        lines = self.q.statement(self.wallet, by="date", from_="2020-01-01", to={"time": "2020-02-01"}, time_zone="Europe/Berlin")
+        expected = [("2020-01-01", "1.00"), ("2020-01-05", "2.00"), ("2020-01-31", "3.00"), ("2020-02-01", "3.00")]
+        self.assertEqual(fields(lines, "date", "balance"), expected)
+        # These zones are 25 hours apart, so they never have the same day.
+        [west], [east] = (self.q.transfers(self.wallet, limit=1, time_zone=f"Pacific/{zone}") for zone in ("Pago_Pago", "Kiritimati"))
+        self.assertLess(west["date"], east["date"])
+
+    def test_the_warnings_of_a_node_are_passed_on(self):
+        self.q.warnings()
+        self.q.change_transfer(self.name, metadata={"date": "2020-01-15"})
+        self.assertEqual(self.q.warnings(), [])
+        odd = {"date": "2020/01/15"}
+        for write, text in [
+            (lambda: self.q.transfer(self.tid, self.wallet, self.bank, "1.00", metadata=odd), "date"),
+            (lambda: self.q.transfer_batch([new("NewTransfer", id=f"{self.tid}b", posting=self.posting("1.00"), metadata=odd)]), "date"),
+            (lambda: self.q.change_transfer(self.name, metadata=odd), "date"),
+            (lambda: self.q.close_ledger(self.name, "2020-02-01"), "UTC"),
+        ]:
+            write()
+            [warning] = self.q.warnings()
+            self.assertIn(text, warning)
+
+    def test_the_feed_has_closes_only_on_request(self):
+        since = self.q.account_index(self.wallet)
+        self.q.close_ledger(self.name, "2020-02-01", time_zone="Europe/Berlin")
+        self.q.transfer(self.tid, self.wallet, self.bank, "1.00", metadata={"date": "2020-02-03"})
+        plain, with_closes = (self.q.feed(ledger=self.name, since=since, **options) for options in ({}, {"closes": True}))
+        close = with_closes.next()
+        self.assertEqual((close["kind"], close["transfer"], close["data"].get("before")), ("close", None, "2020-02-01"))
+        for feed in (plain, with_closes):
+            self.assertEqual(fields([feed.next()["transfer"]], "id", "date"), [(self.tid, "2020-02-03")])
+            feed.stop()
+
     def test_a_time_zone_moves_days_but_not_moments(self):
         for start, expected in [("2020-01-01", "2019-12-31T11:00"), ({"time": "2020-01-01T00:00:00+00:00"}, "2020-01-01T00:00")]:
             opening, *_ = self.q.statement(self.wallet, from_=start, time_zone="Pacific/Auckland")
@@ -150,12 +234,13 @@ class ProxiedPayments:
 
     def test_an_older_node_gets_requests_that_it_knows(self):
         def is_new(request):
-            return "inherit" in request.path or any(field in request.body for field in (b"splits", b"force", b"keep_fee", b"name"))
+            names = b"splits", b"force", b"keep_fee", b"name", b"reversal", b"optional"
+            return "inherit" in request.path or any(name in request.body for name in names)
 
         older, order, hold = self.connect(self.proxy(problem(400, "unknown_parameter"), picks=is_new)), {"order": self.name}, f"{self.tid}h"
         older.hold(hold, self.wallet, self.bank, "5.00", metadata=order)
         older.capture(self.tid, hold, splits=[], force=False)
-        [refund] = ids(older.refund(f"{self.tid}r", self.tid, keep_fee=False, metadata=order))
+        [refund] = ids(older.refund(f"{self.tid}r", self.tid, keep_fee=False, reversal=False, metadata=order))
         self.assertEqual(ids(older.transfers(metadata=order)), [hold, self.tid, refund])
         self.assertEqual(ids(older.transfers(self.wallet, metadata=order, side="credit")), [refund])
         # The list continues at a node that is upgraded.

@@ -10,7 +10,7 @@ from ._blocking import Client
 from ._call import Caller, Error, File, Level, Refused, Unavailable, Unknown
 from ._client import AsyncClient
 from ._escaped import escape_key, unescape_key
-from ._filters import AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter
+from ._filters import AccountFilter, Moment, Period, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter
 from ._io import AsyncIo, BlockingIo
 from ._key_transactions import Comparison, KeyTransaction, Operation, OperationResult
 from ._lock import Lock, LockLost
@@ -24,7 +24,7 @@ __all__ = [
     "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock", "escape_key", "unescape_key",
     "Error", "Refused", "Unavailable", "Unknown", "LockLost",
     "Amount", "Available", "Fee", "MinorUnits", "Split", "Duration", "Time", "Zone",
-    "AccountFilter", "Moment", "Period", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
+    "AccountFilter", "Moment", "Period", "StatementFilter", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
     "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "StatementLine", "Sums", "TrialBalance", "Turnover",
     "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "Transaction", "Transfer",
     "Change", "Comparison", "Entry", "KeyHistory", "KeyTransaction", "Lease", "Listing", "Operation", "OperationResult",

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import logging
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Literal, Union
-
-from ._call import Json, present
 
 
 @dataclass(frozen=True)
@@ -61,54 +60,55 @@ class Split:
     code: int | None = None
 
 
-class AmountWriter:
-    """Writes the amounts of one client for the API. It warns only once, so that a busy program does not flood its log."""
+def digits_of(amount: Amount) -> tuple[str, str]:
+    """Checks the form of an amount, and returns its digits before and after the point."""
+    # `str` writes a small result in this form, such as 5.0E-7. Results cannot be of a subclass that prints better, because
+    # libraries such as sqlite3 find their adapters by the exact type.
+    if isinstance(amount, str) and re.fullmatch(r"[0-9](\.[0-9]+)?E-[0-9]{1,2}", amount):
+        amount = Decimal(amount)
+    text = format(amount, "f") if isinstance(amount, Decimal) and abs(amount.adjusted()) < 100 else amount
+    parts = re.fullmatch(r"([0-9]+)(?:\.([0-9]+))?", text) if isinstance(text, str) else None
+    if not parts:
+        raise ValueError(f'an amount must be a Decimal, a string such as "12.50" or MinorUnits(1250), without a sign, not {amount!r}')
+    return parts[1], parts[2] or ""
+
+
+def amount_text(amount: Amount | MinorUnits | None) -> str | None:
+    """Writes an amount for the API, which reads a number without a point as minor units."""
+    if amount is None:
+        return None
+    if isinstance(amount, MinorUnits):
+        return str(amount.count)
+    whole, fraction = digits_of(amount)
+    return f"{whole}.{fraction.rstrip('0') or 0}"
+
+
+def to_minor_units(amount: Amount | MinorUnits | None, scale: int) -> MinorUnits | None:
+    """Converts an amount for a node that has refused it as a decimal."""
+    if amount is None or isinstance(amount, MinorUnits):
+        return amount
+    whole, fraction = digits_of(amount)
+    if fraction[scale:].strip("0"):
+        raise ValueError(f"the amount {whole}.{fraction} has more than the {scale} decimal places of its ledger")
+    return MinorUnits(int(whole + fraction[:scale].ljust(scale, "0")))
+
+
+class WholeNumbers:
+    """Warns of an amount such as "12", which could mean minor units. It warns only once, so that a busy program does not flood its log."""
 
     def __init__(self) -> None:
         self._has_warned = False
 
-    def write(self, amount: Amount | MinorUnits | None, scale: int | None = None) -> str | None:
-        """Returns minor units, which nodes of every version read. Without `scale`, the node converts and checks a decimal."""
-        if amount is None:
-            return None
-        if isinstance(amount, MinorUnits):
-            return str(amount.count)
-        whole, fraction = self._digits(amount, scale)
-        if scale is None:
-            return f"{whole}.{fraction or 0}"
-        return (whole + fraction.ljust(scale, "0")).lstrip("0") or "0"
-
-    def write_part(self, part: Fee | Split, scale: int | None) -> Json:
-        """A decimal stays one: `scale` is that of the first hold of a cart, and the holds that are left can have another."""
-        if part.amount is None or isinstance(part.amount, MinorUnits):
-            return present({**vars(part), "amount": self.write(part.amount)})
-        whole, fraction = self._digits(part.amount, scale)
-        return present({**vars(part), "amount": f"{whole}.{fraction or 0}"})
-
-    def _digits(self, amount: Amount, scale: int | None) -> tuple[str, str]:
-        """Checks an amount, and returns its digits before and after the point."""
-        # `str` writes a small result in this form, such as 5.0E-7. Results cannot be of a subclass that prints better, because
-        # libraries such as sqlite3 find their adapters by the exact type.
-        if isinstance(amount, str) and re.fullmatch(r"[0-9](\.[0-9]+)?E-[0-9]{1,2}", amount):
-            amount = Decimal(amount)
-        text = format(amount, "f") if isinstance(amount, Decimal) and abs(amount.adjusted()) < 100 else amount
-        parts = re.fullmatch(r"([0-9]+)(?:\.([0-9]+))?", text) if isinstance(text, str) else None
-        if not parts:
-            raise ValueError(f'an amount must be a Decimal, a string such as "12.50" or MinorUnits(1250), without a sign, not {amount!r}')
-        whole, fraction = parts[1], (parts[2] or "").rstrip("0")
-        if parts[2] is None and scale != 0 and whole.strip("0"):
-            self._warn(whole, scale)
-        if scale is not None and len(fraction) > scale:
-            raise ValueError(f"the amount {text} has more than the {scale} decimal places of its ledger")
-        return whole, fraction
-
-    def _warn(self, whole: str, scale: int | None) -> None:
-        if not self._has_warned:
-            self._has_warned = True
-            read = f"{whole}.{'0' * (scale or 1)}"
-            logging.getLogger("quorate").warning(
-                'the amount %s was read as %s in the asset, not as minor units: write "%s" or quorate.MinorUnits(%s)', whole, read, read, whole
-            )
+    def check(self, amounts: Iterable[Amount | MinorUnits | None], scale: int | None = None) -> None:
+        decimals = [digits_of(amount) for amount in amounts if isinstance(amount, (Decimal, str))]
+        whole = next((whole for whole, fraction in decimals if not fraction and whole.strip("0")), None)
+        if whole is None or scale == 0 or self._has_warned:
+            return
+        self._has_warned = True
+        read = f"{whole}.{'0' * (scale or 1)}"
+        logging.getLogger("quorate").warning(
+            'the amount %s was read as %s in the asset, not as minor units: write "%s" or quorate.MinorUnits(%s)', whole, read, read, whole
+        )
 
 
 def to_decimal(minor: str, scale: int) -> Decimal:

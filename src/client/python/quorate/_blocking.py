@@ -93,6 +93,7 @@ class Client:
     capture = call(AsyncClient.capture)
     void = call(AsyncClient.void)
     refund = call(AsyncClient.refund)
+    win_dispute = call(AsyncClient.win_dispute)
     transaction = call(AsyncClient.transaction)
     transfer_batch = call(AsyncClient.transfer_batch)
     transaction_batch = call(AsyncClient.transaction_batch)

@@ -27,6 +27,8 @@ Level = Literal["leader", "lease", "follower"]
 # A node sends an event at least every five seconds.
 SILENCE_MAX = 12
 PAGE_ROWS_MAX = 1000
+# A read has some fields only if the header `Prefer` asks for them.
+OPTIONAL_FIELDS = "refunds, authors, dates, disputes"
 # httpx passes on some errors of TLS unchanged.
 BROKEN = (httpx.RequestError, ssl.SSLError)
 # The requests that have keys, or whose responses have.
@@ -210,7 +212,7 @@ class Caller:
         target = f"{path}?{parameters}" if parameters else path
         sent = {"accept": "application/json", **self._headers, **headers}
         if is_read and not is_raw:
-            sent["prefer"] = "refunds, authors"
+            sent["prefer"] = f"{OPTIONAL_FIELDS}, {headers['prefer']}" if "prefer" in headers else OPTIONAL_FIELDS
         if isinstance(body, dict):
             body, sent["content-type"] = json.dumps(body).encode(), "application/json"
 
@@ -252,6 +254,8 @@ class Caller:
                 status, data = response.status_code, {} if is_success and is_raw else document(content)
                 self._saw(response.headers.get("quorate-session", ""), data.get("code") == "history_changed")
                 if is_success and (data or is_raw):
+                    if warning := response.headers.get("quorate-warning"):
+                        logging.getLogger("quorate").warning("%s", warning)
                     return Answer(data, response, node, began, content)
                 if status >= 400 and "code" in data and "outcome" in data:
                     failure, may_be_applied = describe(data), data["outcome"] != "not_applied"
@@ -330,9 +334,11 @@ class Caller:
             if not (cursor := page["next_cursor"]):
                 return
 
-    async def events(self, path: str, query: Mapping[str, object], since: str | None) -> AsyncGenerator[tuple[str, str, Json], None]:
+    async def events(
+        self, path: str, query: Mapping[str, object], since: str | None, headers: Mapping[str, str] = {},
+    ) -> AsyncGenerator[tuple[str, str, Json], None]:
         """Yields the id, the name and the data of each event. If a node fails, the next one continues after the last event."""
-        headers = {"accept": "text/event-stream"}
+        headers = {**headers, "accept": "text/event-stream"}
         while True:
             _, response, node, _, _ = await self.call("GET", path, {**query, "since": since}, headers=headers)
             # `since` belongs to this history, even if another call takes the client into that of a restored cluster.

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from datetime import date
 from decimal import Decimal
-from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Iterable, Literal, Mapping, Sequence
+from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable, Iterable, Literal, Mapping, Sequence
 
-from ._amounts import Amount, AmountWriter, Available, Fee, MinorUnits, Split
+from ._amounts import Amount, Available, Fee, MinorUnits, Split, WholeNumbers, amount_text
 from ._call import Caller, Error, Json, Level, Refused, Source, Unknown, keyed, present, segment
-from ._filters import AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list
+from ._filters import (
+    AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list,
+)
 from ._key_transactions import Comparison, KeyTransaction, Operation, comparison_row, operation_row, to_key_transaction
 from ._lock import Lock, locked
+from ._postings import amounts_of, in_minor_units, is_about_amount, posting_row
 from ._records import (
     Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction, NewTransfer, Page, Posting,
     Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
@@ -33,7 +35,8 @@ class AsyncClient:
 
     def __init__(self, caller: Caller) -> None:
         self._caller = caller
-        self._amounts = AmountWriter()
+        self._whole_numbers = WholeNumbers()
+        self._needs_minor_units = False
         # The decimal places of accounts and ledgers. They can differ only in another history of the cluster.
         self._units: dict[tuple[str, str, str], Unit] = {}
 
@@ -116,13 +119,14 @@ class AsyncClient:
         credit_limit: Amount | MinorUnits | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Account:
         """Creates an account, or finds the existing one with the same fields. Its balance may go below zero by `credit_limit`."""
+        self._whole_numbers.check([credit_limit])
         limits = {
             "debits_must_not_exceed_credits": debits_must_not_exceed_credits,
             "credits_must_not_exceed_debits": credits_must_not_exceed_debits,
         }
         body = present({
             "id": id, "ledger": ledger, "limits": {name: value for name, value in limits.items() if value is not False},
-            "credit_limit": self._amounts.write(credit_limit), "code": code, "metadata": dict(metadata),
+            "credit_limit": amount_text(credit_limit), "code": code, "metadata": dict(metadata),
         })
         return self._account((await self._caller.call("POST", "/v1/accounts", body=body, headers=keyed())).data)
 
@@ -156,7 +160,8 @@ class AsyncClient:
         metadata: Mapping[str, str | None] = {}, idempotency_key: str | None = None,
     ) -> Account:
         """Closes or reopens an account, or changes its credit limit or metadata. None removes a pair of the metadata."""
-        body = present({"closed": closed, "credit_limit": self._amounts.write(credit_limit), "metadata": dict(metadata) or None})
+        self._whole_numbers.check([credit_limit])
+        body = present({"closed": closed, "credit_limit": amount_text(credit_limit), "metadata": dict(metadata) or None})
         return self._account((await self._caller.call("PATCH", f"/v1/accounts/{segment(id)}", body=body, headers=keyed(idempotency_key))).data)
 
     async def freeze_account(
@@ -186,36 +191,45 @@ class AsyncClient:
 
     async def capture(
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep: bool = False, fee: Fee | None = None,
-        splits: Sequence[Split] = (), force: bool = False, metadata: Mapping[str, str] = {},
+        splits: Sequence[Split] = (), force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transaction:
         """Moves held money, by default all of it. The rest is released, unless `keep` is set. Each hold gets `fee` and `splits`."""
-        posting = Posting(amount=amount, kind="capture", of=of, keep=keep or None, fee=fee, splits=splits, force=force)
+        posting = Posting(amount=amount, kind="capture", of=of, keep=keep or None, code=code, fee=fee, splits=splits, force=force)
         return await self._step(id, posting, metadata)
 
-    async def void(self, id: str, of: str, *, metadata: Mapping[str, str] = {}) -> Transaction:
+    async def void(self, id: str, of: str, *, code: int | None = None, metadata: Mapping[str, str] = {}) -> Transaction:
         """Releases held money. Returns a transfer per posting of `of`."""
-        return await self._step(id, Posting(kind="void", of=of), metadata)
+        return await self._step(id, Posting(kind="void", of=of, code=code), metadata)
 
     async def refund(
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep_fee: bool = False, force: bool = False,
-        metadata: Mapping[str, str] = {},
+        reversal: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transaction:
-        """Moves money back, by default all that is left, with the same fraction of each split and, unless `keep_fee` is set, of the fee."""
-        return await self._step(id, Posting(amount=amount, kind="refund", of=of, keep_fee=keep_fee, force=force), metadata)
+        """Moves money back, by default all that is left, with the same fraction of each split and, unless `keep_fee` is set, of the fee.
+
+        With `reversal`, `of` is a wrong refund, whose payment becomes refundable again.
+        """
+        posting = Posting(amount=amount, kind="refund", of=of, code=code, keep_fee=keep_fee, force=force, reversal=reversal)
+        return await self._step(id, posting, metadata)
+
+    async def win_dispute(
+        self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
+    ) -> Transaction:
+        """Reverses the chargeback `of` with force, by default all of it. Its payment becomes refundable again, with its fee and splits."""
+        return await self.refund(id, of, amount=amount, force=True, reversal=True, code=code, metadata=metadata)
 
     async def transaction(self, id: str, postings: Sequence[Posting], *, metadata: Mapping[str, str] = {}) -> Transaction:
         """Posts all postings or none."""
-        rows = [self._posting(posting, await self._posting_scale(posting)) for posting in postings]
-        return await self._write("POST", "/v1/transactions", id, {"id": id, "postings": rows, "metadata": dict(metadata)})
+        return await self._post("/v1/transactions", id, list(postings), lambda rows: {"postings": rows, "metadata": dict(metadata)})
 
     async def transfer_batch(self, transfers: Iterable[NewTransfer], *, idempotency_key: str | None = None) -> list[BatchResult]:
         """Posts transfers in order, in one request. The refusal of a row is a result, not an error."""
-        rows = [{"id": new.id, **self._posting(new.posting), "metadata": dict(new.metadata), "linked": new.linked} for new in transfers]
+        rows = [{"id": new.id, **self._batch_row(new.posting), "metadata": dict(new.metadata), "linked": new.linked} for new in transfers]
         return await self._batch("/v1/transfers/batch", {"transfers": rows}, idempotency_key)
 
     async def transaction_batch(self, transactions: Iterable[NewTransaction], *, idempotency_key: str | None = None) -> list[BatchResult]:
         """Posts transactions in order, in one request. The refusal of one of them is a result, not an error."""
-        rows = [{"id": new.id, "postings": list(map(self._posting, new.postings)), "metadata": dict(new.metadata)} for new in transactions]
+        rows = [{"id": new.id, "postings": list(map(self._batch_row, new.postings)), "metadata": dict(new.metadata)} for new in transactions]
         return await self._batch("/v1/transactions/batch", {"transactions": rows}, idempotency_key)
 
     async def change_transfer(self, id: str, *, metadata: Mapping[str, str | None], idempotency_key: str | None = None) -> Transfer:
@@ -272,9 +286,9 @@ class AsyncClient:
             for row in page["data"]:
                 yield await self._transfer(row)
 
-    async def statement(self, account: str, **period: Unpack[Period]) -> AsyncGenerator[StatementLine, None]:
+    async def statement(self, account: str, **period: Unpack[StatementFilter]) -> AsyncGenerator[StatementLine, None]:
         """Lists the opening balance, each transfer and the closing balance."""
-        async for page in self._caller.pages(Source(f"/v1/accounts/{segment(account)}/statement", to_query(period, Period))):
+        async for page in self._caller.pages(Source(f"/v1/accounts/{segment(account)}/statement", to_query(period, StatementFilter))):
             for row in page["data"]:
                 debit, credit = (None if row.get(side) is None else Decimal(row[side]) for side in ("debit", "credit"))
                 yield StatementLine(
@@ -282,9 +296,15 @@ class AsyncClient:
                     row.get("metadata") or {},
                 )
 
-    async def feed(self, *, ledger: str | None = None, author: str | None = None, since: Time | None = None) -> AsyncGenerator[Event, None]:
-        """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes."""
-        async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since)):
+    async def feed(
+        self, *, ledger: str | None = None, author: str | None = None, since: Time | None = None, closes: bool = False,
+    ) -> AsyncGenerator[Event, None]:
+        """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes.
+
+        `closes` adds the events of the kind `close`, which can change the dates of earlier transfers.
+        """
+        headers = {"prefer": "closes"} if closes else {}
+        async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since), headers):
             if kind != "progress":
                 yield Event(id, kind, await self._transfer(data) if data.get("id") and "amount" in data else None, data)
 
@@ -425,35 +445,56 @@ class AsyncClient:
     async def _transaction(self, data: Json, created: bool = False) -> Transaction:
         return Transaction([await self._transfer(row, created) for row in data.get("postings", [data])])
 
-    async def _posting_scale(self, posting: Posting) -> int | None:
-        if all(part is None or part.amount is None for part in (posting, posting.fee, *posting.splits)):
-            return None
-        # A path cannot have the name of a posting, so the node converts the amount.
-        if posting.of is not None and re.search(r"/[A-Za-z]", posting.of):
-            return None
-        # A follower may not know a new account or transfer yet.
-        source = vars(posting) if posting.of is None else await self._read(f"/v1/transfers/{segment(posting.of)}", {"consistency": "leader"})
-        return (await self._unit(source, "leader")).scale
-
-    def _posting(self, posting: Posting, scale: int | None = None) -> Json:
-        """Returns a posting as the API takes it. A batch gives no `scale`, which would cost a read for each row."""
-        row = {**vars(posting), "expires_in": to_duration(posting.expires_in)}
-        if isinstance(posting.amount, Available):
-            row.update(amount="available", max_amount=self._amounts.write(posting.amount.max_amount, scale))
-        else:
-            row["amount"] = self._amounts.write(posting.amount, scale)
-        if posting.fee is not None:
-            row["fee"] = self._amounts.write_part(posting.fee, scale)
-        # Older nodes refuse these fields even if they ask for nothing.
-        splits = [self._amounts.write_part(split, scale) for split in posting.splits]
-        row.update(splits=splits or None, force=posting.force or None, keep_fee=posting.keep_fee or None)
-        return present(row)
-
     async def _step(self, id: str, posting: Posting, metadata: Mapping[str, str]) -> Transaction:
         if posting.fee is not None or posting.splits:
             return await self.transaction(id, [posting], metadata=metadata)
-        row = self._posting(posting, await self._posting_scale(posting))
-        return await self._write("POST", "/v1/transfers", id, {"id": id, **row, "metadata": dict(metadata)})
+        return await self._post("/v1/transfers", id, [posting], lambda rows: {**rows[0], "metadata": dict(metadata)})
+
+    async def _post(self, path: str, id: str, postings: list[Posting], body: Callable[[list[Json]], Json]) -> Transaction:
+        for posting in postings:
+            if posting.of is None and posting.amount is not None:
+                # The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
+                self._whole_numbers.check(amounts_of(posting), await self._certain_scale(posting))
+        posted = await self._send(path, id, postings, body)
+        # Only the result tells in which asset a step has moved money.
+        scale = max((-int(row.amount.as_tuple().exponent) for row in posted if row.kind in ("capture", "refund")), default=0)
+        self._whole_numbers.check([amount for posting in postings if posting.of is not None for amount in amounts_of(posting)], scale)
+        return posted
+
+    async def _send(self, path: str, id: str, postings: list[Posting], body: Callable[[list[Json]], Json]) -> Transaction:
+        """Leaves decimals to the node, unless it refuses them, as 0.1.3 and earlier do."""
+        if not self._needs_minor_units:
+            try:
+                return await self._write("POST", path, id, {"id": id, **body(list(map(posting_row, postings)))})
+            except Refused as refusal:
+                if not is_about_amount(refusal):
+                    raise
+        # If the reason was a surplus decimal place, the conversion raises the `ValueError` that programs expect.
+        rows = []
+        for posting in postings:
+            scale = await self._certain_scale(posting) if amounts_of(posting) else None
+            rows.append(posting_row(posting if scale is None else in_minor_units(posting, scale)))
+        posted = await self._write("POST", path, id, {"id": id, **body(rows)})
+        self._needs_minor_units = True
+        return posted
+
+    async def _certain_scale(self, posting: Posting) -> int | None:
+        """Returns None if the scale depends on the posting that the node chooses for `of`."""
+        rows = [vars(posting)] if posting.of is None else await self._candidates(posting.of)
+        # A follower may not know a new account yet.
+        scales = {(await self._unit(row, "leader")).scale for row in rows}
+        return scales.pop() if len(scales) == 1 else None
+
+    async def _candidates(self, of: str) -> list[Json]:
+        """Reads all transfers that `of` can stand for. Returns none for a form that is not valid in a path, such as a name."""
+        query = {"consistency": "leader"}
+        try:
+            whole = None if "/" in of else await self._find(f"/v1/transactions/{segment(of)}", "transfer_not_found", query)
+            return whole["postings"] if whole else [await self._read(f"/v1/transfers/{segment(of)}", query)]
+        except Refused as refusal:
+            if refusal.problem.get("status") != 400:
+                raise
+            return []
 
     async def _write(self, method: str, path: str, id: str, body: Json, headers: Mapping[str, str] = {}) -> Transaction:
         data = (await self._caller.call(method, path, body=body, headers=headers)).data
@@ -462,6 +503,10 @@ class AsyncClient:
         except (Error, KeyError) as error:
             # The error of a read would tell the caller that nothing was written.
             raise Unknown(f"a node has accepted {id}, but its answer cannot be read: {error}", headers.get("idempotency-key")) from error
+
+    def _batch_row(self, posting: Posting) -> Json:
+        self._whole_numbers.check(amounts_of(posting))
+        return posting_row(posting)
 
     async def _batch(self, path: str, body: Json, idempotency_key: str | None) -> list[BatchResult]:
         # Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.

@@ -10,7 +10,7 @@ from ._times import Time, Zone, to_time
 
 
 class Moment(TypedDict, total=False):
-    """Right before `at`, or after the log entry `at_index`. With `by="date"`, a payment counts on the day of its metadata `date`."""
+    """Right before `at`, or after the log entry `at_index`. With `by="date"`, a transfer counts on its `date`."""
 
     at: Time | None
     at_index: str | None
@@ -28,11 +28,16 @@ class Period(TypedDict, total=False):
     time_zone: Zone | None
 
 
-class TurnoverFilter(Period, total=False):
-    """The transfers that count. With `by="date"`, a payment counts on the day of its metadata `date`."""
+class StatementFilter(Period, total=False):
+    """With `by="date"`, the period consists of days, and a transfer counts on its `date`."""
+
+    by: Literal["date"] | None
+
+
+class TurnoverFilter(StatementFilter, total=False):
+    """The transfers that count."""
 
     code: int | None
-    by: Literal["date"] | None
 
 
 class AccountFilter(Moment, total=False):
@@ -59,6 +64,8 @@ class TransactionFilter(TurnoverFilter, total=False):
     #: The name of the token that has posted it.
     author: str | None
     forced: Literal[True] | None
+    #: Selects chargebacks.
+    dispute: Literal["open", "won", "any"] | None
     newest_first: bool
     #: Shows the list after this recent log entry, such as the `index` of an account.
     at_index: str | None

@@ -27,6 +27,7 @@ class Posting:
     of: str | None = None
     keep: bool | None = None
     expires_in: Duration | None = None
+    #: Without a code, a capture, void or refund has that of its earlier transfer, part by part.
     code: int | None = None
     fee: Fee | None = None
     splits: Sequence[Split] = ()
@@ -36,6 +37,10 @@ class Posting:
     force: bool = False
     #: A refund leaves the fee where it is.
     keep_fee: bool = False
+    #: A refund takes back the refund `of`, whose payment becomes refundable again.
+    reversal: bool = False
+    #: A transaction skips this posting if its amount is `Available` and nothing is available.
+    optional: bool = False
 
 
 @dataclass(frozen=True)
@@ -207,6 +212,12 @@ class Transfer:
     #: The `id` of the transfer that `of` refers to.
     of_id: str | None = field(default=None, compare=False)
     forced: bool = field(default=False, compare=False)
+    #: The day on which reports count it, such as "2026-01-31". The answer to a write lacks it.
+    date: str | None = field(default=None, compare=False)
+    #: True for a refund that has taken back another one, and has made its payment refundable again.
+    reversal: bool = field(default=False, compare=False)
+    #: Set in a read of a chargeback.
+    dispute: Literal["open", "won"] | None = field(default=None, compare=False)
 
 
 class Transaction(list[Transfer]):
@@ -245,7 +256,7 @@ class StatementLine:
     debit: Decimal | None
     credit: Decimal | None
     balance: Decimal
-    #: The day in the metadata `date`, if there is one.
+    #: The date of the transfer. In a statement by date, the opening and the closing have the two ends of the period.
     date: str | None = field(default=None, compare=False)
     metadata: dict[str, str] = field(default_factory=dict, compare=False)
 
@@ -396,8 +407,9 @@ def to_transfer(row: Json, unit: Unit, created: bool) -> Transfer:
         row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"], to_decimal(row["amount"], scale),
         remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, refundable, row.get("expires_at"),
         row.get("author"), row.get("ledger"), unit.asset, row.get("refusal"), row.get("name"), row.get("role"), row.get("part_of"),
+        forced=row.get("forced", False), date=row.get("date"), reversal=row.get("reversal", False), dispute=row.get("dispute"),
         # Older nodes send no `of_id`.
-        of_id=row["of"].removesuffix("/1") if row.get("of") else None, forced=row.get("forced", False),
+        of_id=row.get("of_id", row["of"].removesuffix("/1")) if row.get("of") else None,
     )
 
 

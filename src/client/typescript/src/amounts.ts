@@ -1,7 +1,5 @@
 // Amounts, fees and splits. Conversions use digits only, because numbers are not exact.
 
-import { only } from "./call.js";
-
 /** An amount in the asset, such as "12.50". Numbers are refused, because they are not exact. */
 export type Amount = string;
 
@@ -43,46 +41,46 @@ export function available(maxAmount?: Amount | MinorUnits): Available {
   return new Available(maxAmount);
 }
 
-/** Writes the amounts of one client for the API. It warns only once, so that a busy program does not flood its log. */
-export class AmountWriter {
+/** Checks the form of an amount, and returns its digits before and after the point. */
+function digitsOf(amount: Amount): { whole: string; fraction: string } {
+  const parts = typeof amount === "string" && /^(\d+)(?:\.(\d+))?$/.exec(amount);
+  if (!parts) {
+    throw new TypeError(`an amount must be a string such as "12.50" or minorUnits(1250), without a sign, not the ${typeof amount} ${amount}`);
+  }
+  return { whole: parts[1]!, fraction: parts[2] ?? "" };
+}
+
+/** Writes an amount for the API, which reads a number without a point as minor units. */
+export function amountText(amount: Amount | MinorUnits | undefined): string | undefined {
+  if (amount === undefined) return undefined;
+  if (amount instanceof MinorUnits) return amount.count.toString();
+  const { whole, fraction } = digitsOf(amount);
+  return `${whole}.${fraction || "0"}`;
+}
+
+/** Converts an amount for a node that has refused it as a decimal. */
+export function toMinorUnits(amount: Amount | MinorUnits | undefined, scale: number): MinorUnits | undefined {
+  if (amount === undefined || amount instanceof MinorUnits) return amount;
+  const { whole, fraction } = digitsOf(amount);
+  if (/[1-9]/.test(fraction.slice(scale))) throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
+  return new MinorUnits(BigInt(whole + fraction.slice(0, scale).padEnd(scale, "0")));
+}
+
+/** Warns of an amount such as "12", which could mean minor units. It warns only once, so that a busy program does not flood its log. */
+export class WholeNumbers {
   #hasWarned = false;
 
-  /** Returns minor units, which nodes of every version read. Without `scale`, the node converts and checks a decimal. */
-  write(amount: Amount | MinorUnits | undefined, scale?: number): string | undefined {
-    if (amount === undefined) return undefined;
-    if (amount instanceof MinorUnits) return amount.count.toString();
-    const [whole, fraction] = this.#digits(amount, scale);
-    if (scale === undefined) return `${whole}.${fraction}`;
-    return BigInt(whole + fraction.slice(0, scale).padEnd(scale, "0")).toString();
-  }
-
-  /** A decimal stays one: `scale` is that of the first hold of a cart, and the holds that are left can have another. */
-  writePart({ account, amount, share, remainder, name, code, ...rest }: Fee & Split, scale?: number): Fee & Split {
-    only(rest);
-    const written = typeof amount === "string" ? this.#digits(amount, scale).join(".") : this.write(amount);
-    return { account, amount: written, share, remainder, name, code };
-  }
-
-  /** Checks an amount, and returns its digits before and after the point. */
-  #digits(amount: Amount, scale?: number): [string, string] {
-    const parts = typeof amount === "string" && /^(\d+)(?:\.(\d+))?$/.exec(amount);
-    if (!parts) {
-      throw new TypeError(`an amount must be a string such as "12.50" or minorUnits(1250), without a sign, not the ${typeof amount} ${amount}`);
-    }
-    const [whole, fraction] = [parts[1]!, parts[2] ?? ""];
-    if (!fraction && scale !== 0 && /[1-9]/.test(whole)) this.#warn(whole, scale);
-    if (scale !== undefined && /[1-9]/.test(fraction.slice(scale))) {
-      throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
-    }
-    return [whole, fraction || "0"];
-  }
-
-  #warn(whole: string, scale = 1): void {
-    if (this.#hasWarned) return;
+  check(amounts: (Amount | MinorUnits | undefined)[], scale?: number): void {
+    const whole = amounts.find((amount) => typeof amount === "string" && /^0*[1-9]\d*$/.test(amount));
+    if (whole === undefined || scale === 0 || this.#hasWarned) return;
     this.#hasWarned = true;
-    const read = `${whole}.${"0".repeat(scale)}`;
+    const read = `${whole}.${"0".repeat(scale ?? 1)}`;
     console.warn(`the amount ${whole} was read as ${read} in the asset, not as minor units: write "${read}" or quorate.minorUnits(${whole})`);
   }
+}
+
+export function placesOf(amount: Amount): number {
+  return amount.split(".")[1]?.length ?? 0;
 }
 
 export function toDecimal(minor: string, scale: number): Amount {

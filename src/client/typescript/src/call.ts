@@ -95,6 +95,8 @@ interface Ask {
 /** A node sends an event at least every five seconds. */
 const SILENCE_MAX = 12_000;
 const PAGE_ROWS_MAX = 1000;
+/** A read has some fields only if the header `Prefer` asks for them. */
+const OPTIONAL_FIELDS = "refunds, authors, dates, disputes";
 /** The requests that have keys, or whose responses have. */
 const WITH_KEYS = /^(\w+ \/v1\/kv(\/|$|-txn|-watch|-history)|GET \/v1\/leases\/)/;
 const SESSION = /^(v1\.[0-9a-f]{8}\.\d+)\.(\d+)$/;
@@ -288,7 +290,7 @@ export class Caller {
     const parameters = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString();
     const target = parameters ? `${path}?${parameters}` : path;
     const sent: Record<string, string> = { accept: "application/json", ...this.#headers, ...headers };
-    if (isRead && !isRaw) sent.prefer = "refunds, authors";
+    if (isRead && !isRaw) sent.prefer = headers.prefer ? `${OPTIONAL_FIELDS}, ${headers.prefer}` : OPTIONAL_FIELDS;
     const isJson = body !== undefined && !(body instanceof Uint8Array);
     const bytes = isJson ? new TextEncoder().encode(JSON.stringify(body)) : body;
     if (isJson) sent["content-type"] = "application/json";
@@ -318,7 +320,11 @@ export class Caller {
         data = isStream || (isSuccess && isRaw) ? {} : document(content);
         this.#saw(reply.header("quorate-session"), data?.code === "history_changed");
         if (!isStream) limit.clear();
-        if (isSuccess && data) return { data, content, reply, node, limit, began };
+        if (isSuccess && data) {
+          const warning = reply.header("quorate-warning");
+          if (warning) console.warn(warning);
+          return { data, content, reply, node, limit, began };
+        }
       } catch (error) {
         limit.clear();
         signal?.throwIfAborted();
@@ -403,8 +409,14 @@ export class Caller {
   }
 
   /** Yields each event. If a node fails, the next one continues after the last event. */
-  async *events(path: string, query: Query, since?: string, signal?: AbortSignal): AsyncGenerator<{ id: string; kind: string; data: Json }, void> {
-    const headers: Record<string, string> = { accept: "text/event-stream" };
+  async *events(
+    path: string,
+    query: Query,
+    since?: string,
+    signal?: AbortSignal,
+    ownHeaders: Record<string, string> = {},
+  ): AsyncGenerator<{ id: string; kind: string; data: Json }, void> {
+    const headers: Record<string, string> = { ...ownHeaders, accept: "text/event-stream" };
     for (;;) {
       const ask = { query: { ...query, since }, headers, signal };
       const { reply, node, limit } = await this.#attempts("GET", path, ask);

@@ -1,11 +1,12 @@
 // The requests of the client.
 
-import { type Amount, AmountWriter, Available, type MinorUnits } from "./amounts.js";
+import { type Amount, type Available, type MinorUnits, WholeNumbers, amountText, placesOf } from "./amounts.js";
 import { type Caller, type Json, type Level, type Query, Refused, Unknown, keyed, only, segment, sleep } from "./call.js";
-import type { AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
+import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 import { accountQuery, momentQuery, periodQuery, transactionList, transferList, turnoverQuery } from "./filters.js";
 import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
 import { type Lock, locked } from "./lock.js";
+import { amountsOf, inMinorUnits, isAboutAmount, postingRow } from "./postings.js";
 import type {
   Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting, NewTransaction,
   NewTransfer, Page, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
@@ -21,7 +22,7 @@ const CLOSE_PAUSE = 100;
 
 type Described = { metadata?: Metadata };
 /** Without `amount`, a step takes all that is left. */
-type Step = Described & { amount?: Amount | MinorUnits };
+type Step = Described & Pick<NewPosting, "code"> & { amount?: Amount | MinorUnits };
 /** `signal` ends the iteration with its reason. */
 type Following<Start = string> = { since?: Start; signal?: AbortSignal };
 type Keyed = { idempotencyKey?: string };
@@ -45,7 +46,8 @@ function keyHeader({ idempotencyKey, ...rest }: Keyed): Record<string, string> {
 /** A client; see `connect`. A call throws `Refused`, `Unavailable` or `Unknown` if it fails. */
 export class Client {
   readonly #caller: Caller;
-  readonly #amounts = new AmountWriter();
+  readonly #wholeNumbers = new WholeNumbers();
+  #needsMinorUnits = false;
   /** The units of accounts and ledgers. They can differ only in another history of the cluster. */
   readonly #units = new Map<string, Unit>();
 
@@ -142,8 +144,9 @@ export class Client {
   ): Promise<Account> {
     const { debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit, code, metadata, ...rest } = options;
     only(rest);
+    this.#wholeNumbers.check([creditLimit]);
     const limits = { debits_must_not_exceed_credits: debitsMustNotExceedCredits, credits_must_not_exceed_debits: creditsMustNotExceedDebits };
-    const body = { id, ledger, limits, credit_limit: this.#amounts.write(creditLimit), code, metadata };
+    const body = { id, ledger, limits, credit_limit: amountText(creditLimit), code, metadata };
     return this.#account(await this.#caller.call("POST", "/v1/accounts", { body, headers: keyed() }));
   }
 
@@ -172,7 +175,8 @@ export class Client {
   /** Closes or reopens an account, or changes its credit limit or metadata. */
   async changeAccount(id: string, change: Partial<MetadataChange> & { closed?: boolean; creditLimit?: Amount | MinorUnits }): Promise<Account> {
     const { closed, creditLimit, metadata, ...key } = change;
-    const body = { closed, credit_limit: this.#amounts.write(creditLimit), metadata };
+    this.#wholeNumbers.check([creditLimit]);
+    const body = { closed, credit_limit: amountText(creditLimit), metadata };
     return this.#account(await this.#caller.call("PATCH", `/v1/accounts/${segment(id)}`, { body, headers: keyHeader(key) }));
   }
 
@@ -214,28 +218,34 @@ export class Client {
   }
 
   /** Releases held money. Returns a transfer per posting of `of`. */
-  void(id: string, of: string, options: Described = {}): Promise<Transaction> {
+  void(id: string, of: string, options: Omit<Step, "amount"> = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "void", of });
   }
 
-  /** Moves money back, by default all that is left, with the same fraction of each split and, unless `keepFee` is set, of the fee. */
-  refund(id: string, of: string, options: Step & Pick<NewPosting, "keepFee" | "force"> = {}): Promise<Transaction> {
+  /**
+   * Moves money back, by default all that is left, with the same fraction of each split and, unless `keepFee` is set, of the fee.
+   * With `reversal`, `of` is a wrong refund, whose payment becomes refundable again.
+   */
+  refund(id: string, of: string, options: Step & Pick<NewPosting, "keepFee" | "force" | "reversal"> = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "refund", of });
+  }
+
+  /** Reverses the chargeback `of` with force, by default all of it. Its payment becomes refundable again, with its fee and splits. */
+  winDispute(id: string, of: string, options: Step = {}): Promise<Transaction> {
+    return this.#step(id, options, { kind: "refund", of, force: true, reversal: true });
   }
 
   /** Posts all postings or none. */
   async transaction(id: string, postings: readonly NewPosting[], { metadata, ...rest }: Described = {}): Promise<Transaction> {
     only(rest);
-    const rows = [];
-    for (const posting of postings) rows.push(this.#posting(posting, await this.#postingScale(posting)));
-    return this.#write("POST", "/v1/transactions", id, { id, postings: rows, metadata });
+    return this.#post("/v1/transactions", id, [...postings], (rows) => ({ postings: rows, metadata }));
   }
 
   /** Posts transfers in order, in one request. The refusal of a row is a result, not an error. */
   async transferBatch(transfers: Iterable<NewTransfer>, key: Keyed = {}): Promise<BatchResult[]> {
     const rows = Array.from(transfers, ({ id, posting, metadata, linked, ...rest }) => {
       only(rest);
-      return { id, ...this.#posting(posting), metadata, linked };
+      return { id, ...this.#batchRow(posting), metadata, linked };
     });
     return this.#batch("/v1/transfers/batch", { transfers: rows }, key);
   }
@@ -244,7 +254,7 @@ export class Client {
   async transactionBatch(transactions: Iterable<NewTransaction>, key: Keyed = {}): Promise<BatchResult[]> {
     const rows = Array.from(transactions, ({ id, postings, metadata, ...rest }) => {
       only(rest);
-      return { id, postings: postings.map((posting) => this.#posting(posting)), metadata };
+      return { id, postings: postings.map((posting) => this.#batchRow(posting)), metadata };
     });
     return this.#batch("/v1/transactions/batch", { transactions: rows }, key);
   }
@@ -310,18 +320,22 @@ export class Client {
   }
 
   /** Lists the opening balance, each transfer and the closing balance. */
-  async *statement(account: string, period: Period = {}): AsyncGenerator<StatementLine, void> {
+  async *statement(account: string, period: StatementFilter = {}): AsyncGenerator<StatementLine, void> {
     const rows = this.#caller.rows({ path: `/v1/accounts/${segment(account)}/statement`, query: periodQuery(period) });
     for await (const { type, id, time, other_account, debit, credit, balance, date, metadata } of rows) {
       yield { type, id, time, otherAccount: other_account, debit, credit, balance, date: date ?? null, metadata: metadata ?? {} };
     }
   }
 
-  /** Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes. */
-  async *feed(options: Following<Time> & { ledger?: string; author?: string } = {}): AsyncGenerator<Event, void> {
-    const { ledger, author, since, signal, ...rest } = options;
+  /**
+   * Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes.
+   * `closes` adds the events of the kind `close`, which can change the dates of earlier transfers.
+   */
+  async *feed(options: Following<Time> & { ledger?: string; author?: string; closes?: boolean } = {}): AsyncGenerator<Event, void> {
+    const { ledger, author, since, closes, signal, ...rest } = options;
     only(rest);
-    for await (const { id, kind, data } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal)) {
+    const headers = closes ? { prefer: "closes" } : undefined;
+    for await (const { id, kind, data } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal, headers)) {
       if (kind !== "progress") yield { id, kind, transfer: data.id && data.amount ? await this.#transfer(data) : null, data };
     }
   }
@@ -494,36 +508,68 @@ export class Client {
     return Object.defineProperties(await this.#transfers(data.postings ?? [data], created), { id: { value: data.id }, created: { value: created } });
   }
 
-  async #postingScale({ debitAccount, creditAccount, amount, of, fee, splits = [] }: NewPosting): Promise<number | undefined> {
-    if (amount === undefined && [fee, ...splits].every((part) => part?.amount === undefined)) return undefined;
-    // A path cannot have the name of a posting, so the node converts the amount.
-    if (of !== undefined && /\/[A-Za-z]/.test(of)) return undefined;
-    // A follower may not know a new account or transfer yet.
-    if (of === undefined) return (await this.#unit({ debit_account: debitAccount, credit_account: creditAccount }, "leader")).scale;
-    return (await this.#unit(await this.#read(`/v1/transfers/${segment(of)}`, { consistency: "leader" }), "leader")).scale;
-  }
-
-  /** Returns a posting as the API takes it. A batch gives no `scale`, which would cost a read for each row. */
-  #posting(posting: NewPosting, scale?: number): Json {
-    const { debitAccount, creditAccount, amount, kind, of, keep, expiresIn, code, fee, splits, name, force, keepFee, ...rest } = posting;
-    only(rest);
-    const row: Json = { debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code, name };
-    if (fee !== undefined) row.fee = this.#amounts.writePart(fee, scale);
-    // Older nodes refuse these fields even if they ask for nothing.
-    if (splits !== undefined && splits.length !== 0) row.splits = splits.map((split) => this.#amounts.writePart(split, scale));
-    if (force) row.force = force;
-    if (keepFee) row.keep_fee = keepFee;
-    if (amount instanceof Available) return { ...row, amount: "available", max_amount: this.#amounts.write(amount.maxAmount, scale) };
-    return { ...row, amount: this.#amounts.write(amount, scale) };
-  }
-
   async #step(id: string, options: Described, fields: NewPosting): Promise<Transaction> {
     // An amount in the place of the options would otherwise be ignored, and all the money would move.
     if (typeof options !== "object") throw new TypeError(`the options must be an object, not the ${typeof options} ${options}`);
     const { metadata, ...rest } = options;
     const posting = { ...rest, ...fields };
     if (posting.fee !== undefined || posting.splits?.length) return this.transaction(id, [posting], { metadata });
-    return this.#write("POST", "/v1/transfers", id, { id, ...this.#posting(posting, await this.#postingScale(posting)), metadata });
+    return this.#post("/v1/transfers", id, [posting], ([row]) => ({ ...row, metadata }));
+  }
+
+  async #post(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
+    for (const posting of postings) {
+      if (posting.of === undefined && posting.amount !== undefined) {
+        // The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
+        this.#wholeNumbers.check(amountsOf(posting), await this.#certainScale(posting));
+      }
+    }
+    const posted = await this.#send(path, id, postings, body);
+    // Only the result tells in which asset a step has moved money.
+    const scales = posted.filter(({ kind }) => kind === "capture" || kind === "refund").map(({ amount }) => placesOf(amount));
+    this.#wholeNumbers.check(postings.filter(({ of }) => of !== undefined).flatMap(amountsOf), Math.max(0, ...scales));
+    return posted;
+  }
+
+  /** Leaves decimals to the node, unless it refuses them, as 0.1.3 and earlier do. */
+  async #send(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
+    if (!this.#needsMinorUnits) {
+      try {
+        return await this.#write("POST", path, id, { id, ...body(postings.map(postingRow)) });
+      } catch (error) {
+        if (!isAboutAmount(error)) throw error;
+      }
+    }
+    // If the reason was a surplus decimal place, the conversion throws the `TypeError` that programs expect.
+    const rows = [];
+    for (const posting of postings) {
+      const scale = amountsOf(posting).length > 0 ? await this.#certainScale(posting) : undefined;
+      rows.push(postingRow(scale === undefined ? posting : inMinorUnits(posting, scale)));
+    }
+    const posted = await this.#write("POST", path, id, { id, ...body(rows) });
+    this.#needsMinorUnits = true;
+    return posted;
+  }
+
+  /** Returns undefined if the scale depends on the posting that the node chooses for `of`. */
+  async #certainScale({ debitAccount, creditAccount, of }: NewPosting): Promise<number | undefined> {
+    const rows = of === undefined ? [{ debit_account: debitAccount, credit_account: creditAccount }] : await this.#candidates(of);
+    const scales = new Set<number>();
+    // A follower may not know a new account yet.
+    for (const row of rows) scales.add((await this.#unit(row, "leader")).scale);
+    return scales.size === 1 ? [...scales][0] : undefined;
+  }
+
+  /** Reads all transfers that `of` can stand for. Returns none for a form that is not valid in a path, such as a name. */
+  async #candidates(of: string): Promise<Json[]> {
+    const query = { consistency: "leader" };
+    try {
+      const whole = of.includes("/") ? null : await this.#find(`/v1/transactions/${segment(of)}`, "transfer_not_found", query);
+      return whole?.postings ?? [await this.#read(`/v1/transfers/${segment(of)}`, query)];
+    } catch (error) {
+      if (error instanceof Refused && error.problem.status === 400) return [];
+      throw error;
+    }
   }
 
   async #write(method: string, path: string, id: string, body: Json, headers: Record<string, string> = {}): Promise<Transaction> {
@@ -534,6 +580,11 @@ export class Client {
       // The error of a read would tell the caller that nothing was written.
       throw new Unknown(`a node has accepted ${id}, but its answer cannot be read: ${(error as Error).message}`, headers["idempotency-key"]);
     }
+  }
+
+  #batchRow(posting: NewPosting): Json {
+    this.#wholeNumbers.check(amountsOf(posting));
+    return postingRow(posting);
   }
 
   async #batch(path: string, body: Json, key: Keyed): Promise<BatchResult[]> {

@@ -4,7 +4,7 @@ import { type Query, type Source, only, segment } from "./call.js";
 import type { Metadata, Transfer } from "./records.js";
 import { type Time, toTime } from "./times.js";
 
-/** Right before `at`, or after the log entry `atIndex`. With `by`, a payment counts on the day of its metadata `date`. */
+/** Right before `at`, or after the log entry `atIndex`. With `by`, a transfer counts on its `date`. */
 export interface Moment {
   at?: Time;
   atIndex?: string;
@@ -23,10 +23,14 @@ export interface Period {
   timeZone?: string;
 }
 
-/** The transfers that count. With `by`, a payment counts on the day of its metadata `date`. */
-export interface TurnoverFilter extends Period {
-  code?: number;
+/** With `by`, the period consists of days, and a transfer counts on its `date`. */
+export interface StatementFilter extends Period {
   by?: "date";
+}
+
+/** The transfers that count. */
+export interface TurnoverFilter extends StatementFilter {
+  code?: number;
 }
 
 /** The conditions that each listed account meets. */
@@ -53,6 +57,8 @@ export interface TransactionFilter extends TurnoverFilter {
   /** The name of the token that has posted it. */
   author?: string;
   forced?: true;
+  /** Selects chargebacks. */
+  dispute?: "open" | "won" | "any";
   newestFirst?: boolean;
   /** Shows the list after this recent log entry, such as the `index` of an account. */
   atIndex?: string;
@@ -69,14 +75,14 @@ export function momentQuery({ at, atIndex, by, timeZone, ...rest }: Moment): Que
   return { at: toTime(at, { by, timeZone }), at_index: atIndex, by, time_zone: timeZone };
 }
 
-export function periodQuery({ from, to, since, until, timeZone, ...rest }: Period, by?: "date"): Query {
+export function periodQuery({ from, to, since, until, by, timeZone, ...rest }: StatementFilter): Query {
   only(rest);
   if ((from && since) || (to && until)) throw new TypeError("give either from and to, or since and until");
   return { from: toTime(from ?? since, { by, timeZone }), to: toTime(to ?? until, { by, timeZone }), by, time_zone: timeZone };
 }
 
-export function turnoverQuery({ code, by, ...period }: TurnoverFilter): Query {
-  return { code, ...periodQuery(period, by) };
+export function turnoverQuery({ code, ...period }: TurnoverFilter): Query {
+  return { code, ...periodQuery(period) };
 }
 
 function metadataQuery(metadata: Metadata): Query {
@@ -89,9 +95,9 @@ export function accountQuery({ ledger, prefix, ids, status, code, metadata = {},
 }
 
 function postingQuery(filter: TransactionFilter): Query {
-  const { account, ledger, prefix, metadata = {}, kind, status, side, author, forced, newestFirst, atIndex, ...rest } = filter;
+  const { account, ledger, prefix, metadata = {}, kind, status, side, author, forced, dispute, newestFirst, atIndex, ...rest } = filter;
   const sort = newestFirst ? "-created_at" : undefined;
-  const query = { account, ledger, prefix, kind, status, side, author, forced, sort, at_index: atIndex };
+  const query = { account, ledger, prefix, kind, status, side, author, forced, dispute, sort, at_index: atIndex };
   return { ...query, ...metadataQuery(metadata), ...turnoverQuery(rest) };
 }
 

@@ -7,7 +7,7 @@ export { type Amount, type Available, type Fee, type MinorUnits, type Split, ava
 export { type Level, type Options, QuorateError, Refused, Unavailable, Unknown } from "./call.js";
 export type { Client } from "./client.js";
 export { escapeKey, unescapeKey } from "./escaped.js";
-export type { AccountFilter, Moment, Period, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
+export type { AccountFilter, Moment, Period, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 export type { Comparison, KeyTransaction, Operation, OperationResult } from "./key-transactions.js";
 export { type Lock, LockLost } from "./lock.js";
 export type {

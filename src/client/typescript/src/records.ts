@@ -1,6 +1,6 @@
 // The values that the client takes and returns. Times are strings in the format of RFC 3339.
 
-import { type Amount, type Available, type Fee, type MinorUnits, type Split, toDecimal, toOptionalDecimal } from "./amounts.js";
+import { type Amount, type Available, type Fee, type MinorUnits, type Split, placesOf, toDecimal, toOptionalDecimal } from "./amounts.js";
 import type { Json } from "./call.js";
 import { type Duration, parseSeconds } from "./times.js";
 
@@ -16,6 +16,7 @@ export interface NewPosting {
   of?: string;
   keep?: boolean;
   expiresIn?: Duration;
+  /** Without a code, a capture, void or refund has that of its earlier transfer, part by part. */
   code?: number;
   fee?: Fee;
   splits?: readonly Split[];
@@ -25,6 +26,10 @@ export interface NewPosting {
   force?: boolean;
   /** A refund leaves the fee where it is. */
   keepFee?: boolean;
+  /** A refund takes back the refund `of`, whose payment becomes refundable again. */
+  reversal?: boolean;
+  /** A transaction skips this posting if its amount is `available` and nothing is available. */
+  optional?: boolean;
 }
 
 /** A posting whose amount is a decimal, and whose duration is in seconds. */
@@ -36,7 +41,7 @@ export interface Posting extends NewPosting {
 /** A row of a batch. With `linked`, it is posted together with the next row or not at all. */
 export interface NewTransfer {
   id: string;
-  posting: Omit<NewPosting, "fee" | "splits" | "name">;
+  posting: Omit<NewPosting, "fee" | "splits" | "name" | "optional">;
   metadata?: Metadata;
   linked?: boolean;
 }
@@ -177,6 +182,12 @@ export interface Transfer {
   /** The `id` of the transfer that `of` refers to. */
   ofId?: string | null;
   forced?: boolean;
+  /** The day on which reports count it, such as "2026-01-31". The answer to a write lacks it. */
+  date?: string | null;
+  /** True for a refund that has taken back another one, and has made its payment refundable again. */
+  reversal?: boolean;
+  /** Set in a read of a chargeback. */
+  dispute?: "open" | "won" | null;
 }
 
 /** An array of postings, with `id` and `created` as a single transfer has them. */
@@ -202,7 +213,7 @@ export interface StatementLine {
   debit: Amount | null;
   credit: Amount | null;
   balance: Amount;
-  /** The day in the metadata `date`, if there is one. */
+  /** The date of the transfer. In a statement by date, the opening and the closing have the two ends of the period. */
   date?: string | null;
   metadata?: Metadata;
 }
@@ -295,7 +306,7 @@ export function toClose({ ledger, before, time_zone, complete }: Json): LedgerCl
 }
 
 function scaleOf(account: Json): number {
-  return account.balance.display.split(".")[1]?.length ?? 0;
+  return placesOf(account.balance.display);
 }
 
 export function toAccount(row: Json): Account {
@@ -355,8 +366,11 @@ export function toTransfer(row: Json, { asset, scale }: Unit, created: boolean):
     role: row.role ?? null,
     partOf: row.part_of ?? null,
     // Older nodes send no `of_id`.
-    ofId: row.of?.replace(/\/1$/, "") ?? null,
+    ofId: row.of_id ?? row.of?.replace(/\/1$/, "") ?? null,
     forced: row.forced ?? false,
+    date: row.date ?? null,
+    reversal: row.reversal ?? false,
+    dispute: row.dispute ?? null,
   };
 }
 
