@@ -265,8 +265,9 @@ class ClosedMonth(unittest.TestCase):
         self.assertEqual(cents(found["turnover sheet"][0]["debits"]), sum(row.cents for row in listed))
         debits = sum(cents(row["debits"]) for row in found["trial balance sheet"])
         self.assertEqual(cents(found["sums sheet"][0]["debits"]), debits)
-        for report in ("sums", "trial balance"):
-            self.assertEqual((int(found[report]["debits_posted"]), found[report]["final"]), (debits, True))
+        sums, trial = found["sums"], found["trial balance"]
+        self.assertEqual([int(sums["debits_posted"]), int(trial["summed"]["debits_posted"])], [debits, debits])
+        self.assertEqual([report["final"] for report in (turnover, sums, trial)], [True] * 3)
         closing = {row["account"]: cents(row["balance"]) for row in found["trial balance sheet"]}
         for account in ACCOUNTS:
             balance = found["opening"][account]
