@@ -3,6 +3,7 @@
 
 use std::str::FromStr;
 
+use quorate_client::Amount;
 use quorate_machine::decimal;
 
 use super::output::{Failure, Result, note};
@@ -32,30 +33,31 @@ impl FromStr for Number {
 }
 
 impl Number {
-    /// Returns the amount in minor units, which nodes of every release accept. Only a decimal
-    /// number awaits `unit`.
-    pub async fn minor(&self, unit: impl Future<Output = Result<Unit>>) -> Result<u128> {
-        match self {
-            Number::Whole(minor) => Ok(*minor),
-            Number::Decimal(text) => unit.await?.minor(text).map_err(Failure::usage),
-        }
+    /// Returns true if the point may separate thousands, as in `12.500`. The node drops trailing
+    /// zeros, and so would accept such a number in a ledger with fewer places.
+    pub fn is_ambiguous(&self) -> bool {
+        matches!(self, Number::Decimal(text) if decimal::places(text) == 3 && text.ends_with('0') && !text.starts_with('0'))
     }
 
     /// Returns the amount for a request that the node converts.
-    pub fn to_amount(&self) -> Result<quorate_client::Amount> {
-        Ok(match self {
-            Number::Whole(minor) => quorate_client::Amount::minor_units(*minor),
-            // The node drops trailing zeros, and so would accept a point that separates thousands.
+    pub fn to_amount(&self) -> Result<Amount> {
+        self.to_amount_in(None)
+    }
+
+    /// Does the same, but accepts an ambiguous number if `unit` has all its places.
+    pub fn to_amount_in(&self, unit: Option<&Unit>) -> Result<Amount> {
+        match self {
+            Number::Whole(minor) => Ok(Amount::minor_units(*minor)),
             Number::Decimal(text)
-                if decimal::places(text) == 3 && text.ends_with('0') && !text.starts_with('0') =>
+                if self.is_ambiguous() && unit.is_none_or(|unit| unit.scale < 3) =>
             {
                 let (small, large) = (&text[..text.len() - 1], text.replace('.', ""));
-                return Err(Failure::usage(format!(
+                Err(Failure::usage(format!(
                     "{text} is ambiguous: write {small} or {large}.0"
-                )));
+                )))
             }
-            Number::Decimal(text) => text.parse()?,
-        })
+            Number::Decimal(text) => Ok(text.parse()?),
+        }
     }
 
     /// Returns true if the user may have meant another amount in `unit`, which can be unknown.

@@ -88,9 +88,14 @@ pub fn checked_reference(text: &str) -> Result<String, String> {
 }
 
 /// Returns the transaction and the name in a reference such as `paid/books`.
-pub fn named_posting(reference: &str) -> Option<(&str, &str)> {
+fn named_posting(reference: &str) -> Option<(&str, &str)> {
     let (transaction, name) = id::split_name(reference);
     id::is_valid(transaction).then_some((transaction, name?))
+}
+
+/// Returns the id of the transaction in a reference such as `paid/books`, `paid/2` or `paid`.
+pub fn transaction_of(reference: &str) -> &str {
+    reference.split_once('/').map_or(reference, |(id, _)| id)
 }
 
 /// Parses a duration above zero.

@@ -262,9 +262,11 @@ fn csv_cells(value: &Value) -> Cells {
     ];
     let mut cells = flat(value);
     cells.retain(|(name, _)| !newer.contains(&name.as_str()));
-    // Other objects than transfers have always had a name or a role.
+    // Other objects than transfers have always had some of these fields.
     if value.get("debit_account").is_some() {
-        cells.retain(|(name, _)| name != "name" && name != "role");
+        cells.retain(|(name, _)| {
+            !["name", "role", "date", "dispute", "reversal"].contains(&name.as_str())
+        });
         // The column must equal an `id`, or a join would find nothing.
         if let Some((_, of)) = cells.iter_mut().find(|(name, _)| name == "of") {
             *of = id::named_transfer(of).to_owned();

@@ -17,7 +17,7 @@ use tokio::runtime::Builder;
 
 use super::arguments::{PIPE, duration};
 use super::format::Format;
-use super::output::{Failure, Result, hint, note};
+use super::output::{Failure, Result, hint, note, warn_once};
 use crate::config::settings::check_visible;
 
 /// The endpoint that a command uses if the user names none.
@@ -193,7 +193,8 @@ impl Global {
             None => Client::new(endpoints, options),
         };
         let client = client
-            .map_err(|why| Failure::usage(format!("--endpoint or QUORATE_ENDPOINTS: {why}")))?;
+            .map_err(|why| Failure::usage(format!("--endpoint or QUORATE_ENDPOINTS: {why}")))?
+            .on_warning(warn_once);
         match self.token()? {
             Some(token) => client.with_token(token.trim()).map_err(Failure::usage),
             None => Ok(client),

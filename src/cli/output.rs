@@ -1,10 +1,11 @@
 //! Output and exit code of a command, suggestions for the next step after an error, and a progress bar.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, IsTerminal as _, Write};
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use quorate_client::api::problem::RepeatedRefusal;
@@ -212,6 +213,15 @@ pub fn complain(message: &str) {
 /// Prints a line to standard error. The line is a note, not an error message.
 pub fn note(line: &str) {
     let _ = writeln!(io::stderr().lock(), "{line}");
+}
+
+/// Prints the warning of a node, unless an earlier request of this command has got the same one.
+pub fn warn_once(warning: &str) {
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
+    if printed.insert(warning.to_owned()) {
+        note(&format!("warning: {warning}"));
+    }
 }
 
 /// Prints a line to standard error if standard error is a terminal.

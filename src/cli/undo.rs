@@ -2,20 +2,24 @@
 //!
 //! The command keeps no state. Each of its postings takes *all that is left* of an earlier one, so
 //! the ledger itself prevents a second reversal, whichever process sends it under whichever id.
+//! The exception is the undo of a reversal, which has a fixed amount and therefore a fixed id.
 
 mod incident;
 mod payments;
 mod plan;
+mod planner;
 mod post;
 mod report;
+mod tree;
 
 use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::{Client, Error};
+use quorate_client::Error;
 
 use self::incident::Incident;
 use self::payments::Payments;
-use self::plan::{Plan, Planner};
+use self::plan::{Form, Plan};
+use self::planner::Planner;
 use self::post::{Outcome, Poster};
 use self::report::{Mode, Report};
 use super::Global;
@@ -33,8 +37,8 @@ const READS_MAX: usize = 8;
   quorate undo --author billing --from 2026-03-02T14:03:00Z --to 2026-03-02T14:20:00Z
   quorate undo --author billing --from 2026-03-02T14:03:00Z --to 2026-03-02T14:20:00Z --yes
 
-The command refunds transfers and voids open holds, the newest first, and each transaction completely
-or not at all. It is safe to interrupt and to repeat. With --yes, it ends with 10 if it lists
+The command refunds transfers, reverses refunds and voids open holds, the newest first, and each transaction
+completely or not at all. It is safe to interrupt and to repeat. With --yes, it ends with 10 if it lists
 something as not reversed.")]
 pub struct Undo {
     #[command(flatten)]
@@ -57,9 +61,16 @@ impl Undo {
         let client = global.client()?;
         let mode = if self.yes { Mode::Post } else { Mode::Show };
         let mut report = Report::new(global, mode)?;
+        let mut poster = Poster {
+            global,
+            client: &client,
+            incident: &self.incident,
+            is_forced: self.force,
+            form: Form::Reversal,
+        };
         for _ in 0..PASSES_MAX {
             report.begin_pass()?;
-            if let Err(failure) = self.pass(global, &client, &mut report).await {
+            if let Err(failure) = self.pass(&mut poster, &mut report).await {
                 return Err(report.interrupted(failure));
             }
             if !report.needs_another_pass() {
@@ -69,43 +80,65 @@ impl Undo {
         report.finish(&self.incident)
     }
 
-    async fn pass(&self, global: &Global, client: &Client, report: &mut Report<'_>) -> Result {
+    async fn pass(&self, poster: &mut Poster<'_>, report: &mut Report<'_>) -> Result {
+        let client = poster.client;
         let failed = |error: Error| Failure::of(error, client);
         let incident = &self.incident;
         let mut payments = Payments::open(client, incident, self.ledger.as_deref())
             .await
             .map_err(failed)?;
-        let planner = Planner::new(client, incident, self.ledger.as_deref());
-        let poster = Poster {
-            global,
-            client,
-            incident,
-            is_forced: self.force,
-        };
+        let planner = Planner::new(client, incident, self.ledger.as_deref())
+            .await
+            .map_err(failed)?;
         while self.yes || !is_lost() {
             let batch = payments.next_batch().await.map_err(failed)?;
             if batch.is_empty() {
                 break;
             }
             let plans = stream::iter(batch).map(|payment| planner.plan(payment));
-            let plans: Vec<Plan> = plans
+            let mut plans: Vec<Plan> = plans
                 .buffered(READS_MAX)
                 .try_collect()
                 .await
                 .map_err(failed)?;
+            if self.yes {
+                for plan in &mut plans {
+                    poster.mark(plan).await.map_err(failed)?;
+                }
+            }
             report.add_obstacles(&plans).await?;
-            let plans = Vec::from_iter(plans.into_iter().filter(|plan| !plan.targets.is_empty()));
-            let mut rest = &plans[..];
-            while !rest.is_empty() {
-                let outcomes = if self.yes {
-                    poster.post_some(rest).await.map_err(failed)?
-                } else {
-                    vec![Outcome::Planned; rest.len()]
-                };
-                report.add_outcomes(rest, &outcomes).await?;
-                rest = &rest[outcomes.len()..];
+            plans.retain(|plan| !plan.targets.is_empty());
+            if self.yes {
+                post_all(poster, plans, report).await?;
+            } else {
+                report
+                    .add_outcomes(&plans, &vec![Outcome::Planned; plans.len()])
+                    .await?;
             }
         }
         payments.gaps.iter().try_for_each(|gap| report.add_gap(gap))
     }
+}
+
+/// Posts `plans`. Only a refusal shows that a date is closed, because a close could overtake a read.
+async fn post_all(
+    poster: &mut Poster<'_>,
+    mut plans: Vec<Plan>,
+    report: &mut Report<'_>,
+) -> Result {
+    while !plans.is_empty() {
+        let outcomes = poster.post_some(&plans).await;
+        let outcomes = outcomes.map_err(|error| Failure::of(error, poster.client))?;
+        report.add_outcomes(&plans, &outcomes).await?;
+        let mut outcomes = outcomes.iter();
+        plans.retain_mut(|plan| match outcomes.next() {
+            Some(Outcome::DateClosed) => {
+                plan.date = None;
+                true
+            }
+            Some(_) => false,
+            None => true,
+        });
+    }
+    Ok(())
 }

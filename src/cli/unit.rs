@@ -45,7 +45,7 @@ impl Unit {
         format!("{} {}", self.number(minor), self.asset)
     }
 
-    /// Converts an amount such as `12.50` to minor units.
+    /// Converts an amount such as `12.50` to minor units, for a node that takes no decimals.
     pub fn minor(&self, amount: &str) -> Result<u128, String> {
         let Unit { scale, asset } = self;
         // Zeros at the end change nothing, except that the point in 12.500 can separate thousands.
@@ -93,6 +93,22 @@ impl UnitCache {
         let unit = transfer_unit(global, transfer).await;
         self.0.insert(ledger.clone(), unit.clone());
         unit
+    }
+
+    /// Returns the unit of `transfers`, if all are known to have the same.
+    pub async fn common<'t>(
+        &mut self,
+        global: &Global,
+        transfers: impl IntoIterator<Item = &'t TransferBody>,
+    ) -> Option<Unit> {
+        let mut common = None;
+        for transfer in transfers {
+            let unit = self.of(global, transfer).await?;
+            if *common.get_or_insert_with(|| unit.clone()) != unit {
+                return None;
+            }
+        }
+        common
     }
 }
 

@@ -368,6 +368,25 @@ impl Client {
         self.rows(ask)
     }
 
+    /// Lists the statement of an account by the dates of its transfers, from the day `from` until right
+    /// before the day `to`. The default `time_zone` is that of the close, or else UTC. Nodes of 0.1.5
+    /// or earlier refuse the request.
+    pub fn statement_by_date(
+        &self,
+        account: &str,
+        from: &str,
+        to: &str,
+        time_zone: Option<&str>,
+    ) -> Rows<StatementLine> {
+        let path = path("accounts", account, "/statement");
+        let ask = Ask::read(path, self.options().level)
+            .param("by", Some("date"))
+            .param("from", Some(from))
+            .param("to", Some(to))
+            .param("time_zone", time_zone);
+        self.rows(ask)
+    }
+
     /// Adds up the accounts whose ids begin with `prefix`, with `depth` levels of groups. Returns
     /// `None` if the ledger does not exist.
     ///

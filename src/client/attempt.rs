@@ -89,7 +89,8 @@ pub fn judge(ask: &Ask, address: &str, sent: Result<Response<Content>, Lost>) ->
     };
     if !problem.is_not_applied() {
         doubtful(ask, problem.to_string(), problem.check, rest)
-    } else if is_transient(&problem) {
+    } else if is_transient(&problem) && !(ask.has_older_form() && problem.code == "upgrade_pending")
+    {
         not_now(problem.to_string(), Some(problem), rest)
     } else {
         Attempt::Refused(problem)

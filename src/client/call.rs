@@ -39,6 +39,10 @@ impl Client {
     /// See [`Error`]. The variant of the error tells whether the change may have been applied.
     pub async fn ask(&self, ask: &Ask) -> Result<Answer, Error> {
         let (response, address, attempts) = self.call(ask, false).await?;
+        let warnings = response.headers().get_all("quorate-warning").iter();
+        warnings
+            .filter_map(|warning| warning.to_str().ok())
+            .for_each(self.warn);
         Ok(Answer::new(response, &address, attempts))
     }
 

@@ -19,6 +19,7 @@ use super::transactions::TransferState;
 use crate::api::events::EventBody;
 use crate::api::kv::Record;
 use crate::api::ledgers::Ledger;
+use crate::api::sums::CloseEvent;
 use crate::api::text;
 
 /// A node sends an event at least every five seconds. After this time without data, the client asks another one.
@@ -92,6 +93,8 @@ pub enum EventKind {
     Expired(TransferState),
     /// The metadata of a transfer was changed.
     TransferChanged(TransferState),
+    /// Days of a ledger were closed, which can change the dates of transfers: see [`Events::with_closes`].
+    Close(CloseEvent),
     /// No change. It follows the changes of whole log entries, and is repeated while nothing changes.
     #[non_exhaustive]
     Progress {
@@ -134,6 +137,7 @@ impl Event {
             "refund" => EventKind::Refund(self.object()?),
             "expired" => EventKind::Expired(self.object()?),
             "transfer_changed" => EventKind::TransferChanged(self.object()?),
+            "close" => EventKind::Close(self.object()?),
             "progress" => EventKind::Progress {
                 index: self.object::<Progress>()?.index,
             },

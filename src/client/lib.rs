@@ -204,6 +204,7 @@ pub struct Client {
     session: Arc<session::Current>,
     options: Options,
     escapes_keys: bool,
+    warn: fn(&str),
 }
 
 impl Client {
@@ -259,6 +260,7 @@ impl Client {
             session: Arc::default(),
             options,
             escapes_keys: false,
+            warn: |warning| tracing::warn!("{warning}"),
         })
     }
 
@@ -278,6 +280,16 @@ impl Client {
     pub fn with(&self, options: Options) -> Client {
         Client {
             options,
+            ..self.clone()
+        }
+    }
+
+    /// Returns a clone of this client that calls `warn` if a node accepts a write with a warning, such
+    /// as for a `date` that is no day. By default, the client logs the warning with `tracing`.
+    #[must_use]
+    pub fn on_warning(&self, warn: fn(&str)) -> Client {
+        Client {
+            warn,
             ..self.clone()
         }
     }

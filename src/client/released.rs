@@ -176,11 +176,16 @@ pub struct NewStep {
     /// Kind of the step.
     #[serde(flatten)]
     pub kind: StepKind,
-    /// A number that the caller chooses.
+    /// A number that the caller chooses. With 0, a step has the code of the earlier transfer.
+    #[serde(skip_serializing_if = "is_zero")]
     pub code: u32,
     /// Metadata: names and values that the caller chooses.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub metadata: BTreeMap<String, String>,
+}
+
+fn is_zero(code: &u32) -> bool {
+    *code == 0
 }
 
 impl NewStep {
@@ -280,7 +285,8 @@ pub enum Posting {
         /// Kind of the step.
         #[serde(flatten)]
         kind: StepKind,
-        /// A number that the caller chooses.
+        /// A number that the caller chooses. With 0, a step has the code of the earlier transfer.
+        #[serde(skip_serializing_if = "is_zero")]
         code: u32,
     },
 }

@@ -77,6 +77,7 @@ pub struct Ask {
     body: Bytes,
     repeat: Repeat,
     place: Place,
+    has_older_form: bool,
 }
 
 impl Ask {
@@ -89,6 +90,7 @@ impl Ask {
             body: Bytes::new(),
             repeat: Repeat::Read,
             place: Place::Anywhere,
+            has_older_form: false,
         }
     }
 
@@ -140,6 +142,7 @@ impl Ask {
             body,
             repeat,
             place: Place::Leader,
+            has_older_form: false,
         }
     }
 
@@ -150,10 +153,23 @@ impl Ask {
         self
     }
 
-    /// Asks for the fields that a response has only on request: refunds and authors.
+    /// Asks for the fields that a response has only on request: refunds, authors, dates and disputes.
     #[must_use]
     pub fn with_details(self) -> Ask {
-        self.header("prefer", "refunds, authors")
+        self.header("prefer", "refunds, authors, dates, disputes")
+    }
+
+    /// Says that the caller has another request for older clusters. The client then returns
+    /// `upgrade_pending` as a rejection, instead of waiting for the end of the upgrade.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_older_form(mut self) -> Ask {
+        self.has_older_form = true;
+        self
+    }
+
+    pub(super) fn has_older_form(&self) -> bool {
+        self.has_older_form
     }
 
     /// Says that the keys of the request and of its response are in the escaped form, if they are.

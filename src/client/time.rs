@@ -18,6 +18,7 @@ pub struct Time(pub(super) String);
 
 impl Time {
     /// Returns the beginning of a day, such as `2026-02-01`, in a time zone, such as `Europe/Berlin`.
+    /// The zone rules of this program can differ from those of the node, so prefer the `time_zone` of a query.
     ///
     /// # Errors
     /// [`Error::Invalid`] if the day or the time zone does not exist.

@@ -113,6 +113,35 @@ impl fmt::Display for TransferStatus {
     }
 }
 
+/// The state of the dispute about a chargeback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Dispute {
+    /// Some of the money has not come back.
+    Open,
+    /// Nothing is left of the chargeback.
+    Won,
+    /// A state that only a newer node knows.
+    Other,
+}
+
+impl Dispute {
+    fn name(self) -> &'static str {
+        match self {
+            Dispute::Open => "open",
+            Dispute::Won => "won",
+            Dispute::Other => "other",
+        }
+    }
+
+    fn from_name(name: &str) -> Dispute {
+        let mut known = [Dispute::Open, Dispute::Won].into_iter();
+        known
+            .find(|state| state.name() == name)
+            .unwrap_or(Dispute::Other)
+    }
+}
+
 /// One posting of [`TransactionTerms`]. A node refuses an option that does not fit the kind.
 #[derive(Clone, Debug, Serialize)]
 #[must_use]
@@ -123,7 +152,8 @@ pub struct NewPosting {
     parties: Parties,
     #[serde(flatten)]
     quantity: Option<Quantity>,
-    code: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<u32>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     keep: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -138,6 +168,10 @@ pub struct NewPosting {
     keep_fee: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     force: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    reversal: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    optional: bool,
 }
 
 /// The accounts of a posting.
@@ -159,7 +193,7 @@ impl NewPosting {
             kind,
             parties,
             quantity: None,
-            code: 0,
+            code: None,
             keep: false,
             expires_in: None,
             fee: None,
@@ -167,6 +201,8 @@ impl NewPosting {
             name: None,
             keep_fee: false,
             force: false,
+            reversal: false,
+            optional: false,
         }
     }
 
@@ -207,6 +243,23 @@ impl NewPosting {
     /// Moves all that is left of the transfer or the transaction `of` back.
     pub fn refund(of: &str) -> NewPosting {
         NewPosting::of_earlier(TransferKind::Refund, of)
+    }
+
+    /// Takes the `chargeback` back, as a forced [reversal](NewPosting::reversal).
+    pub fn win_dispute(chargeback: &str) -> NewPosting {
+        NewPosting::refund(chargeback).reversal().force()
+    }
+
+    /// Lets the refund of a refund make the payment refundable again, with its fee and splits.
+    pub fn reversal(mut self) -> NewPosting {
+        self.reversal = true;
+        self
+    }
+
+    /// Lets the transaction skip this posting of available money if there is none.
+    pub fn optional(mut self) -> NewPosting {
+        self.optional = true;
+        self
     }
 
     /// Captures or refunds only this amount. `of` must then stand for one posting, such as
@@ -258,9 +311,10 @@ impl NewPosting {
         self
     }
 
-    /// Sets a number that the caller chooses.
+    /// Sets a number that the caller chooses. Without one, each posting of a capture, a void or a
+    /// refund has the code of the posting that it refers to.
     pub fn code(mut self, code: u32) -> NewPosting {
-        self.code = code;
+        self.code = Some(code);
         self
     }
 }
@@ -326,7 +380,10 @@ impl TransactionTerms {
     fn single(&self) -> Option<Single<'_>> {
         match self.postings.as_slice() {
             [posting]
-                if posting.fee.is_none() && posting.splits.is_empty() && posting.name.is_none() =>
+                if posting.fee.is_none()
+                    && posting.splits.is_empty()
+                    && posting.name.is_none()
+                    && !posting.optional =>
             {
                 Some(Single {
                     id: &self.id,
@@ -407,6 +464,13 @@ pub struct TransferState {
     pub part_of: Option<String>,
     /// Set if the transfer was posted with [`NewPosting::force`].
     pub forced: bool,
+    /// Set for a [reversal](NewPosting::reversal), whose kind is that of a refund.
+    pub reversal: bool,
+    /// Only a read of a chargeback has it.
+    pub dispute: Option<Dispute>,
+    /// The day for which the transfer counts, such as `2026-01-31`. The response to a write lacks it,
+    /// and so do those of older nodes.
+    pub date: Option<String>,
     /// The name of the status.
     #[deprecated(since = "0.1.5", note = "use the method `status`")]
     #[doc(hidden)]
@@ -473,6 +537,9 @@ impl TryFrom<TransferBody> for TransferState {
             role: body.role.as_deref().map(Role::from_name),
             part_of: body.part_of,
             forced: body.forced,
+            reversal: body.reversal,
+            dispute: body.dispute.as_deref().map(Dispute::from_name),
+            date: body.date,
             status: body.status.into_owned(),
             refusal: body.refusal.map(Cow::into_owned),
             ledger: body.ledger,
@@ -519,6 +586,7 @@ pub struct TransferQuery {
     is_newest_first: bool,
     status: Option<TransferStatus>,
     kind: Option<&'static str>,
+    dispute: Option<&'static str>,
     prefix: Option<String>,
     author: Option<String>,
     time_zone: Option<String>,
@@ -596,6 +664,18 @@ impl TransferQuery {
     /// Only forced transfers.
     pub fn forced(mut self) -> TransferQuery {
         self.is_forced = true;
+        self
+    }
+
+    /// Only chargebacks, open or won.
+    pub fn chargebacks(mut self) -> TransferQuery {
+        self.dispute = Some("any");
+        self
+    }
+
+    /// Only chargebacks whose dispute has this state.
+    pub fn dispute(mut self, state: Dispute) -> TransferQuery {
+        self.dispute = Some(state.name());
         self
     }
 
@@ -691,6 +771,7 @@ impl TransferQuery {
                 self.at_index.map(|index| index.to_string()).as_deref(),
             )
             .param("kind", self.kind)
+            .param("dispute", self.dispute)
             .param("prefix", self.prefix.as_deref())
             .param("author", self.author.as_deref())
             .param("forced", self.is_forced.then_some("true"))

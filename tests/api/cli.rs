@@ -3,6 +3,7 @@
 mod arguments;
 mod books;
 mod builds;
+mod disputes;
 mod messages;
 mod payments;
 mod pipes;

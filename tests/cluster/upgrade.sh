@@ -263,4 +263,8 @@ if ((OLD_CLUSTER_VERSION >= 3)); then
   say "upgrade: a node with open holds"
   QUORATE_BIN=$BIN "$ROOT/tests/cluster/upgrade-holds.sh" "$OLD"
 fi
+if ((OLD_CLUSTER_VERSION == 5)); then
+  say "upgrade: the undo of a refund"
+  QUORATE_BIN=$BIN "$ROOT/tests/undo/undo.sh" upgrade "$OLD"
+fi
 all_hold

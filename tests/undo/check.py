@@ -17,6 +17,8 @@ from testbed import BINARY, PATIENCE, wait_for
 
 NUMBERS = itertools.count()
 ALWAYS = ("2000-01-01", "2500-01-01")
+# With one date for a payment and its refunds, midnight cannot change a result.
+DAY = "2021-06-01"
 USAGE, NOT_FOUND, UNKNOWN, FORBIDDEN, INCOMPLETE = 2, 3, 7, 8, 10
 
 
@@ -54,7 +56,8 @@ class Books(unittest.TestCase):
             self.ask("POST", "/v1/accounts", id=self.prefix + name, ledger=ledger, limits=limits)
 
     def ask(self, method, target, token=None, **body):
-        return testbed.ask(self.urls[0], method, target, body or None, {"authorization": f"Bearer {token or self.admin}"})
+        headers = {"authorization": f"Bearer {token or self.admin}", "prefer": "refunds, dates"}
+        return testbed.ask(self.urls[0], method, target, body or None, headers)
 
     def token(self, scope, name=None):
         return self.ask("POST", "/v1/tokens", name=name or f"token{next(NUMBERS)}", scopes=scope.split())["secret"]
@@ -62,8 +65,9 @@ class Books(unittest.TestCase):
     def pay(self, debit, credit, amount, **more):
         return {"debit_account": self.prefix + debit, "credit_account": self.prefix + credit, "amount": str(amount), **more}
 
-    def good(self, *postings, token=None, length=0):
-        return self.ask("POST", "/v1/transactions", token, id=f"t{next(NUMBERS)}".ljust(length, "x"), postings=postings)["id"]
+    def good(self, *postings, token=None, length=0, **metadata):
+        name = f"t{next(NUMBERS)}".ljust(length, "x")
+        return self.ask("POST", "/v1/transactions", token, id=name, postings=postings, metadata=metadata)["id"]
 
     def wrong(self, *postings, **more):
         return self.good(*postings, token=self.bad, **more)
@@ -71,6 +75,12 @@ class Books(unittest.TestCase):
     def batch(self, token, postings):
         transfers = [{"id": f"t{next(NUMBERS)}", **posting} for posting in postings]
         self.assertEqual(self.ask("POST", "/v1/transfers/batch", token, transfers=transfers)["summary"]["refused"], 0)
+
+    def each(self, field, transaction):
+        return [posting.get(field) for posting in self.ask("GET", f"/v1/transactions/{transaction}")["postings"]]
+
+    def with_fee(self):
+        return self.pay("bank", "shop", 100, code=7, fee={"account": self.prefix + "fees", "share": "10%", "code": 20})
 
     def time_of(self, transfer):
         return self.ask("GET", f"/v1/transfers/{transfer}")["created_at"]
@@ -131,7 +141,7 @@ class OneNode(Books):
         self.assertEqual(self.balances(), before)
         self.ask("DELETE", f"/v1/tokens/{self.author}")
         reversal = testbed.run(*post, env=self.environment()).stdout.split()[-1]
-        self.assertEqual(self.ask("GET", f"/v1/transfers/{reversal}")["metadata"], {"undo_of": first, "undo_author": self.author})
+        self.assertEqual(self.each("metadata", reversal), [{"undo_of": first, "undo_author": self.author, "date": times[0][:10]}])
         self.assertEqual(self.balances(), {"bank": -4301, "ann": 4301})
 
     def test_a_wrong_payment_ends_at_zero_whoever_has_refunded_it(self):
@@ -152,31 +162,86 @@ class OneNode(Books):
         self.wrong(step("refund", paid))
         self.assert_undoes(before, token=self.bad)
 
-    def test_a_refund_of_a_reversal_stays(self):
-        self.wrong(step("refund", self.good(self.pay("bank", "shop", 100)), 60))
+    def test_a_payment_is_refundable_again_and_keeps_its_codes(self):
+        paid = self.good(self.with_fee())
+        self.wrong(step("refund", paid, 50))
+        # The shop has no money for the fee until it has got this refund back.
+        self.wrong(step("refund", paid), self.pay("bank", "ann", 1))
+        self.assertEqual(self.each("code", self.undo()[-1]["reversal"]), [7, 20])
+        self.assertEqual(self.each("refundable", paid), ["100", "10"])
+
+    def test_a_restored_payment_stays(self):
+        paid = self.wrong(self.pay("bank", "shop", 100))
         self.wrong(self.pay("bank", "ann", 7))
-        of_payment, of_refund = (line["reversal"] for line in self.undo())
-        self.good(step("refund", of_payment))
-        meant = self.good(step("refund", of_refund, 40))
-        balances = {"bank": -67, "shop": 60, "ann": 7}
+        of_small, of_paid = (line["reversal"] for line in self.undo())
+        meant = self.good(step("refund", of_small, 5))
+        self.good(step("refund", of_paid, reversal=True))
+        balances = {"bank": -105, "shop": 100, "ann": 5}
         self.assert_undoes(balances)
-        self.wrong(step("refund", of_refund, 5))
-        self.wrong(step("refund", meant, 10))
+        self.wrong(step("refund", of_small, 1))
+        self.wrong(step("refund", meant, 2))
         self.assert_undoes(balances)
+        self.wrong(step("refund", paid, 100))
+        self.assert_undoes({"bank": -5, "ann": 5}, {paid: "restored"})
+
+    def test_a_wrong_reversal_is_undone_once_also_after_a_refusal(self):
+        refund = self.good(step("refund", self.good(self.with_fee()), 30))
+        before, wrong = self.balances(), self.wrong(step("refund", refund, reversal=True))
+        spent = self.good(self.pay("shop", "bank", 90))
+        self.assert_undoes(self.balances(), dict.fromkeys((wrong, f"{wrong}/2"), "exceeds_credits"))
+        self.good(step("refund", spent))
+        undo = self.undo()[0]["reversal"]
+        self.assert_undoes(before)
+        # A command that runs at the same time does not see the undo either.
+        self.ask("PATCH", f"/v1/transactions/{undo}", metadata={"undo_of": None})
+        self.undo()
+        self.assertEqual(self.balances(), before)
+
+    def test_what_a_later_command_could_misread_is_listed(self):
+        paid = self.good(self.pay("bank", "shop", 100))
+        twice = self.wrong(*(step("refund", self.good(step("refund", paid, 10)), reversal=True) for _ in range(2)))
+        full = self.wrong(self.pay("bank", "ann", 1), **{f"name{number}": "x" for number in range(32)})
+        self.good(step("refund", full))
+        self.assert_undoes(self.balances(), {f"{twice}/2": "reversal_kept", full: "unmarked"})
+
+    def test_an_undo_keeps_the_date_until_a_close_overtakes_it(self):
+        days = ("2020-01-31", "2020-02-01")
+        wrong = [self.wrong(self.pay("bank", "ann", 1), date=day) for day in days]
+        self.batch(self.bad, [self.pay("bank", "ann", 1, metadata={"date": days[0]})] * 300)
+        process = self.begin_undo()
+        self.ask("PUT", "/v1/ledgers/usd/close", before=days[1], time_zone="UTC")
+        undos = {line["id"]: line["reversal"] for line in map(json.loads, process.stdout)}
+        self.assertEqual((process.wait(), self.balances()), (0, {}))
+        early, closed, still_open = next(iter(undos.values())), *map(undos.get, wrong)
+        dates = [self.each("date", undo)[0] for undo in (early, still_open, closed)]
+        self.assertEqual(dates, [*days, self.time_of(closed)[:10]])
+
+    def test_a_refund_with_another_date_is_listed_after_the_undo_of_its_payment(self):
+        checkout, returns = self.author, f"returns{next(NUMBERS)}"
+        paid = self.wrong(self.pay("bank", "shop", 100), date="2021-01-31")
+        refund = self.good(step("refund", paid, 30), token=self.token("ledger:write", returns), date="2021-02-01")
+        self.undo()
+        self.author = returns
+        self.assert_undoes({}, {refund: "offset_elsewhere"})
+        self.good(step("refund", refund, reversal=True), date="2021-02-01")
+        for author in (checkout, returns):
+            self.author = author
+            self.assert_undoes({})
 
     def test_periods_can_be_undone_in_any_order(self):
         for order in (list, reversed):
-            paid = self.wrong(self.pay("bank", "shop", 100))
-            middle = self.time_of(self.wrong(step("refund", paid, 30)))
+            paid = self.wrong(self.pay("bank", "shop", 100), date=DAY)
+            middle = self.time_of(self.wrong(step("refund", paid, 30), date=DAY))
             for period in order([(ALWAYS[0], middle), (middle, ALWAYS[1])]):
                 self.undo(period=period)
             self.assertEqual(self.balances(), {})
 
     def test_a_mistaken_undo_can_be_undone(self):
         self.wrong(step("refund", self.wrong(self.pay("bank", "shop", 100)), 30))
+        self.wrong(step("refund", self.good(self.pay("bank", "ann", 9)), 4))
         self.undo(token=self.token("ledger:write", "hasty"))
         self.author = "hasty"
-        self.assert_undoes({"bank": -70, "shop": 70})
+        self.assert_undoes({"bank": -75, "shop": 70, "ann": 5})
 
     def test_wrong_holds_are_released_also_beside_transfers(self):
         hold = self.pay("bank", "shop", 100, kind="hold")
@@ -298,6 +363,61 @@ class OneNode(Books):
         feed = self.enterContext(subprocess.Popen(command, env=self.environment(), stdout=subprocess.PIPE, text=True))
         self.addCleanup(feed.kill)
         self.assertRegex(feed.stdout.readline(), f'"{wrong}".* by "{self.author}"')
+
+
+class Orders(Books):
+    """Three bad tokens and a good one pay, refund and reverse at random."""
+
+    PAYMENTS = 24
+
+    @classmethod
+    def setUpClass(cls):
+        cls.urls, cls.admin = start(cls.enterClassContext(testbed.Node()))
+
+    def post_history(self, chance, payee, tokens):
+        """Posts a payment with steps. Returns the balance of `payee` without the wrong ones and all that refer to them."""
+        self.ask("POST", "/v1/accounts", id=self.prefix + payee, ledger="usd")
+        token = chance.choice([*tokens, None, None])
+        payment = self.pay("bank", payee, 100, fee={"account": self.prefix + "bank", "share": "10%"})
+        paid = self.good(payment, token=token, date=DAY)
+        # The direction in which each step counts, or 0 if it must vanish.
+        signs = {paid: 0 if token else 1}
+        balance = 90 * signs[paid]
+        for _ in range(chance.randint(1, 5)):
+            rests = {name: int(self.each("refundable", name)[0]) for name in signs}
+            of, token = chance.choice([name for name, rest in rests.items() if rest]), chance.choice([*tokens, None])
+            amount = chance.choice([rests[of], chance.randrange(10, rests[of] + 1, 10)])
+            posted = self.good(step("refund", of, amount, reversal=of != paid and chance.random() < 0.7), token=token, date=DAY)
+            signs[posted] = 0 if token else -signs[of]
+            balance += signs[posted] * amount * 9 // 10
+        return balance
+
+    def undo_all(self, authors):
+        """Returns the lines about what the commands have not reversed."""
+        lines = []
+        for author in authors:
+            self.author = author
+            done = subprocess.run(self.command("--yes", "-o", "jsonl"), env=self.environment(), capture_output=True, check=False)
+            own = [line for line in map(json.loads, done.stdout.splitlines()) if line["result"] == "not_reversed"]
+            self.assertEqual(done.returncode, INCOMPLETE if own else 0, done.stderr)
+            lines += own
+        return lines
+
+    def test_every_order_of_tokens_leaves_the_good_steps_or_says_why_not(self):
+        for order in itertools.permutations(range(3)):
+            self.setUp()
+            chance, authors = random.Random(os.environ["UNDO_SEED"]), [f"{self.author}-{number}" for number in range(3)]
+            tokens = [self.token("ledger:write", author) for author in authors]
+            expected = {payee: self.post_history(chance, payee, tokens) for payee in map(str, range(self.PAYMENTS))}
+            for _ in range(2):
+                lines = self.undo_all(authors[place] for place in order)
+                # A later refund can have taken the money that a wrong reversal has made refundable.
+                self.assertLessEqual({line["code"] for line in lines}, {"exceeds_remaining"})
+                listed = {line[side].removeprefix(self.prefix) for line in lines for side in ("debit_account", "credit_account")}
+                self.assertLess(len(listed), self.PAYMENTS / 3)
+                balances = self.balances()
+                for payee in expected.keys() - listed:
+                    self.assertEqual(balances.get(payee, 0), expected[payee], f"payee {payee} after the order {order}")
 
 
 class Archive(Books):

@@ -20,8 +20,19 @@ pub async fn create(
     fields: &impl Serialize,
     ask: &Ask,
 ) -> Result<Answer> {
+    let sent = global.try_ask(&global.client()?, ask).await;
+    explained(global, (kind, id), fields, sent).await
+}
+
+/// Does what [`create`] does with the result of its request.
+pub async fn explained(
+    global: &Global,
+    (kind, id): (&str, &str),
+    fields: &impl Serialize,
+    sent: Result<Answer, Error>,
+) -> Result<Answer> {
     let client = global.client()?;
-    let mut error = match global.try_ask(&client, ask).await {
+    let mut error = match sent {
         Ok(answer) => return Ok(answer),
         Err(error) => error,
     };
@@ -79,8 +90,13 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
     let names = Differing::deserialize(&problem.extra)
         .unwrap_or_default()
         .fields;
-    // This name stands for other postings or another force, which only the node can describe.
-    if names.iter().any(|name| name == "linked") {
+    // This name stands for other postings or another force, which only the node can describe. The
+    // same holds for the code that a step takes over.
+    let inherits_code = sent["code"].is_null() && !sent["of"].is_null();
+    if names
+        .iter()
+        .any(|name| name == "linked" || (name == "code" && inherits_code))
+    {
         return String::new();
     }
     let differing = names.iter().filter(|name| !existing[name].is_null());
@@ -91,6 +107,7 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
                 (Some(unit), Ok(minor)) if is_amount => unit.number(minor),
                 _ => text.clone(),
             },
+            Value::Null if name == "code" => "0".to_owned(),
             Value::Null => "empty".to_owned(),
             other => other.to_string(),
         });

@@ -2,9 +2,8 @@
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use quorate_client::transactions::{Side, TransferKind, TransferQuery, TransferStatus};
+use quorate_client::transactions::{Dispute, Side, TransferKind, TransferQuery, TransferStatus};
 use quorate_machine::kinds::{Kind, Status};
-use quorate_machine::zone::Zone;
 
 use crate::cli::arguments::{check_once, checked_id};
 use crate::cli::changes::pair;
@@ -44,6 +43,9 @@ pub struct Filters {
     /// Only those that were forced.
     #[arg(long)]
     forced: bool,
+    /// Only chargebacks whose dispute has this state.
+    #[arg(long, value_enum, value_name = "STATE")]
+    dispute: Option<ListedDispute>,
     /// Only those with this code.
     #[arg(long)]
     code: Option<u32>,
@@ -57,7 +59,7 @@ pub struct Filters {
     #[arg(long, value_enum)]
     pub by: Option<By>,
     #[command(flatten)]
-    zone: ZoneOption,
+    pub zone: ZoneOption,
     /// List the newest first.
     #[arg(long)]
     newest_first: bool,
@@ -68,6 +70,14 @@ pub struct Filters {
 enum ListedSide {
     Debit,
     Credit,
+}
+
+/// The state of the dispute about a chargeback.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum ListedDispute {
+    Open,
+    Won,
+    Any,
 }
 
 fn kinds() -> impl TypedValueParser<Value = Kind> {
@@ -119,6 +129,12 @@ impl Filters {
         if self.forced {
             query = query.forced();
         }
+        query = match self.dispute {
+            Some(ListedDispute::Open) => query.dispute(Dispute::Open),
+            Some(ListedDispute::Won) => query.dispute(Dispute::Won),
+            Some(ListedDispute::Any) => query.chargebacks(),
+            None => query,
+        };
         if let Some(code) = self.code {
             query = query.code(code);
         }
@@ -138,10 +154,5 @@ impl Filters {
             query = query.newest_first();
         }
         Ok(query)
-    }
-
-    /// Returns the time zone of the dates, unless each ledger has its own.
-    pub fn time_zone(&self) -> Option<Zone> {
-        self.zone.time_zone
     }
 }

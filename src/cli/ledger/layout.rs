@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{AccountBody, Ledger, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
-use quorate_interchange::journal::{DATE, is_day};
-use quorate_machine::calendar::parse_time;
-use quorate_machine::zone::Zone;
+use quorate_machine::kinds::Kind;
 use quorate_machine::{decimal, id};
 
 use crate::cli::format::{
@@ -168,8 +166,6 @@ pub fn new_account(created: &Created<AccountBody>) -> String {
 pub struct ShownTransfer {
     pub body: TransferBody,
     pub unit: Option<Unit>,
-    /// The time zone of its day of posting.
-    pub zone: Zone,
 }
 
 impl ShownTransfer {
@@ -182,7 +178,13 @@ impl ShownTransfer {
 
     /// Returns a text such as `capture`, `fee` or `forced split refund`.
     pub fn kind(&self) -> String {
-        let kind = match (self.body.role.as_deref(), self.body.kind.as_deref()) {
+        let kind = if self.body.reversal {
+            Some("reversal")
+        } else {
+            self.body.kind.as_deref()
+        };
+        let kind = match (self.body.role.as_deref(), kind) {
+            _ if is_fee_return(&self.body) => "fee return".to_owned(),
             (Some(role), Some(kind)) => format!("{role} {kind}"),
             (role, kind) => role.or(kind).unwrap_or("transfer").to_owned(),
         };
@@ -212,12 +214,21 @@ impl ShownTransfer {
     }
 }
 
+/// Returns whether `body` returns a fee without its payment.
+pub fn is_fee_return(body: &TransferBody) -> bool {
+    body.kind() == Kind::Refund
+        && !body.reversal
+        && body.role.as_deref() == Some("fee")
+        && body.part_of.is_none()
+}
+
 /// Returns the `id` of the earlier transfer. Older nodes send only `of`.
 pub fn of_id(body: &TransferBody) -> String {
     optional(body.of.as_deref().map(id::named_transfer))
 }
 
 const NAME: Column<ShownTransfer> = ("NAME", |row| optional(row.body.name.as_ref()));
+const DISPUTE: Column<ShownTransfer> = ("DISPUTE", |row| optional(row.body.dispute.as_ref()));
 const AUTHOR: Column<ShownTransfer> = ("AUTHOR", |row| optional(row.body.author.as_ref()));
 
 /// Columns of `quorate transfer list`.
@@ -232,17 +243,11 @@ pub const TRANSFERS: &[Column<ShownTransfer>] = &[
     ("CODE", |row| row.body.code.to_string()),
     ("CREATED", |row| seconds(&row.body.created_at)),
     AUTHOR,
+    DISPUTE,
 ];
 
 /// The further column of `quorate transfer list --by date`.
-pub const DATE_COLUMN: Column<ShownTransfer> = ("DATE", |row| {
-    let given = row.body.metadata.as_ref().and_then(|pairs| pairs.get(DATE));
-    let of_posting = || optional(parse_time(&row.body.created_at).map(|ns| row.zone.day(ns)));
-    given
-        .filter(|text| is_day(text))
-        .cloned()
-        .unwrap_or_else(of_posting)
-});
+pub const DATE_COLUMN: Column<ShownTransfer> = ("DATE", |row| optional(row.body.date.as_ref()));
 
 /// Columns of the steps of a payment, and of other lists that can have any status.
 pub const STEPS: &[Column<ShownTransfer>] = &[
@@ -257,6 +262,7 @@ pub const STEPS: &[Column<ShownTransfer>] = &[
     ("STATUS", |row| row.body.status.to_string()),
     ("CREATED", |row| seconds(&row.body.created_at)),
     AUTHOR,
+    DISPUTE,
 ];
 
 /// Columns of `quorate transfer list --status held`.
@@ -284,6 +290,8 @@ pub fn transfer(shown: &ShownTransfer) -> String {
         ("name", optional(body.name.as_ref())),
         ("role", optional(body.role.as_ref())),
         ("forced", optional(body.forced.then_some(true))),
+        ("reversal", optional(body.reversal.then_some(true))),
+        ("dispute", optional(body.dispute.as_ref())),
         ("part of", optional(body.part_of.as_ref())),
         ("amount", shown.amount()),
         ("refunded", shown.refunded()),
@@ -294,6 +302,7 @@ pub fn transfer(shown: &ShownTransfer) -> String {
         ("ledger", optional(body.ledger.as_ref())),
         ("code", nonzero(body.code)),
         ("metadata", optional(body.metadata.as_ref().map(pairs))),
+        ("date", optional(body.date.as_ref())),
         ("created", seconds(&body.created_at)),
         ("author", optional(body.author.as_ref())),
         ("index", body.created_index.to_string()),
@@ -311,6 +320,7 @@ pub fn new_transfer(shown: &ShownTransfer) -> String {
         ("name", optional(body.name.as_ref())),
         ("role", optional(body.role.as_ref())),
         ("forced", optional(body.forced.then_some(true))),
+        ("reversal", optional(body.reversal.then_some(true))),
         ("amount", shown.amount()),
         ("debit", body.debit_account.clone()),
         ("credit", body.credit_account.clone()),
@@ -348,6 +358,7 @@ pub const POSTINGS: &[Column<ShownTransfer>] = &[
     ("LEDGER", |row| optional(row.body.ledger.as_ref())),
     ("STATUS", |row| row.body.status.to_string()),
     ("REFUSAL", |row| optional(row.body.refusal.as_ref())),
+    DISPUTE,
 ];
 
 /// Columns of the postings as CSV, which has the names and the amounts of the API.

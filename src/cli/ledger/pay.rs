@@ -1,28 +1,29 @@
-//! The commands that post one payment: `quorate transfer send`, `hold`, `capture`, `void` and
-//! `refund`.
+//! The commands that post one payment: `quorate transfer send`, `hold`, `capture`, `void`,
+//! `refund` and `win-dispute`.
 
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::api::problem::InvalidPart;
 use quorate_client::api::transfers::{PostedBody, TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::request::new_key;
 use quorate_client::transactions::{
     Fee, NewPosting, Remainder, Split, TransactionTerms, postings_of,
 };
-use quorate_client::{Amount, Answer, Ask, Level, Quantity};
-use quorate_machine::decimal;
+use quorate_client::{Amount, Answer, Ask, Error, Level, Quantity};
+use quorate_machine::{decimal, id};
 use serde::de::DeserializeOwned;
 
-use super::create::create;
+use super::create::explained;
 use super::layout;
-use super::show::{print_transaction, print_transfer};
+use super::show::{note_returned_fee, print_transaction, print_transfer};
 use crate::cli::Global;
 use crate::cli::amount::Number;
-use crate::cli::arguments::{check_once, checked_id, checked_reference, duration, named_posting};
+use crate::cli::arguments::{check_once, checked_id, checked_reference, duration, transaction_of};
 use crate::cli::changes::pair;
 use crate::cli::format::decode;
-use crate::cli::output::{Exit, Failure, Result};
+use crate::cli::output::{Failure, Result};
 use crate::cli::unit::{Unit, UnitCache};
 
 /// The commands that post one payment.
@@ -90,16 +91,32 @@ Without --id, the command generates one and prints it.")]
   quorate transfer refund order-77-paid --amount 15.00
   quorate transfer refund cart-paid/books
   quorate transfer refund order-77-paid --force --keep-fee
+  quorate transfer refund wrong-refund --reversal
 
-A refund returns the same fraction of the fee and of each split. order-77-paid/fee and cart-paid/books.fee stand for only a fee.")]
+A refund returns the same fraction of the fee and of each split. order-77-paid/fee and cart-paid/books.fee return only a fee.")]
     Refund {
         #[command(flatten)]
         part: Part,
         /// Leave the fee where it is.
         #[arg(long)]
         keep_fee: bool,
+        /// Take back a wrong refund, so that its payment can be refunded again.
+        #[arg(long)]
+        reversal: bool,
         #[command(flatten)]
         force: Force,
+        #[command(flatten)]
+        labels: Labels,
+    },
+    /// Take back a chargeback, so that its payment can be refunded again.
+    #[command(mut_arg("of", |of| of.help("Id of the chargeback")), after_help = "Example:
+  quorate transfer win-dispute chargeback-77 --id won-77
+
+This is a refund with --reversal and --force, so it needs the scope ledger:force.
+`quorate transaction list --dispute open` lists the chargebacks.")]
+    WinDispute {
+        #[command(flatten)]
+        part: Part,
         #[command(flatten)]
         labels: Labels,
     },
@@ -111,9 +128,9 @@ pub struct Labels {
     /// Id of the new transfer [default: a random id].
     #[arg(long, value_parser = checked_id)]
     id: Option<String>,
-    /// A number of your choice.
-    #[arg(long, default_value_t = 0)]
-    code: u32,
+    /// A number of your choice [default: that of the earlier transfer, or 0].
+    #[arg(long)]
+    code: Option<u32>,
     /// Metadata. The option can be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
     metadata: Vec<(String, String)>,
@@ -241,6 +258,7 @@ impl Pay {
             global,
             units: UnitCache::default(),
             numbers: Vec::new(),
+            decimal: None,
         };
         let (posting, labels) = match self {
             Pay::Send {
@@ -282,6 +300,7 @@ impl Pay {
             Pay::Refund {
                 part,
                 keep_fee,
+                reversal,
                 force,
                 labels,
             } => {
@@ -289,24 +308,51 @@ impl Pay {
                 if keep_fee {
                     refund = refund.keep_fee();
                 }
+                if reversal {
+                    refund = refund.reversal();
+                }
                 (force.of(refund), labels)
             }
+            Pay::WinDispute { part, labels } => (
+                cashier
+                    .part(NewPosting::win_dispute(&part.of), part)
+                    .await?,
+                labels,
+            ),
         };
         cashier.post(posting, labels).await
     }
 }
 
-/// Converts the amounts of one payment, and posts it.
+/// The origin of the unit of `--amount`.
+enum UnitSource {
+    Known(Unit),
+    /// The value of `of`.
+    Earlier(String),
+}
+
+/// Returns whether a node has refused the field `amount`, as 0.1.3 and earlier do with a decimal.
+fn refuses_amount(error: &Error) -> bool {
+    let Error::Rejection(rejection) = error else {
+        return false;
+    };
+    let mut parts = rejection.problem.errors.iter().map(InvalidPart::of);
+    rejection.problem.status == 400 && parts.any(|part| part.pointer == Some("/amount"))
+}
+
+/// Posts one payment. The node converts its amounts, unless it is too old for that.
 struct Cashier<'a> {
     global: &'a Global,
     units: UnitCache,
     /// The numbers that the user wrote, each after its option.
     numbers: Vec<(&'static str, Number)>,
+    /// The value of `--amount`, if it has a decimal point.
+    decimal: Option<(String, UnitSource)>,
 }
 
 impl Cashier<'_> {
     async fn quantity(&mut self, between: &Between) -> Result<Quantity> {
-        let minor = match (&between.amount, &between.max_amount) {
+        let amount = match (&between.amount, &between.max_amount) {
             (Some(Wanted::Available), None) => return Ok(Quantity::Available),
             (Some(Wanted::Available), Some(max)) => {
                 self.numbers.push(("--max-amount", max.clone()));
@@ -315,23 +361,39 @@ impl Cashier<'_> {
             (_, Some(_)) => return Err(Failure::usage("--max-amount needs --amount available")),
             (Some(Wanted::Exact(number)), None) => {
                 self.numbers.push(("--amount", number.clone()));
-                number.minor(self.account_unit(&between.debit)).await?
+                let mut unit = None;
+                if let Number::Decimal(text) = number {
+                    // After this read, a mistyped account ends the command before it uses up the id.
+                    let account = self.read("accounts", &between.debit).await?;
+                    let known = unit.insert(self.units.learn(&account));
+                    self.decimal = Some((text.clone(), UnitSource::Known(known.clone())));
+                }
+                number.to_amount_in(unit.as_ref())?
             }
-            (None, None) => between.minor_units.expect("clap requires one of the two"),
+            (None, None) => {
+                Amount::minor_units(between.minor_units.expect("clap requires one of the two"))
+            }
         };
-        Ok(Amount::minor_units(minor).into())
+        Ok(amount.into())
     }
 
     async fn part(&mut self, whole: NewPosting, part: Part) -> Result<NewPosting> {
-        let minor = match (part.amount, part.minor_units) {
-            (Some(number), _) => {
-                self.numbers.push(("--amount", number.clone()));
-                number.minor(self.transfer_unit(&part.of)).await?
-            }
-            (None, Some(minor)) => minor,
+        let number = match (part.amount, part.minor_units) {
+            (Some(number), _) => number,
+            (None, Some(minor)) => return Ok(whole.amount(Amount::minor_units(minor))),
             (None, None) => return Ok(whole),
         };
-        Ok(whole.amount(Amount::minor_units(minor)))
+        let unit = if number.is_ambiguous() {
+            self.certain_unit(&part.of).await?
+        } else {
+            None
+        };
+        let amount = number.to_amount_in(unit.as_ref())?;
+        if let Number::Decimal(text) = &number {
+            self.decimal = Some((text.clone(), UnitSource::Earlier(part.of)));
+        }
+        self.numbers.push(("--amount", number));
+        Ok(whole.amount(amount))
     }
 
     fn with_parts(&mut self, mut posting: NewPosting, options: PartOptions) -> Result<NewPosting> {
@@ -366,29 +428,33 @@ impl Cashier<'_> {
         Ok(posting.fee(fee))
     }
 
-    async fn transfer_unit(&mut self, of: &str) -> Result<Unit> {
-        // The postings of a transaction can be in different ledgers.
-        let earlier: TransferBody = match named_posting(of) {
-            None => self.read("transfers", of).await?,
-            Some((id, name)) => {
-                let transaction: TransactionBody = self.read("transactions", id).await?;
-                let postings = || transaction.postings.iter();
-                let named = postings().find(|posting| posting.name.as_deref() == Some(name));
-                let named = named
-                    .or_else(|| postings().find(|posting| posting.credit_account == name))
-                    .cloned();
-                let why = format!(
-                    "nothing was posted: {id} has no posting with the name or the payee {name}"
-                );
-                named.ok_or_else(|| Failure::new(Exit::NotFound, why))?
+    /// Returns the unit of `of`, unless it depends on which posting the node selects.
+    async fn certain_unit(&mut self, of: &str) -> Result<Option<Unit>> {
+        let is_numbered = of.contains('/') && id::names_transfer(of);
+        let id = if is_numbered { of } else { transaction_of(of) };
+        let mut candidates: Vec<TransferBody> = vec![self.read("transfers", id).await?];
+        if !is_numbered && candidates[0].linked {
+            let client = self.global.client()?;
+            let ask = Ask::read(path("transactions", id, ""), Level::Leader);
+            match self.global.try_ask(&client, &ask).await {
+                Ok(answer) => candidates = decode::<TransactionBody>(&answer)?.postings,
+                // The link leads to another transfer of a batch.
+                Err(error) if error.code() == Some("transfer_not_found") => {}
+                Err(error) => return Err(Failure::of(error, &client)),
             }
-        };
-        self.account_unit(&earlier.debit_account).await
+        }
+        Ok(self.units.common(self.global, &candidates).await)
     }
 
-    async fn account_unit(&mut self, id: &str) -> Result<Unit> {
-        let account = self.read("accounts", id).await?;
-        Ok(self.units.learn(&account))
+    /// Converts a decimal `--amount` to minor units, if its unit is certain.
+    async fn minor_units(&mut self) -> Result<Option<u128>> {
+        let (text, unit) = match self.decimal.take() {
+            Some((text, UnitSource::Known(unit))) => (text, Some(unit)),
+            Some((text, UnitSource::Earlier(of))) => (text, self.certain_unit(&of).await?),
+            None => return Ok(None),
+        };
+        unit.map(|unit| unit.minor(&text).map_err(Failure::usage))
+            .transpose()
     }
 
     async fn read<T: DeserializeOwned>(&self, resource: &str, id: &str) -> Result<T> {
@@ -397,15 +463,30 @@ impl Cashier<'_> {
         decode(&answer.map_err(|why| why.within("nothing was posted"))?)
     }
 
-    async fn post(mut self, posting: NewPosting, labels: Labels) -> Result {
+    async fn post(mut self, mut posting: NewPosting, labels: Labels) -> Result {
         check_once("metadata", labels.metadata.iter().map(|(name, _)| name))?;
         let id = labels.id.unwrap_or_else(new_key);
-        let mut terms = TransactionTerms::new(&id, posting.code(labels.code));
-        for (name, value) in &labels.metadata {
-            terms = terms.metadata(name, value);
+        if let Some(code) = labels.code {
+            posting = posting.code(code);
         }
-        let fields = terms.transfer_fields();
-        let answer = create(self.global, ("transfer", &id), &fields, &terms.ask()).await;
+        let (global, client) = (self.global, self.global.client()?);
+        let send = async |posting| {
+            let mut terms = TransactionTerms::new(&id, posting);
+            for (name, value) in &labels.metadata {
+                terms = terms.metadata(name, value);
+            }
+            (
+                terms.transfer_fields(),
+                global.try_ask(&client, &terms.ask()).await,
+            )
+        };
+        let (mut fields, mut sent) = send(posting.clone()).await;
+        if sent.as_ref().is_err_and(refuses_amount)
+            && let Some(minor) = self.minor_units().await?
+        {
+            (fields, sent) = send(posting.amount(Amount::minor_units(minor))).await;
+        }
+        let answer = explained(global, ("transfer", &id), &fields, sent).await;
         self.warn(answer.as_ref().ok()).await;
         let answer = answer?;
         if let Ok(PostedBody::Transaction(_)) = decode(&answer) {
@@ -413,6 +494,7 @@ impl Cashier<'_> {
         } else {
             print_transfer(self.global, &mut self.units, &answer, layout::new_transfer).await;
         }
+        note_returned_fee(&answer);
         Ok(())
     }
 
@@ -422,9 +504,10 @@ impl Cashier<'_> {
         let posted = answer.and_then(|answer| decode(answer).ok());
         let postings = posted.map(postings_of).unwrap_or_default();
         for (option, number) in &self.numbers {
-            let unit = match postings.first() {
-                Some(first) if number.misleads(None) => self.units.of(self.global, first).await,
-                _ => None,
+            let unit = if number.misleads(None) {
+                self.units.common(self.global, &postings).await
+            } else {
+                None
             };
             number.warn(option, unit.as_ref());
         }

@@ -11,13 +11,15 @@ use serde_json::{Value, json};
 use super::layout::{FORCED_CSV, POSTINGS_CSV, ShownTransfer, of_id};
 use super::show::shown;
 use crate::cli::Global;
+use crate::cli::arguments::transaction_of;
 use crate::cli::format::{Column, Format, WithJson, cells_of, optional, seconds};
 use crate::cli::list::{Length, list_with};
 use crate::cli::output::Result;
+use crate::cli::past::By;
 use crate::cli::unit::UnitCache;
 
 /// Prints the transactions that `ask` requests.
-pub async fn list_payments(global: &Global, ask: &Ask, length: Length) -> Result {
+pub async fn list_payments(global: &Global, ask: &Ask, by: Option<By>, length: Length) -> Result {
     if global.output == Format::Csv {
         return list_postings(global, ask, length).await;
     }
@@ -33,11 +35,15 @@ pub async fn list_payments(global: &Global, ask: &Ask, length: Length) -> Result
         };
         Some(WithJson { value, json })
     };
-    let rare = ["NAMES", "FEES", "SPLITS", "REFUNDED", "AUTHOR", "REFUSAL"];
+    let mut columns = COLUMNS.to_vec();
+    columns.extend(by.map(|By::Date| DATE));
+    let rare = [
+        "NAMES", "FEES", "SPLITS", "REFUNDED", "AUTHOR", "REFUSAL", "DISPUTE", "DATE",
+    ];
     list_with(
         global,
         ask,
-        COLUMNS,
+        &columns,
         WithJson::cells,
         &rare,
         length,
@@ -68,7 +74,7 @@ async fn list_postings(global: &Global, ask: &Ask, length: Length) -> Result {
 
 /// The columns that follow those of a single transaction.
 const MORE_CSV: &[Column<TransferBody>] = &[
-    ("transaction", |row| optional(row.id.split('/').next())),
+    ("transaction", |row| transaction_of(&row.id).to_owned()),
     ("of", of_id),
     ("name", |row| optional(row.name.as_ref())),
     ("role", |row| optional(row.role.as_ref())),
@@ -113,7 +119,15 @@ const COLUMNS: &[Column<Payment>] = &[
                 .and_then(|last| last.body.refusal.as_ref()),
         )
     }),
+    ("DISPUTE", |row| {
+        row.each(|own| optional(own.body.dispute.as_ref()))
+    }),
 ];
+
+/// The further column of a list by date.
+const DATE: Column<Payment> = ("DATE", |row| {
+    row.each(|own| optional(own.body.date.as_ref()))
+});
 
 struct Payment {
     id: String,

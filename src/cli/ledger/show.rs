@@ -2,12 +2,12 @@
 
 use quorate_client::Answer;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
-use quorate_machine::zone::Zone;
+use quorate_client::transactions::postings_of;
 
 use super::layout::{self, ShownTransfer};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, cells_of, decode, print_body, tabulate};
-use crate::cli::output::print;
+use crate::cli::output::{note, print};
 use crate::cli::unit::UnitCache;
 
 /// Prepares a transfer for printing. Only a table needs its unit.
@@ -17,10 +17,13 @@ pub async fn shown(global: &Global, units: &mut UnitCache, body: TransferBody) -
     } else {
         None
     };
-    ShownTransfer {
-        body,
-        unit,
-        zone: Zone::default(),
+    ShownTransfer { body, unit }
+}
+
+/// Tells the user if a new refund has moved only fees, because its success could mislead.
+pub fn note_returned_fee(answer: &Answer) {
+    if decode(answer).is_ok_and(|posted| postings_of(posted).iter().all(layout::is_fee_return)) {
+        note("returned the fee: the payer got no money back");
     }
 }
 

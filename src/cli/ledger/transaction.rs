@@ -9,10 +9,10 @@ use serde_json::value::RawValue;
 
 use super::filters::Filters;
 use super::payments::list_payments;
-use super::show::print_transaction;
+use super::show::{note_returned_fee, print_transaction};
 use crate::cli::Global;
 use crate::cli::amount::Number;
-use crate::cli::arguments::{checked_id, content, named_posting};
+use crate::cli::arguments::{checked_id, content, transaction_of};
 use crate::cli::changes::Pairs;
 use crate::cli::format::{decode, footer};
 use crate::cli::list::Length;
@@ -49,7 +49,7 @@ The file contains the body of the request:
     /// List payments with their fees and splits, also holds, voids and refusals.
     #[command(after_help = "Examples:
   quorate transaction list --status held
-  quorate transaction list --kind refund --forced --newest-first
+  quorate transaction list --dispute open --newest-first
 
 A transaction is listed if one of its postings matches. CSV has a row for each posting.")]
     List {
@@ -84,6 +84,7 @@ impl Transaction {
                 let answer = global.ask(&ask).await?;
                 warn(global, units, &bytes, &answer).await;
                 print_transaction(global, units, &answer).await;
+                note_returned_fee(&answer);
             }
             Transaction::Set { id, pairs } => {
                 let ask = pairs.into_change()?.ask("transactions", &id);
@@ -91,7 +92,7 @@ impl Transaction {
             }
             Transaction::List { filters, length } => {
                 let ask = filters.query()?.ask_transactions(global.level());
-                list_payments(global, &ask, length).await?;
+                list_payments(global, &ask, filters.by, length).await?;
             }
             Transaction::Show { id } => {
                 let answer = global
@@ -121,7 +122,6 @@ struct SentPosting {
     of: Option<String>,
     amount: Option<Value>,
     max_amount: Option<Value>,
-    name: Option<String>,
     fee: Option<SentPart>,
     splits: Option<Vec<SentPart>>,
 }
@@ -154,16 +154,9 @@ impl SentPosting {
     }
 
     /// Positions do not identify a posting in the response, because fees add postings.
-    fn has_ledger_of(&self, posted: &TransferBody) -> bool {
+    fn may_have_become(&self, posted: &TransferBody) -> bool {
         match (&self.of, &posted.of) {
-            (Some(sent), Some(of)) => match named_posting(sent) {
-                Some((id, name)) => {
-                    let has_name = posted.name.as_deref() == self.name.as_deref().or(Some(name));
-                    let has_payee = posted.debit_account == name || posted.credit_account == name;
-                    of.split('/').next() == Some(id) && (has_name || has_payee)
-                }
-                None => sent.trim_end_matches("/1") == of.trim_end_matches("/1"),
-            },
+            (Some(sent), Some(of)) => transaction_of(sent) == transaction_of(of),
             _ => self.debit_account.as_ref() == Some(&posted.debit_account),
         }
     }
@@ -180,14 +173,11 @@ async fn warn(global: &Global, units: &mut UnitCache, request: &[u8], answer: &A
         else {
             continue;
         };
-        let unit = match posted
+        let rows = posted
             .postings
             .iter()
-            .find(|row| posting.has_ledger_of(row))
-        {
-            Some(row) => units.of(global, row).await,
-            None => None,
-        };
+            .filter(|row| posting.may_have_become(row));
+        let unit = units.common(global, rows).await;
         if number.misleads(unit.as_ref()) {
             return number.warn(&format!("posting {place}: {field}"), unit.as_ref());
         }

@@ -8,7 +8,6 @@ use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::path;
 use quorate_client::{Ask, Error};
 use quorate_machine::kinds::Status;
-use quorate_machine::zone::Zone;
 
 use super::filters::Filters;
 use super::layout::{self, ShownTransfer};
@@ -21,7 +20,7 @@ use crate::cli::format::{Column, FORCED, Format, WithJson, decode, footer};
 use crate::cli::import::Import;
 use crate::cli::list::{Length, list_with};
 use crate::cli::output::{Failure, Result, note};
-use crate::cli::past::ClosedDays;
+use crate::cli::past::{Calendars, ZoneOption};
 use crate::cli::unit::UnitCache;
 
 /// Post and show transfers.
@@ -84,15 +83,7 @@ impl Transfer {
             Transfer::List(search) => search.run(global).await,
             Transfer::Steps { id, length } => {
                 let ask = steps(global, &id);
-                list_transfers(
-                    global,
-                    &ask,
-                    &ask,
-                    layout::STEPS,
-                    Some(Zone::default()),
-                    length,
-                )
-                .await
+                list_transfers(global, &ask, &ask, layout::STEPS, None, length).await
             }
             Transfer::Show { id } => {
                 let answer = global
@@ -138,8 +129,8 @@ async fn print_steps(global: &Global, units: &mut UnitCache, id: &str) {
 }
 
 /// A list of transfers needs `--account` or one of these options.
-const SELECTING: [&str; 7] = [
-    "ledger", "metadata", "prefix", "kind", "status", "author", "forced",
+const SELECTING: [&str; 8] = [
+    "ledger", "metadata", "prefix", "kind", "status", "author", "forced", "dispute",
 ];
 
 /// The options of a list of transfers.
@@ -183,10 +174,10 @@ impl Search {
         } else {
             layout::TRANSFERS.to_vec()
         };
-        let mut zone = Some(Zone::default());
+        let mut zone = None;
         if filters.by.is_some() && global.output == Format::Table {
             columns.push(layout::DATE_COLUMN);
-            zone = filters.time_zone();
+            zone = Some(filters.zone);
         }
         let ask = query.ask(global.level());
         // The filters of a list of steps select only its matches.
@@ -219,39 +210,43 @@ async fn has_forced(global: &Global, ask: &Ask) -> Result<bool> {
 }
 
 /// Prints the transfers that `ask` requests. The list `forced` has at least the forced ones.
+/// `zone` is present if a column shows dates.
 async fn list_transfers(
     global: &Global,
     ask: &Ask,
     forced: &Ask,
     columns: &[Column<ShownTransfer>],
-    zone: Option<Zone>,
+    zone: Option<ZoneOption>,
     length: Length,
 ) -> Result {
     let mut units = UnitCache::default();
-    let (mut zones, mut failure) = (BTreeMap::new(), None);
-    let with_unit = async |WithJson::<TransferBody> { value: body, json }| {
-        // Without a `zone`, the node dates each transfer by the close of its ledger.
-        let zone = match (zone, &body.ledger) {
-            (None, Some(ledger)) => match zones.entry(ledger.clone()) {
-                Entry::Occupied(known) => *known.get(),
-                Entry::Vacant(new) => match ClosedDays::read(global, ledger).await {
-                    Ok(closed) => *new.insert(closed.map(|days| days.zone).unwrap_or_default()),
+    let (mut calendars, mut failure) = (BTreeMap::new(), None);
+    let with_unit = async |WithJson::<TransferBody> {
+                               value: mut body,
+                               json,
+                           }| {
+        // Release 0.1.5 lists by date, but sends no dates.
+        if let (None, Some(zone), Some(ledger)) = (&body.date, zone, &body.ledger) {
+            let calendar = match calendars.entry(ledger.clone()) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => match Calendars::read(global, zone, &[ledger]).await {
+                    Ok(calendar) => new.insert(calendar),
                     Err(error) => {
                         failure = Some(error);
                         return None;
                     }
                 },
-            },
-            (zone, _) => zone.unwrap_or_default(),
-        };
-        let value = ShownTransfer {
-            zone,
-            ..shown(global, &mut units, body).await
-        };
+            };
+            body.date = Some(calendar.date_of(&body).to_string());
+        }
+        let value = shown(global, &mut units, body).await;
         Some(WithJson { value, json })
     };
     // Without the first two, a capture or a refund could be posted again as an ordinary transfer.
     let mut rare = vec!["kind", "of", "NAME", "AUTHOR"];
+    if global.output == Format::Table {
+        rare.push("DISPUTE");
+    }
     // Older command lines refuse a file with this column, so a long list gets it only if needed.
     if global.output == Format::Csv && has_forced(global, forced).await? {
         rare.push(FORCED);

@@ -3,15 +3,16 @@
 use clap::Args;
 use quorate_client::api::transfers::TransferBody;
 use quorate_machine::calendar::parse_time;
+use quorate_machine::id::UNDO_PREFIX;
 
 use crate::cli::output::{Failure, Result};
 
-/// The beginning of the id of a reversal.
-pub const ID_PREFIX: &str = "undo-";
-/// The metadata of a reversal that names the wrong transaction.
+/// The metadata of an undo that names the wrong transaction.
 pub const UNDO_OF: &str = "undo_of";
-/// The metadata of a reversal that names the author of that transaction.
+/// The metadata of an undo that names the author of that transaction.
 pub const UNDO_AUTHOR: &str = "undo_author";
+/// The metadata of a wrong transfer with the index of its [`Mark`](super::plan::Mark).
+pub const UNDO_INDEX: &str = "undo_index";
 
 /// A token, and the period in which its transfers are wrong.
 #[derive(Debug, Args)]
@@ -51,8 +52,22 @@ impl Incident {
     }
 }
 
-/// If `transfer` is a reversal, returns the author of the wrong transaction.
+/// If this command has posted `transfer`, returns the author of the wrong transaction.
 pub fn undone_author(transfer: &TransferBody) -> Option<&String> {
     let author = transfer.metadata.as_ref()?.get(UNDO_AUTHOR)?;
-    transfer.id.starts_with(ID_PREFIX).then_some(author)
+    transfer.id.starts_with(UNDO_PREFIX).then_some(author)
+}
+
+/// If this command has posted `transfer`, returns the id of the wrong transaction.
+pub fn undone_transaction(transfer: &TransferBody) -> Option<&String> {
+    undone_author(transfer).and(transfer.metadata.as_ref()?.get(UNDO_OF))
+}
+
+/// Returns whether the mark of `transfer` shows that its undo has counted `refund`.
+pub fn is_marked_for(transfer: &TransferBody, refund: &TransferBody) -> bool {
+    let mark = transfer
+        .metadata
+        .as_ref()
+        .and_then(|pairs| pairs.get(UNDO_INDEX));
+    mark.and_then(|index| index.parse().ok()) >= Some(refund.created_index)
 }

@@ -1,15 +1,17 @@
-//! Posts reversals as batches of transactions.
-
-use std::collections::BTreeMap;
+//! Posts plans as batches of transactions, and writes their marks.
 
 use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow};
+use quorate_client::api::problem::InvalidPart;
+use quorate_client::ledgers::Change;
+use quorate_client::transactions::TransactionTerms;
 use quorate_client::{Ask, Client, Error, Repeat};
-use quorate_machine::kinds::Kind;
+use quorate_interchange::journal::DATE;
 use serde::Serialize;
 
-use super::incident::{Incident, UNDO_AUTHOR, UNDO_OF};
-use super::plan::{Plan, Reason};
+use super::incident::{Incident, UNDO_AUTHOR, UNDO_INDEX, UNDO_OF};
+use super::plan::{Action, Form, Mark, Plan, Reason, only};
 use crate::cli::Global;
+use crate::cli::output::note;
 
 /// What has become of a plan.
 #[derive(Clone, Debug)]
@@ -17,13 +19,20 @@ pub enum Outcome {
     /// It was not sent.
     Planned,
     Posted,
+    /// The date of the payment is closed, so the plan must be sent again without it.
+    DateClosed,
     Refused(Reason),
 }
 
-impl From<BatchRow<'_>> for Outcome {
-    fn from(row: BatchRow<'_>) -> Outcome {
+impl Outcome {
+    fn of(plan: &Plan, row: BatchRow<'_>) -> Outcome {
         match row.result {
             BatchFate::Created | BatchFate::Exists => Outcome::Posted,
+            BatchFate::Refused
+                if plan.date.is_some() && row.code.as_deref() == Some("date_closed") =>
+            {
+                Outcome::DateClosed
+            }
             BatchFate::Refused => Outcome::Refused(Reason {
                 code: row.code.unwrap_or_default().into_owned(),
                 detail: row.detail.unwrap_or_default(),
@@ -33,23 +42,20 @@ impl From<BatchRow<'_>> for Outcome {
 }
 
 #[derive(Serialize)]
-struct Batch<'a> {
-    transactions: Vec<Reversal<'a>>,
+struct Batch {
+    transactions: Vec<TransactionTerms>,
 }
 
-#[derive(Serialize)]
-struct Reversal<'a> {
-    id: &'a str,
-    metadata: BTreeMap<&'static str, &'a String>,
-    postings: Vec<Step>,
-}
-
-#[derive(Serialize)]
-struct Step {
-    kind: Kind,
-    of: String,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    force: bool,
+/// Returns whether `error` shows that the leader or the cluster version is too old for reversals.
+fn lacks_reversals(error: &Error) -> bool {
+    let Error::Rejection(rejection) = error else {
+        return false;
+    };
+    let mut parts = rejection.problem.errors.iter().map(InvalidPart::of);
+    rejection.problem.code == "upgrade_pending"
+        || parts.any(|part| {
+            part.code == "unknown_field" && part.pointer.is_some_and(|at| at.ends_with("/reversal"))
+        })
 }
 
 /// Sends plans to the cluster.
@@ -58,15 +64,45 @@ pub struct Poster<'a> {
     pub client: &'a Client,
     pub incident: &'a Incident,
     pub is_forced: bool,
+    pub form: Form,
 }
 
 impl Poster<'_> {
+    /// Writes the marks of `plan`. A mark that the cluster refuses becomes an obstacle.
+    pub async fn mark(&self, plan: &mut Plan) -> Result<(), Error> {
+        for Mark { transfer, index } in std::mem::take(&mut plan.marks) {
+            let change = Change {
+                metadata: [(UNDO_INDEX.to_owned(), Some(index.to_string()))].into(),
+                ..Change::default()
+            };
+            let ask = change.ask("transfers", &only(&transfer.id));
+            match self.global.try_ask(self.client, &ask).await {
+                Ok(_) => {}
+                Err(Error::Rejection(why)) => {
+                    let detail = format!(
+                        "it is refunded, but an undo of its refunds would pay it again, because it cannot get the metadata {UNDO_INDEX}: {why}"
+                    );
+                    plan.leave(&transfer, Reason::new("unmarked", detail));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the outcomes of the first `plans`, at least of one. A node rejects a whole batch that
     /// is too large or has one forbidden posting, so such a batch is shortened.
-    pub async fn post_some(&self, mut plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
+    pub async fn post_some(&mut self, mut plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
         loop {
             let reason = match self.post(plans).await {
                 Ok(outcomes) => return Ok(outcomes),
+                Err(error) if self.form == Form::Reversal && lacks_reversals(&error) => {
+                    note(
+                        "warning: before the end of the upgrade, the undo of a refund does not make its payment refundable again",
+                    );
+                    self.form = Form::RefundOfRefund;
+                    continue;
+                }
                 Err(error) => Reason::of(error)?,
             };
             if plans.len() == 1 {
@@ -76,25 +112,39 @@ impl Poster<'_> {
         }
     }
 
-    async fn post(&self, plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
-        let step = |(kind, of)| Step {
-            kind,
-            of,
-            force: self.is_forced && kind == Kind::Refund,
-        };
-        let reversals = plans.iter().map(|plan| Reversal {
-            id: &plan.id,
-            metadata: [(UNDO_OF, &plan.of), (UNDO_AUTHOR, &self.incident.author)].into(),
-            postings: plan.steps().into_iter().map(step).collect(),
+    fn terms(&self, plan: &Plan) -> TransactionTerms {
+        let mut steps = plan.steps(self.form).into_iter().map(|(target, of)| {
+            let step = target.step(&of, self.form);
+            if self.is_forced && target.action != Action::Void {
+                step.force()
+            } else {
+                step
+            }
         });
+        let first = TransactionTerms::new(&plan.id, steps.next().expect("the plan has a target"));
+        let terms = steps
+            .fold(first, TransactionTerms::and)
+            .metadata(UNDO_OF, &plan.of)
+            .metadata(UNDO_AUTHOR, &self.incident.author);
+        match &plan.date {
+            Some(date) => terms.metadata(DATE, date),
+            None => terms,
+        }
+    }
+
+    async fn post(&self, plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
         let batch = Batch {
-            transactions: reversals.collect(),
+            transactions: plans.iter().map(|plan| self.terms(plan)).collect(),
         };
-        let ask = Ask::post("/v1/transactions/batch", &batch, Repeat::ById);
+        let mut ask = Ask::post("/v1/transactions/batch", &batch, Repeat::ById);
+        if self.form == Form::Reversal {
+            ask = ask.with_older_form();
+        }
         let answer = self.global.try_ask(self.client, &ask).await?;
         match serde_json::from_slice::<BatchBody<BatchRow<'_>>>(&answer.body) {
             Ok(body) if body.results.len() == plans.len() => {
-                Ok(body.results.into_iter().map(Outcome::from).collect())
+                let rows = plans.iter().zip(body.results);
+                Ok(rows.map(|(plan, row)| Outcome::of(plan, row)).collect())
             }
             _ => Err(Error::Protocol(
                 "it lacks the results of the batch".to_owned(),

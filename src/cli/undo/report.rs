@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::incident::Incident;
 use super::payments::MissingFile;
-use super::plan::{Plan, Reason, left_of};
+use super::plan::{Plan, Reason, Target};
 use super::post::Outcome;
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, Table, optional, show};
@@ -136,12 +136,13 @@ impl<'a> Report<'a> {
         let mut lines = Vec::new();
         for (plan, outcome) in plans.iter().zip(outcomes) {
             for target in &plan.targets {
-                let mut line = self.line(target, left_of(target)).await;
+                let mut line = self.line(&target.transfer, target.amount).await;
                 match outcome {
                     Outcome::Refused(reason) => {
                         self.leave(line, reason.clone())?;
                         continue;
                     }
+                    Outcome::DateClosed => continue,
                     Outcome::Planned => line.result = Fate::Planned,
                     Outcome::Posted => {
                         (line.result, line.reversal) = (Fate::Reversed, Some(plan.id.clone()));
@@ -183,15 +184,23 @@ impl<'a> Report<'a> {
         }
     }
 
-    async fn count(&mut self, target: &TransferBody) {
-        if target.kind() == Kind::Hold {
+    async fn count(
+        &mut self,
+        Target {
+            transfer, amount, ..
+        }: &Target,
+    ) {
+        if transfer.kind() == Kind::Hold {
             self.voids += 1;
             return;
         }
         self.refunds += 1;
-        if let Some(unit) = self.units.of(self.global, target).await {
-            let (_, sum) = self.sums.entry(target.ledger.clone()).or_insert((unit, 0));
-            *sum = sum.saturating_add(left_of(target));
+        if let Some(unit) = self.units.of(self.global, transfer).await {
+            let (_, sum) = self
+                .sums
+                .entry(transfer.ledger.clone())
+                .or_insert((unit, 0));
+            *sum = sum.saturating_add(*amount);
         }
     }
 

@@ -49,7 +49,7 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
             ),
             ("transaction list --status refused", "exceeds_credits"),
             ("account show users:alice", "balance -14.00 USD"),
-            ("account turnover usd fees --code 4", "CREDITS 4 10.00 USD"),
+            ("account turnover usd fees --code 4", "CREDITS 4 9.00 USD"),
             (
                 "transfer list --kind refund -o csv",
                 ",id,kind,ledger,linked,metadata,of,seq,",
@@ -176,6 +176,26 @@ fn lists_and_exports_show_the_author_and_select_by_it() {
             ok("transfer list --author billing -o jsonl").await,
         );
         ok(&format!("transfer batch {path}")).await;
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_list_at_an_index_has_the_holds_that_were_open_then() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ok = async |line: &str| expect(&url, 0, &format!("{line} -o jsonl")).await;
+        let hold = "transfer hold --debit bank --credit users:alice --amount 1.00 --id";
+        ok(&format!("{hold} early")).await;
+        let index = ok("account show bank").await.each("index").remove(0);
+        ok("transfer void early").await;
+        ok(&format!("{hold} late")).await;
+        let list = "transfer list --account bank --held";
+        assert_eq!(ok(list).await.each("id"), ["late"]);
+        assert_eq!(
+            ok(&format!("{list} --at-index {index}")).await.each("id"),
+            ["early"]
+        );
         nodes.end().await;
     });
 }

@@ -1,9 +1,14 @@
 //! The Rust client against a node: parts of payments, chargebacks, freezes and the month.
 
+use std::sync::OnceLock;
+
 use quorate_client::accounts::{AccountQuery, AccountStatus, AccountTerms, Freeze};
 use quorate_client::books::TurnoverQuery;
-use quorate_client::transactions::{Fee, NewPosting, Role, Split, TransactionTerms, TransferQuery};
-use quorate_client::{Amount, AsOf, Client, Error, Time};
+use quorate_client::events::EventKind;
+use quorate_client::transactions::{
+    Dispute, Fee, NewPosting, Role, Split, TransactionTerms, TransferQuery,
+};
+use quorate_client::{Amount, AsOf, Client, Error, Quantity, Time};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
@@ -115,6 +120,87 @@ fn a_split_payment_is_closed_and_charged_back_from_a_frozen_account() {
         assert!(feed.next().await.unwrap().is_progress());
         nodes.end().await;
     });
+}
+
+#[test]
+fn empty_credit_is_skipped_a_dispute_is_won_and_the_month_has_a_statement() {
+    static WARNING: OnceLock<String> = OnceLock::new();
+    run(async {
+        let (nodes, url) = prepared().await;
+        let q = Client::new(&[url], patient()).unwrap();
+        let q = q.on_warning(|warning| drop(WARNING.set(warning.to_owned())));
+        let credit = NewPosting::transfer("users:alice", "bank", Quantity::Available).optional();
+        let alone = q
+            .post(&TransactionTerms::new("alone", credit.clone()))
+            .await;
+        assert_eq!(alone.unwrap_err().code(), Some("exceeds_credits"));
+        let price = NewPosting::transfer("bank", "users:alice", Amount::minor_units(1000)).code(7);
+        let paid = TransactionTerms::new("paid", credit)
+            .and(price)
+            .metadata("date", "2020-01-31");
+        assert_eq!(q.post(&paid).await.unwrap().postings.len(), 1);
+        q.post(&TransactionTerms::new(
+            "taken",
+            NewPosting::refund("paid").force(),
+        ))
+        .await
+        .unwrap();
+        assert_eq!(WARNING.get(), None);
+
+        let won =
+            TransactionTerms::new("won", NewPosting::win_dispute("taken")).metadata("date", "soon");
+        let won = &q.post(&won).await.unwrap().postings[0];
+        assert_eq!((won.reversal, won.forced, won.code), (true, true, 7));
+        assert!(WARNING.get().unwrap().contains("date"));
+        let found = q
+            .find_transfers(&TransferQuery::default().chargebacks())
+            .collect()
+            .await
+            .unwrap();
+        assert!(found.iter().map(|row| row.dispute).eq([Some(Dispute::Won)]));
+        let paid = q.transfer_state("paid").await.unwrap().unwrap();
+        assert_eq!(
+            (paid.refundable, paid.date.as_deref()),
+            (Some(1000), Some("2020-01-31"))
+        );
+
+        let mut feed = q.feed(None, Some(&paid.index.to_string())).with_closes();
+        q.close_ledger("usd", "2020-02-01", Some(ZONE))
+            .await
+            .unwrap();
+        let january = q.statement_by_date("users:alice", "2020-01-01", "2020-02-01", None);
+        let lines = january.collect().await.unwrap();
+        assert!(
+            lines
+                .iter()
+                .map(|line| &line.balance)
+                .eq(["0.00", "10.00", "10.00"])
+        );
+        assert_eq!(lines[2].is_final, Some(true));
+        let event = feed.next().await.unwrap().kind().unwrap();
+        assert!(
+            matches!(&event, EventKind::Close(close) if close.time_zone == ZONE),
+            "{event:?}"
+        );
+        nodes.end().await;
+    });
+}
+
+#[test]
+#[expect(deprecated, reason = "it tests the released types")]
+fn a_released_step_with_the_code_0_names_no_code() {
+    use quorate_client::ledgers::{NewStep, Posting, StepKind};
+    for (code, sent) in [(0, json!(null)), (7, json!(7))] {
+        let kind = StepKind::Void { of: "h".into() };
+        let step = NewStep {
+            id: "v".into(),
+            kind: kind.clone(),
+            code,
+            metadata: [].into(),
+        };
+        assert_eq!(json!(step)["code"], sent);
+        assert_eq!(json!(Posting::Step { kind, code })["code"], sent);
+    }
 }
 
 /// Returns a client of a server that answers the requests for a close with these `statuses`.

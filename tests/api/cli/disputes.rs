@@ -1,0 +1,179 @@
+//! Disputes, reversals, and the rules that the command line leaves to the node.
+
+use quorate_client::{Ask, Client, Repeat};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpListener;
+
+use super::{expect, file, prepared};
+use crate::nodes::{patient, run};
+
+const SEND: &str = "transfer send --debit bank --credit users:alice";
+
+#[test]
+fn a_won_dispute_leaves_a_payment_that_is_refunded_under_its_codes() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ok = async |line: &str| expect(&url, 0, line).await;
+        let disputes = async |state| {
+            ok(&format!("transfer list --dispute {state} -o jsonl"))
+                .await
+                .each("id")
+        };
+        ok("account create fees --ledger usd").await;
+        ok(&format!(
+            "{SEND} --id paid --amount 100.00 --code 7 --fee 20% --fee-account fees --fee-code 20"
+        ))
+        .await;
+        ok("transfer refund paid --id taken --force --keep-fee").await;
+        assert_eq!(disputes("open").await, ["taken"]);
+        assert!(disputes("won").await.is_empty());
+        ok("transfer show taken").await.assert_shows("dispute open");
+        expect(&url, 5, "transfer win-dispute paid").await;
+        ok("transfer win-dispute taken")
+            .await
+            .assert_shows("forced true reversal true");
+        assert!(disputes("open").await.is_empty());
+        for list in ["transfer", "transaction"] {
+            ok(&format!("{list} list --dispute any"))
+                .await
+                .assert_shows("Z won");
+        }
+        let csv = ok("transfer list --dispute won -o csv").await.out;
+        assert!(!csv.contains("date") && !csv.contains("dispute"), "{csv}");
+
+        ok("transfer refund paid --id wrong").await;
+        ok("transfer refund wrong --reversal")
+            .await
+            .assert_shows("fee reversal");
+        for (option, codes) in [("", [7, 20]), ("--code 0", [0, 0])] {
+            let back = ok(&format!(
+                "transfer refund paid --amount 10.00 {option} -o json"
+            ))
+            .await;
+            assert_eq!(
+                [0, 1].map(|place| back.json()["postings"][place]["code"].clone()),
+                codes
+            );
+            assert_eq!(back.err, "");
+        }
+        ok("transfer refund paid --force --keep-fee").await;
+        for of in ["paid/fee --amount 1.00", "paid"] {
+            let fee = ok(&format!("transfer refund {of}")).await;
+            assert!(fee.err.contains("returned the fee"), "{fee:?}");
+        }
+        ok("transfer steps paid")
+            .await
+            .assert_shows("fee return paid/2 fees users:alice 15.00");
+        nodes.end().await;
+    });
+}
+
+/// Returns the URL of a proxy for `node` that refuses decimal amounts, as release 0.1.3 does.
+async fn without_decimals(node: &str) -> String {
+    let client = Client::new(&[node], patient()).unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move {
+        loop {
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            let (mut head, mut body) = (String::new(), Vec::new());
+            while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
+            let target = head.split(' ').nth(1).unwrap();
+            let mut ask = Ask::get(target);
+            if head.starts_with("POST") {
+                stream.read_until(b'}', &mut body).await.unwrap();
+                let mut transfer: Value = serde_json::from_slice(&body).unwrap();
+                transfer["amount"] = transfer["amount"]
+                    .as_str()
+                    .unwrap()
+                    .replace('.', "?")
+                    .into();
+                ask = Ask::post(target, &transfer, Repeat::ById);
+            }
+            let answer = client.ask_one(&client.endpoints()[0], &ask).await.unwrap();
+            let (status, text) = (answer.status, answer.text());
+            let response = format!(
+                "HTTP/1.1 {status}\r\nquorate-served-by: 1\r\nconnection: close\r\n\r\n{text}"
+            );
+            stream.write_all(response.as_bytes()).await.unwrap();
+        }
+    });
+    url
+}
+
+#[test]
+fn an_amount_has_the_unit_of_the_posting_that_the_node_selects_or_is_refused() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let old = without_decimals(&url).await;
+        for line in [
+            "ledger create kwd --asset KWD --scale 3",
+            "account create guest --ledger kwd",
+            "account create 7f3a --ledger kwd",
+            "transfer hold --id deposit --debit bank --credit users:alice --amount 200.00",
+            r#"transaction post {"id":"bill","postings":[{"kind":"void","of":"deposit"},{"debit_account":"guest","credit_account":"7f3a","amount":"900.0"}]}"#,
+        ] {
+            expect(&url, 0, line).await;
+        }
+        for (url, line, minor) in [
+            (&url, "refund bill --amount 5.0", Some("5000")),
+            (&url, "refund bill/7f3a --amount 5.0", Some("5000")),
+            (&url, "refund bill/2 --amount 1.500", Some("1500")),
+            (&url, "refund bill --amount 1.500", None),
+            (&url, "capture deposit --amount 1.500", None),
+            (
+                &old,
+                "send --id t --debit guest --credit 7f3a --amount 2.500",
+                Some("2500"),
+            ),
+            (&old, "refund t --amount 1.5", Some("1500")),
+            (&old, "refund bill/2 --amount 5.0", Some("5000")),
+            (&old, "refund bill --amount 5.0", None),
+        ] {
+            let code = if minor.is_some() { 0 } else { 2 };
+            let ran = expect(url, code, &format!("transfer {line} -o jsonl")).await;
+            if let Some(minor) = minor {
+                assert!(
+                    ran.out.contains(&format!("\"amount\":{}", json!(minor))),
+                    "{line}: {ran:?}"
+                );
+            }
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn the_date_and_the_warnings_of_the_node_are_shown() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ok = async |line: &str| expect(&url, 0, line).await;
+        for line in [
+            &format!("{SEND} --id t --amount 1.00 --metadata date=2020/01/31"),
+            "transfer set t date=31.1.2020 --log error",
+            "ledger close usd --before 2020-01-01",
+        ] {
+            let err = ok(line).await.err;
+            assert_eq!(err.matches("warning: ").count(), 1, "{line}: {err}");
+        }
+        assert_eq!(ok("transfer set t date=2020-01-31").await.err, "");
+        ok("transfer show t").await.assert_shows("date 2020-01-31");
+        for list in ["transfer", "transaction"] {
+            ok(&format!(
+                "{list} list --ledger usd --by date --from 2020-01-01"
+            ))
+            .await
+            .assert_shows("Z 2020-01-31");
+        }
+        let (_dir, path) = file(
+            "t.jsonl",
+            ok("transfer list --ledger usd -o jsonl")
+                .await
+                .out
+                .replace(r#""t""#, r#""u""#),
+        );
+        ok(&format!("transfer batch {path}")).await;
+        nodes.end().await;
+    });
+}
