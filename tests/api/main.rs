@@ -18,6 +18,8 @@ mod cli;
 mod client;
 mod closes;
 mod cluster;
+mod dates;
+mod disputes;
 mod etcd;
 mod etcd_monitoring;
 mod events;

@@ -122,7 +122,7 @@ fn a_repeated_write_gets_its_first_response_or_the_present_object() {
 }
 
 #[test]
-fn a_report_that_selects_by_later_metadata_is_not_final() {
+fn a_report_has_the_metadata_of_its_state_unless_a_period_file_is_missing() {
     run(async {
         let mut market = Market::open().await;
         let then = set_region(&market, "ann", "eu").await;
@@ -135,6 +135,9 @@ fn a_report_that_selects_by_later_metadata_is_not_final() {
             .await;
         set_region(&market, "ann", "us").await;
         set_region(&market, "bob", "eu").await;
+        market
+            .must("PATCH", "accounts/fees", json!({ "closed": true }))
+            .await;
         let report = async |market: &Market, moment: &str| {
             let path = format!("accounts?ledger=usd&metadata.region=eu&{moment}");
             let response = market.ask("GET", &path, Value::Null).await;
@@ -147,16 +150,23 @@ fn a_report_that_selects_by_later_metadata_is_not_final() {
             )
         };
         let past = format!("at_index={}", text(&then["index"]));
-        assert_eq!(
-            report(&market, &past).await,
-            "ann final: true, mixed: false"
-        );
-        assert_eq!(
-            report(&market, "by=date&at=2020-02-01").await,
-            "bob final: false, mixed: false"
-        );
+        let check_exact = async |market: &Market| {
+            for moment in [&past, "by=date&at=2020-02-01"] {
+                assert_eq!(
+                    report(market, moment).await,
+                    "ann final: true, mixed: false"
+                );
+            }
+            assert_eq!(
+                market.get(&format!("accounts/fees?{past}")).await["closed"],
+                false
+            );
+        };
+        check_exact(&market).await;
+        market.archive().await;
+        check_exact(&market).await;
 
-        market.nodes.restart(1).await;
+        market.delete_period_files().await;
         assert_eq!(
             report(&market, &past).await,
             "bob final: false, mixed: true"

@@ -400,7 +400,7 @@ fn a_payee_can_begin_with_a_digit_and_is_advised_only_if_it_is_clear() {
             .post("p", &["2", "4000", "bob", "bob"].map(sale))
             .await;
         let detail = complaint(&market, refund("p", "1.00")).await;
-        assert!(detail.contains("p/1 or p/4000 or p/5"), "{detail}");
+        assert!(detail.contains("p/1.all or p/4000 or p/5.all"), "{detail}");
         assert_eq!(
             market.post("r", &[refund("p/4000", "10.00")]).await,
             ["r 1000", "r/2 100 fee fee r"]

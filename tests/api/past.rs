@@ -230,7 +230,8 @@ fn a_statement_leads_from_the_opening_to_the_closing_balance() {
         let posted = nodes.post(1, "/v1/transfers", &formula).await;
         assert_eq!(posted.status, 201, "{posted:?}");
         let csv = ask("text/csv").await;
-        assert!(csv.contains("Z,,formula,"), "{csv}");
+        let today = posted.json()["created_at"].as_str().unwrap()[..10].to_owned();
+        assert!(csv.contains(&format!("Z,{today},formula,")), "{csv}");
         nodes.end().await;
     });
 }

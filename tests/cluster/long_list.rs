@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Instant;
 
 use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, metric};
 use quorate_test_support::wait::wait_for;
@@ -122,6 +123,7 @@ fn each_page_is_the_state_that_it_names() {
             &json!({"metadata": {"seen": "yes"}}),
         )
     };
+    let begun = Instant::now();
     let (rows, [voided, labelled]) = thread::scope(|scope| {
         let ending = Ending(ends);
         let writers = [
@@ -132,6 +134,12 @@ fn each_page_is_the_state_that_it_names() {
         drop(ending);
         (rows, writers.map(|writer| writer.join().expect("changes")))
     });
+    println!(
+        "{} voids and {} changes of metadata in {:?}",
+        voided.len(),
+        labelled.len(),
+        begun.elapsed()
+    );
     assert_eq!(rows.len(), HOLDS);
     for (hold, row) in rows.iter().enumerate() {
         let wanted = [&voided, &labelled]

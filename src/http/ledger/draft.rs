@@ -1,10 +1,10 @@
 //! A transfer as a request describes it: its fields, and the command that they become.
 
 mod amounts;
-mod codes;
+pub mod codes;
 mod groups;
 mod reasons;
-mod repayments;
+pub mod repayments;
 mod version4;
 
 use std::borrow::Cow;
@@ -21,12 +21,9 @@ use quorate_storage::state::{SimpleHold, TransferRow};
 
 pub use self::amounts::resolve_amounts;
 use self::amounts::{Unresolved, field_of};
-use self::codes::DraftCode;
-pub use self::codes::keep_older_codes;
 pub use self::groups::{Referable, command, drop_skipped, link, place_in_request, renumber};
 pub use self::reasons::find_units;
 use self::reasons::{Referred, Unit};
-pub use self::repayments::stop_lone_fees;
 pub use self::version4::as_version4;
 use crate::core::{ClientRequest, Result};
 use crate::input::amount::{SentAmount, TransferAmount};
@@ -67,6 +64,30 @@ pub struct Draft<'a> {
     unit: Option<Box<Unit>>,
     /// The transfer that `of` names, after [`Draft::refer_to`].
     referred: Option<Box<Referred>>,
+}
+
+/// The origin of the code of a transfer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum DraftCode {
+    #[default]
+    Absent,
+    Named(u32),
+    Inherited(u32),
+}
+
+impl DraftCode {
+    fn number(self) -> u32 {
+        match self {
+            DraftCode::Absent => 0,
+            DraftCode::Named(code) | DraftCode::Inherited(code) => code,
+        }
+    }
+
+    fn inherit(&mut self, earlier: u32) {
+        if *self == DraftCode::Absent && earlier != 0 {
+            *self = DraftCode::Inherited(earlier);
+        }
+    }
 }
 
 /// Position of an earlier transfer that was not looked up yet.

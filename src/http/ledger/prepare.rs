@@ -6,9 +6,9 @@ use quorate_machine::BATCH_LEN_MAX;
 
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
-use crate::ledger::draft::{
-    Draft, as_version4, keep_older_codes, mark_shared, renumber, resolve_amounts, stop_lone_fees,
-};
+use crate::ledger::draft::codes::keep_older_codes;
+use crate::ledger::draft::repayments::stop_lone_fees;
+use crate::ledger::draft::{Draft, as_version4, mark_shared, renumber, resolve_amounts};
 use crate::ledger::references::{read_earlier, read_simple_holds};
 
 /// The meaning of linked transfers in a request.

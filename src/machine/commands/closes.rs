@@ -14,6 +14,7 @@
 //! |---|---|
 //! | `C`, ledger u32 | the [`Boundary`] of the last close |
 //! | `D`, ledger u32, day of a close | the [`Close`] |
+//! | `I`, ledger u32, day of a close | its [`Boundary`], if the next close has replaced that at cluster version 6 or later |
 //! | `J`, ledger u32, day of a close | the beginnings of its days: see [`crate::dating`] |
 //! | `S`, account u64, day, code u32 | a [`DaySum`] |
 //! | `B`, account u64, day of a close | the [`Opening`], if the close has added transfers of the account |
@@ -141,6 +142,11 @@ pub fn days_key(ledger: LedgerNumber, before: Day) -> Vec<u8> {
     [b"J", &ledger.to_be_bytes()[..], &before.key()].concat()
 }
 
+/// Returns the key of a [`Boundary`] that is no longer the last one.
+pub fn replaced_boundary_key(ledger: LedgerNumber, before: Day) -> Vec<u8> {
+    [b"I", &ledger.to_be_bytes()[..], &before.key()].concat()
+}
+
 /// Returns the ledger if `key` is that of a [`Boundary`], which each close sets once.
 pub fn parse_boundary_key(key: &[u8]) -> Option<LedgerNumber> {
     Some(LedgerNumber::from_be_bytes(
@@ -237,6 +243,9 @@ impl CloseCommand {
                     }
                     if before <= last.before {
                         return Ok(Reply::Changed);
+                    }
+                    if cluster_version::of(store)? >= since::FIXED_DAYS {
+                        set(store, &replaced_boundary_key(ledger, last.before), &last)?;
                     }
                 }
                 let close = Close {

@@ -38,6 +38,7 @@ use super::db::{Access, Db, meta};
 use super::load::load;
 use super::memory::cache::{BoundedCache, Held};
 use super::memory::lease_rows::LeaseRows;
+use super::memory::old_values::OldValues;
 use super::memory::stored_rows::StoredRows;
 use super::options::Tuning;
 use super::write::index_flush::Flusher;
@@ -129,6 +130,10 @@ impl Engine {
         // The remaining readers may still find damage in the old database. Such damage must not
         // raise the alarm for the new database.
         self.core.db.set_alarm(None);
+        // A client that does not read can keep this database, but must not keep its old values.
+        if let Ok(mut live) = self.core.write() {
+            live.old = OldValues::new(live.index, 0);
+        }
         self.halt();
         self.core.retire();
     }

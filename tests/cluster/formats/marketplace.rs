@@ -219,14 +219,23 @@ pub(super) fn check_effects(cluster: &Cluster) {
         postings.map(|posting| posting["amount"].clone()).collect()
     };
     for age in Age::ALL {
-        for transaction in order(age) {
+        for transaction in Age::ALL.into_iter().flat_map(order) {
             let repeated = post(cluster, "transactions", &transaction);
             assert_eq!(repeated.field("result"), "exists", "{}", repeated.text());
         }
         assert_eq!(amounts(age, "capture", "cart/bikes"), ["5000"]);
         // Of 2,999 with a fee of 117 and a split of 374, a third has been returned.
         assert_eq!(amounts(age, "refund", "paid/books"), ["1999", "78", "250"]);
+        write_until_done(cluster, "POST", "/v1/cluster/upgrade", "{}");
     }
+    check_restrictions(cluster, "upgraded");
+    // Only the first refund came before the end of the upgrade.
+    let code_of_split = |age: Age| {
+        response(cluster, &format!("/v1/transactions/{}", age.id("refund")))["body"]["postings"][2]
+            ["code"]
+            .take()
+    };
+    assert_eq!(Age::ALL.map(code_of_split), [0, 7, 7]);
     let held = response(cluster, "/v1/transfers?account=ann&status=held");
     assert_eq!(held["body"]["data"], json!([]));
     let authored = response(cluster, &format!("/v1/transfers?author={AUTHOR}&limit=1"));

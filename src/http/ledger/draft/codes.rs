@@ -5,36 +5,12 @@ use quorate_machine::id::is_posting;
 use quorate_machine::{Fault, Step, since};
 use quorate_storage::state::Reading;
 
-use super::Draft;
+use super::{Draft, DraftCode};
 use crate::app::{Shared, blocking_unless};
 use crate::core::Result;
 
 /// Maximum number of ids that are looked up on the thread of the request.
 const LIGHT_MAX: usize = 8;
-
-/// The origin of the code of a transfer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum DraftCode {
-    #[default]
-    Absent,
-    Named(u32),
-    Inherited(u32),
-}
-
-impl DraftCode {
-    pub(super) fn number(self) -> u32 {
-        match self {
-            DraftCode::Absent => 0,
-            DraftCode::Named(code) | DraftCode::Inherited(code) => code,
-        }
-    }
-
-    pub(super) fn inherit(&mut self, earlier: u32) {
-        if *self == DraftCode::Absent && earlier != 0 {
-            *self = DraftCode::Inherited(earlier);
-        }
-    }
-}
 
 fn inherits(draft: &Draft<'_>) -> bool {
     matches!(draft.code, DraftCode::Inherited(_))

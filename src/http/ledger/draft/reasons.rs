@@ -22,7 +22,7 @@ pub(super) struct Referred {
     amount: u128,
     is_refused: bool,
     is_reversal: bool,
-    /// The id of a plain refund of its refund, see [`stop_lone_fees`](super::stop_lone_fees).
+    /// The id of a plain refund of its refund, see [`repayments`](super::repayments).
     pub(super) repaid_by: Option<String>,
     /// Set if an earlier member of the same chain refers to this transfer, too.
     pub(super) is_shared: bool,

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use quorate_machine::closes::{
     Boundary, Close, ClosedRow, DaySum, Opening, boundary_key, carried_key, close_key, days_key,
-    opening_key,
+    opening_key, replaced_boundary_key,
 };
 use quorate_machine::dating::Dating;
-use quorate_machine::day::Day;
+use quorate_machine::day::{Day, DayStart};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::store::parse_row;
 use quorate_machine::zone::{Zone, ZoneRules};
@@ -216,11 +216,8 @@ impl Core {
         let Some(boundary) = self.auxiliary_row(&live, &boundary_key(ledger))? else {
             return Ok(closes);
         };
-        if let Some(known) = self
-            .closes
-            .lock()
-            .get(ledger, parse_row::<Boundary>(&boundary)?.before)
-        {
+        let last: Boundary = parse_row(&boundary)?;
+        if let Some(known) = self.closes.lock().get(ledger, last.before) {
             return Ok(Closes {
                 index: live.index,
                 ..known
@@ -233,12 +230,12 @@ impl Core {
             .iter()
             .map(|(_, row)| parse_row(row))
             .collect::<Result<_, _>>()?;
-        closes.days = Arc::new(self.closed_days(&closes)?);
+        closes.days = Arc::new(self.closed_days(&closes, last)?);
         self.closes.lock().offer(&closes);
         Ok(closes)
     }
 
-    fn closed_days(&self, closes: &Closes) -> Result<Dating, Fault> {
+    fn closed_days(&self, closes: &Closes, last: Boundary) -> Result<Dating, Fault> {
         let Some(Close { time_zone, .. }) = closes.all.first() else {
             return Ok(Dating::default());
         };
@@ -246,16 +243,28 @@ impl Core {
         let zone = Zone::parse(time_zone).ok_or_else(unknown)?;
         let mut days = Dating::new(zone);
         for &Close { before, .. } in &*closes.all {
-            let stored = self.auxiliary_row(&*self.read()?, &days_key(closes.ledger, before))?;
-            days.fix(match stored {
-                Some(row) => parse_row(&row)?,
-                None => zone
-                    .starts(
-                        ZoneRules::Of2025b,
-                        days.days_to_fix(closes.created_ns, before),
-                    )
-                    .ok_or_else(unknown)?,
-            });
+            let row = |key: Vec<u8>| self.auxiliary_row(&*self.read()?, &key);
+            if let Some(stored) = row(days_key(closes.ledger, before))? {
+                days.fix(parse_row::<Vec<DayStart>>(&stored)?);
+                continue;
+            }
+            // A close of cluster version 5 has stored only its boundary. Where that is still known, it overrides the rules.
+            let mut starts = zone
+                .starts(
+                    ZoneRules::Of2025b,
+                    days.days_to_fix(closes.created_ns, before),
+                )
+                .ok_or_else(unknown)?;
+            let replaced = row(replaced_boundary_key(closes.ledger, before))?;
+            let boundary = replaced.as_deref().map_or(Ok(last), parse_row)?;
+            if let Some(open) = starts.last_mut().filter(|open| open.day == boundary.before)
+                && let Some((first_open, time_ns)) =
+                    self.next_entry(boundary.last_entry + 1, closes.index)?
+                && self.entry_since(open.start_ns, closes.index)? != Some(first_open)
+            {
+                open.start_ns = time_ns;
+            }
+            days.fix(starts);
         }
         Ok(days)
     }

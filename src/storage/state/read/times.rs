@@ -16,14 +16,8 @@ impl View {
     /// finds this entry. Of the archived entries, only those with ledger records count.
     pub fn entry_since(&self, time_ns: u64) -> Result<At<Option<u64>>, Fault> {
         let last = self.index();
-        let first = partition_point(last, |from| {
-            let entry = self.core.next_entry(from, last)?;
-            Ok(entry.is_some_and(|(_, time)| time < time_ns))
-        })?;
-        Ok(At {
-            index: last,
-            value: self.core.next_entry(first, last)?.map(|(index, _)| index),
-        })
+        let value = self.core.entry_since(time_ns, last)?;
+        Ok(At { index: last, value })
     }
 
     /// Returns the log time of the first entry after the log index `index`, counted as in [`View::entry_since`].
@@ -58,6 +52,16 @@ impl View {
 }
 
 impl Core {
+    /// Does the same as [`View::entry_since`] for the entries up to `last`.
+    pub(super) fn entry_since(&self, time_ns: u64, last: u64) -> Result<Option<u64>, Fault> {
+        let first = partition_point(last, |from| {
+            Ok(self
+                .next_entry(from, last)?
+                .is_some_and(|(_, time)| time < time_ns))
+        })?;
+        Ok(self.next_entry(first, last)?.map(|(index, _)| index))
+    }
+
     /// Returns the log index and the log time of the first entry from log index `from` to `last`,
     /// or `None` if there is none. Of the archived entries, only those with ledger records count.
     pub fn next_entry(&self, from: u64, last: u64) -> Result<Option<(u64, u64)>, Fault> {

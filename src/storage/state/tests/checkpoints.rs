@@ -72,7 +72,16 @@ fn a_view_goes_on_reading_the_state_it_was_taken_from() {
     other.checkpoint(&dir.path().join("checkpoint")).unwrap();
     let view = state.view();
     let accounts = view.accounts(None, "", None, None, 100).unwrap();
+    let shown_for = |index| {
+        view.read(Some(index), |reading| {
+            reading.account(&accounts.value[0].id)
+        })
+        .unwrap()
+        .index
+    };
+    assert_eq!(shown_for(18), 18);
     state.install(&dir.path().join("checkpoint")).unwrap();
+    assert_eq!(shown_for(18), 19, "the view keeps no old values");
     assert_eq!(view.accounts(None, "", None, None, 100).unwrap(), accounts);
     assert_eq!(databases(&dir.path().join("state")).len(), 2);
     drop(view);

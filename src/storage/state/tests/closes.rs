@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_machine::closes::{Boundary, CloseCommand};
+use quorate_machine::closes::{Boundary, CloseCommand, ClosedRow};
+use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
+use quorate_machine::zone::{Zone, ZoneRules};
 use quorate_machine::{Balance, Command, Fault, entry};
 
 use super::archiving::{archive_all, small};
@@ -62,14 +64,27 @@ fn reports(state: &State) -> Vec<(Vec<Balance>, BTreeMap<u32, Balance>)> {
     spans.map(report).collect()
 }
 
+/// Returns a command with other sums for the days in `rows`. With a `code_offset`, they have new keys.
+fn spoiled(rows: &[(u64, ClosedRow)], code_offset: u32) -> CloseCommand {
+    let mut rows = rows.to_vec();
+    for (_, row) in &mut rows {
+        if let ClosedRow::Sum(sum) = row {
+            sum.own.debits += 1;
+            sum.code += code_offset;
+        }
+    }
+    CloseCommand::Store(rows)
+}
+
 #[test]
-fn a_close_changes_no_sum_even_if_it_is_interrupted() {
+fn a_close_changes_no_sum_even_if_it_is_interrupted_or_stored_again() {
     let dir = unsynced_dir();
     let state = open(&dir.path().join("state"), small(false), None);
     state.apply(&Workload::for_reports(3).entries(70)).unwrap();
     archive_all(&state).unwrap();
     let (view, wanted) = (state.view(), reports(&state));
     assert!(wanted.windows(2).skip(1).all(|two| two[0].0 != two[1].0));
+    let mut stored = Vec::new();
     for before in [4, 6, 20].map(day) {
         let boundary = Boundary {
             before,
@@ -77,7 +92,10 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted() {
         };
         apply(
             &state,
-            CloseCommand::Begin {
+            CloseCommand::BeginWithDays {
+                days: Zone::default()
+                    .starts(ZoneRules::Current, day(1).through(before))
+                    .unwrap(),
                 ledger: 1,
                 boundary,
                 time_zone: "UTC".to_owned(),
@@ -97,7 +115,9 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted() {
                     )
                     .unwrap();
                 part.rows.truncate(part.rows.len() / divisor);
-                apply(&state, CloseCommand::Store(part.rows));
+                apply(&state, CloseCommand::Store(part.rows.clone()));
+                apply(&state, spoiled(&part.rows, 0));
+                stored.extend(part.rows);
                 after = part.more;
                 if after.is_none() {
                     break;
@@ -113,8 +133,61 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted() {
                 open_from: end_of(0),
             },
         );
+        apply(&state, spoiled(&stored, 1000));
         assert_eq!(reports(&state), wanted);
     }
     std::fs::remove_dir_all(dir.path().join("periods")).unwrap();
     assert_eq!(reports(&state), wanted);
+}
+
+#[test]
+fn the_boundary_of_an_older_close_overrides_the_rules_of_its_zone() {
+    let entries = Workload::for_reports(3).entries(70);
+    let zone = Zone::default();
+    for hours in [-20, 20] {
+        let dir = unsynced_dir();
+        let state = open(&dir.path().join("state"), small(false), None);
+        state.apply(&entries).unwrap();
+        let view = state.view();
+        let begin = |before, hours: i64| {
+            let midnight = zone
+                .start_ns(before)
+                .saturating_add_signed(hours * 3_600_000_000_000);
+            let last_entry = view.entry_since(midnight).unwrap().value.unwrap() - 1;
+            let (boundary, time_zone) = (Boundary { before, last_entry }, zone.name().to_owned());
+            apply(
+                &state,
+                CloseCommand::Begin {
+                    ledger: 1,
+                    boundary,
+                    time_zone,
+                },
+            );
+            last_entry
+        };
+        let last_entry = begin(day(4), hours);
+        let times = Vec::from_iter((0..60).map(|index| view.time_after(index).unwrap().unwrap()));
+        let wanted = Vec::from_iter(
+            times
+                .iter()
+                .map(|time_ns| Some(*time_ns) < view.time_after(last_entry).unwrap()),
+        );
+        let are_closed = |days: &Dating| {
+            Vec::from_iter(
+                times
+                    .iter()
+                    .map(|time_ns| days.date(None, *time_ns) < day(4)),
+            )
+        };
+        assert_ne!(are_closed(&Dating::new(zone)), wanted);
+        assert_eq!(
+            are_closed(&view.closes(LEDGER).unwrap().unwrap().days),
+            wanted
+        );
+        begin(day(6), 0);
+        assert_eq!(
+            are_closed(&view.closes(LEDGER).unwrap().unwrap().days),
+            wanted
+        );
+    }
 }

@@ -234,7 +234,8 @@ fn a_new_note_needs_no_look_up() {
     let named = Command::Postings(named.collect());
     // The checksum of the table would be wrong if a repetition wrote a note as new again.
     twins.apply(&[named.clone(), named.clone()]);
-    assert_eq!(twins.row_reads() - start, 2 * plain);
+    // The further row is the cluster version.
+    assert_eq!(twins.row_reads() - start, 2 * plain + 1);
     twins.apply(&[named]);
     twins.check();
 }
