@@ -172,7 +172,8 @@ pub(super) fn fixed<const N: usize>(layout: &[u8], at: usize) -> [u8; N] {
 
 /// Encodes a command or an auxiliary row that needs no fixed layout.
 pub(super) fn to_postcard(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("plain data into memory")
+    // Most values are short, and a vector that grows to their size would be copied several times.
+    postcard::to_extend(value, Vec::with_capacity(64)).expect("plain data into memory")
 }
 
 /// Decodes the result of [`to_postcard`], and refuses every other encoding of the same value.

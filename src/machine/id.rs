@@ -1,6 +1,8 @@
 //! Identifiers of ledgers, accounts and transfers: the ids that clients choose, and the numbers that the state machine
 //! assigns to ledgers and accounts.
 
+use std::fmt::Write as _;
+
 /// Maximum length of an id that a client chooses, in bytes.
 pub const ID_LEN_MAX: usize = 128;
 
@@ -55,7 +57,10 @@ pub const POSTINGS_MAX: usize = 1000;
 /// Returns the id of the posting `number` of the transaction `id`. The first posting has the id of the transaction, so `number` is at
 /// least 2.
 pub fn posting(id: &str, number: usize) -> String {
-    format!("{id}/{number}")
+    let mut posting = String::with_capacity(id.len() + "/1000".len());
+    posting.push_str(id);
+    let _ = write!(posting, "/{number}");
+    posting
 }
 
 /// Returns true if the transfer id `id` was made by [`posting`]. Clients cannot choose such an id.
@@ -101,11 +106,13 @@ pub fn parse_transfer(bytes: &[u8]) -> Option<&str> {
 
 #[cold]
 fn parse_posting(bytes: &[u8]) -> Option<&str> {
+    let slash = bytes.iter().rposition(|byte| *byte == b'/')?;
     let text = std::str::from_utf8(bytes).ok()?;
-    let (id, number) = text.rsplit_once('/')?;
-    let number = number.parse().ok()?;
-    let is_good =
-        is_valid(id) && (2..=POSTINGS_MAX).contains(&number) && posting(id, number) == text;
+    let (id, number) = (&text[..slash], &text[slash + 1..]);
+    // Each posting has only one id, although `parse` accepts a sign and leading zeros.
+    let is_good = is_valid(id)
+        && !number.starts_with(['+', '0'])
+        && (2..=POSTINGS_MAX).contains(&number.parse().ok()?);
     is_good.then_some(text)
 }
 

@@ -36,11 +36,34 @@ const SHOWN_MAX: usize = 160;
 
 /// The fields of a JSON object that have not been read yet.
 pub struct Fields<'v, 'a> {
-    base: &'v str,
-    place: Option<usize>,
+    path: ObjectPath<'v>,
     pairs: &'v mut Pairs<'a>,
     problems: &'v mut Problems,
     sheet: Option<&'v mut Sheet>,
+}
+
+/// The place of an object in the body. Only an error needs it as a JSON pointer.
+#[derive(Clone, Copy)]
+struct ObjectPath<'v> {
+    parent: Option<&'v ObjectPath<'v>>,
+    /// The field of the parent, or the whole pointer if there is no parent.
+    name: &'v str,
+    /// Set if `name` is an array, and the object is the element at this position.
+    place: Option<usize>,
+}
+
+impl ObjectPath<'_> {
+    /// Returns the JSON pointer to the field `name` of the object.
+    fn pointer(&self, name: &str) -> String {
+        let base = self
+            .parent
+            .map_or_else(|| self.name.to_owned(), |parent| parent.pointer(self.name));
+        let name = name.replace('~', "~0").replace('/', "~1");
+        match self.place {
+            Some(place) => format!("{base}/{place}/{name}"),
+            None => format!("{base}/{name}"),
+        }
+    }
 }
 
 /// The fields of an object: the name of each, whether it is required, and its schema.
@@ -92,12 +115,21 @@ impl<'v, 'a> Fields<'v, 'a> {
         problems: &'v mut Problems,
     ) -> Fields<'v, 'a> {
         Fields {
-            base,
-            place,
+            path: ObjectPath {
+                parent: None,
+                name: base,
+                place,
+            },
             pairs,
             problems,
             sheet: None,
         }
+    }
+
+    /// Makes the `base` of this object the name of a field of `parent`.
+    fn within(mut self, parent: &'v ObjectPath<'v>) -> Fields<'v, 'a> {
+        self.path.parent = Some(parent);
+        self
     }
 
     /// Reads the whole object with `read`. Records an error for each field that `read` does not take, because such a field is
@@ -118,7 +150,7 @@ impl<'v, 'a> Fields<'v, 'a> {
                         (Code::UnknownField, detail)
                     }
                 };
-                let place = Place::Pointer(self.pointer(&name));
+                let place = Place::Pointer(self.path.pointer(&name));
                 self.problems.add(place, code, detail);
             }
         }
@@ -138,18 +170,9 @@ impl<'v, 'a> Fields<'v, 'a> {
         self.pairs.is_empty() && self.sheet.is_none()
     }
 
-    /// Returns the JSON pointer to the field `name`.
-    fn pointer(&self, name: &str) -> String {
-        let name = name.replace('~', "~0").replace('/', "~1");
-        match self.place {
-            Some(place) => format!("{}/{place}/{name}", self.base),
-            None => format!("{}/{name}", self.base),
-        }
-    }
-
     /// Records that the value of the field `name` is invalid.
     pub fn wrong(&mut self, name: &str, detail: impl Into<String>) {
-        let place = Place::Pointer(self.pointer(name));
+        let place = Place::Pointer(self.path.pointer(name));
         self.problems.add(place, Code::InvalidValue, detail);
     }
 
@@ -213,7 +236,7 @@ impl<'v, 'a> Fields<'v, 'a> {
             self.problems.add_unlisted(1);
             return;
         }
-        let place = Place::Pointer(self.pointer(name));
+        let place = Place::Pointer(self.path.pointer(name));
         if !self.problems.has(&place) {
             let detail = format!("{name:?} is missing");
             self.problems.add(place, Code::MissingField, detail);
@@ -390,7 +413,7 @@ impl<'v, 'a> Fields<'v, 'a> {
             _ => None,
         };
         if parsed.is_none() {
-            let place = Place::Pointer(self.pointer(name));
+            let place = Place::Pointer(self.path.pointer(name));
             let detail = format!("{name:?} must be one of {}", names.join(", "));
             let code = Code::InvalidValue;
             self.problems.add_allowed(place, code, detail, names);
@@ -408,7 +431,9 @@ impl<'v, 'a> Fields<'v, 'a> {
         let Some(mut pairs) = pairs else {
             return T::default();
         };
-        Fields::new(&self.pointer(name), None, &mut pairs, self.problems).read(read)
+        Fields::new(name, None, &mut pairs, self.problems)
+            .within(&self.path)
+            .read(read)
     }
 
     /// Takes an array, whose schema is `schema`, and converts its elements with `parse`. Records an error for each element that
@@ -439,7 +464,7 @@ impl<'v, 'a> Fields<'v, 'a> {
             match parse(self.problems, place, item) {
                 Ok(item) => made.push(item),
                 Err(detail) => {
-                    let place = Place::Pointer(format!("{}/{place}", self.pointer(name)));
+                    let place = Place::Pointer(format!("{}/{place}", self.path.pointer(name)));
                     self.problems.add(place, Code::InvalidValue, detail);
                 }
             }
@@ -485,11 +510,11 @@ impl<'v, 'a> Fields<'v, 'a> {
             list.min_items(lengths.map(|lengths| *lengths.start()))
                 .max_items(lengths.map(|lengths| *lengths.end()))
         };
-        let base = self.pointer(name);
+        let path = self.path;
         let parse = |problems: &mut Problems, place, item| match item {
-            Value::Object(mut pairs) => {
-                Ok(Fields::new(&base, Some(place), &mut pairs, problems).read(&read))
-            }
+            Value::Object(mut pairs) => Ok(Fields::new(name, Some(place), &mut pairs, problems)
+                .within(&path)
+                .read(&read)),
             other => Err(format!("must be an object, not {}", other.kind())),
         };
         let made = self.list(name, is_needed, schema, "an array", lengths, parse);

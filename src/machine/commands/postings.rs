@@ -132,7 +132,8 @@ pub(super) fn execute<S: Store>(
 }
 
 fn hash(chain: &[Posting<'_>]) -> [u8; 16] {
-    let mut bytes = Vec::new();
+    // This is room for a payment with a few parts.
+    let mut bytes = Vec::with_capacity(1024);
     encode(chain, &mut bytes);
     *blake3::hash(&bytes)
         .as_bytes()
