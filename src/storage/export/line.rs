@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_machine::closes::CloseCommand;
+use quorate_machine::closes::{Boundary, CloseCommand};
 use quorate_machine::entry::Entry;
 use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::reply::Existence;
@@ -527,23 +527,32 @@ fn told(command: &Command<'_>, reply: &Reply, has_key: bool, blank: &Line) -> Li
 }
 
 fn close_step(step: &CloseCommand) -> Value {
+    let begin = |ledger, boundary: &Boundary, time_zone| {
+        json!({
+            "step": "begin",
+            "ledger_number": ledger,
+            "before": boundary.before.to_string(),
+            "time_zone": time_zone,
+        })
+    };
     match step {
         CloseCommand::Begin {
             ledger,
             boundary,
             time_zone,
-        }
-        | CloseCommand::BeginWithDays {
+        } => begin(ledger, boundary, time_zone),
+        CloseCommand::BeginWithDays {
             ledger,
             boundary,
             time_zone,
-            ..
-        } => json!({
-            "step": "begin",
-            "ledger_number": ledger,
-            "before": boundary.before.to_string(),
-            "time_zone": time_zone,
-        }),
+            days,
+        } => {
+            let mut value = begin(ledger, boundary, time_zone);
+            value["days"] = Value::from_iter(days.iter().map(|start| {
+                json!({ "day": start.day.to_string(), "start_ns": start.start_ns.to_string() })
+            }));
+            value
+        }
         CloseCommand::Store(rows) => json!({ "step": "store", "rows": rows.len() }),
         CloseCommand::Complete { ledger, before, .. } => {
             json!({ "step": "complete", "ledger_number": ledger, "before": before.to_string() })

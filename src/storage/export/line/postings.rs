@@ -61,8 +61,14 @@ pub(super) fn describe(terms: &PostingTerms, value: &mut Value) {
     if let Some(role) = terms.label.role {
         value["role"] = json!(role.name());
     }
-    if terms.label.is_forced {
-        value["force"] = json!(true);
+    for (flag, is_set) in [
+        ("force", terms.label.is_forced),
+        ("reversal", terms.label.is_reversal),
+        ("optional", terms.label.is_optional),
+    ] {
+        if is_set {
+            value[flag] = json!(true);
+        }
     }
     if terms.share.size > 0 {
         let percent = decimal::format(terms.share.size.into(), SHARE_PLACES);

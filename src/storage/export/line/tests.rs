@@ -1,3 +1,4 @@
+use quorate_machine::day::{Day, DayStart};
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::notes::Role;
 use quorate_machine::postings::{Tie, WHOLE_SHARE};
@@ -103,4 +104,88 @@ fn postings_have_their_final_ids_and_amounts_with_and_without_the_state() {
         let split = &pair(&again, 0, &[], &name).unwrap()[2];
         assert_eq!((split.result, &split.value["share"]), (None, &json!("50%")));
     }
+}
+
+#[test]
+fn a_reversal_and_an_optional_posting_are_marked_and_an_empty_source_has_no_line() {
+    let mut memory = Memory::new();
+    memory
+        .apply(1, &entry::switch(entry::CLUSTER_VERSION))
+        .unwrap();
+    let [ann, shop] = ["ann", "shop"].map(AccountRef::Id);
+    let setup = [
+        ledger("usd"),
+        account("ann", "usd", Limits::default()),
+        account("shop", "usd", Limits::default()),
+        Command::Transfers(vec![transfer("paid", ann, shop, 10)]),
+    ];
+    apply(&mut memory, &testing::commands(2, &setup)).unwrap();
+    let mut refund = transfer("back", shop, ann, 10);
+    refund.step = Step::Refund {
+        of: memory.find_transfer("paid").unwrap().unwrap(),
+    };
+    apply(
+        &mut memory,
+        &testing::commands(3, &[Command::Transfers(vec![refund])]),
+    )
+    .unwrap();
+
+    let of = memory.find_transfer("back").unwrap().unwrap();
+    let chain = [
+        ("t", shop, ann, Step::Sweep),
+        ("t/2", ann, shop, Step::Refund { of }),
+        ("t/3", shop, ann, Step::Sweep),
+        ("t/4", shop, ann, Step::Sweep),
+    ];
+    let chain = chain.map(|(id, debit, credit, step)| {
+        let (mut transfer, mut terms) = (transfer(id, debit, credit, 10), PostingTerms::default());
+        (transfer.step, transfer.linked) = (step, id != "t/4");
+        terms.label.is_optional = step.is_sweep();
+        terms.label.is_reversal = !step.is_sweep();
+        Posting { transfer, terms }
+    });
+    let last = testing::commands(4, &[Command::Postings(chain.to_vec())]);
+    let earlier = memory.journal().count();
+    let exact = apply(&mut memory, &last).unwrap();
+    let records = memory.journal().skip(earlier);
+    let records = Vec::from_iter(records.map(|(_, bytes)| Record::decode(bytes).unwrap()));
+    let paired = pair(&last, 0, &records, &|number| Ok(number.to_string())).unwrap();
+    for lines in [exact, paired] {
+        let shown = lines.iter().map(|line| {
+            assert_eq!(line.result, Some(true));
+            let flags = ["reversal", "optional", "linked"].into_iter();
+            (
+                &*line.key,
+                Vec::from_iter(flags.filter(|flag| line.value[flag] == true)),
+            )
+        });
+        assert_eq!(
+            Vec::from_iter(shown),
+            [("t", vec!["reversal", "linked"]), ("t/2", vec!["optional"])]
+        );
+    }
+}
+
+#[test]
+fn a_close_shows_when_its_days_began() {
+    let day = Day::parse("1970-01-02").unwrap();
+    let begin = CloseCommand::BeginWithDays {
+        ledger: 1,
+        boundary: Boundary {
+            before: day,
+            last_entry: 3,
+        },
+        time_zone: "Europe/Berlin".to_owned(),
+        days: vec![DayStart {
+            day,
+            start_ns: 82_800_000_000_000,
+        }],
+    };
+    assert_eq!(
+        close_step(&begin),
+        json!({
+            "step": "begin", "ledger_number": 1, "before": "1970-01-02", "time_zone": "Europe/Berlin",
+            "days": [{"day": "1970-01-02", "start_ns": "82800000000000"}],
+        })
+    );
 }
