@@ -146,10 +146,22 @@ pub fn kinds(operation: &Operation) -> Vec<String> {
 }
 
 /// The kinds of successful operations that a run of the marketplace needs.
-pub const MARKET_KINDS: [&str; 5] = [SPLIT, PARTS_REFUNDED, FORCED, REDATED, FINAL];
+pub const MARKET_KINDS: [&str; 8] = [
+    SPLIT,
+    PARTS_REFUNDED,
+    FORCED,
+    WON,
+    INHERITED,
+    SKIPPED,
+    REDATED,
+    FINAL,
+];
 const SPLIT: &str = "split";
 const PARTS_REFUNDED: &str = "partial refund with parts";
 const FORCED: &str = "forced posting";
+const WON: &str = "forced reversal";
+const INHERITED: &str = "inherited code of a part";
+const SKIPPED: &str = "skipped empty source";
 const REDATED: &str = "change of a date";
 const FINAL: &str = "final report";
 
@@ -161,7 +173,24 @@ fn market_kinds(operation: &Operation) -> Vec<String> {
                 .orders
                 .iter()
                 .any(|order| order.kind == Kind::Refund && order.amount.is_some());
+            let inherits = new
+                .orders
+                .iter()
+                .all(|order| order.kind == Kind::Refund && order.code.is_none());
+            let has_sweep = new.orders.iter().any(|order| order.sweep.is_some());
+            let payments = postings.iter().filter(|posting| posting.role.is_none());
             vec![
+                postings
+                    .iter()
+                    .any(|posting| posting.reversal && posting.forced)
+                    .then_some(WON),
+                (inherits
+                    && postings
+                        .iter()
+                        .skip(1)
+                        .any(|part| part.role.is_some() && part.code != 0))
+                .then_some(INHERITED),
+                (has_sweep && payments.count() < new.orders.len()).then_some(SKIPPED),
                 postings
                     .iter()
                     .any(|posting| posting.role == Some(Role::Split))

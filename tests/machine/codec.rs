@@ -3,7 +3,7 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_machine::closes::{Boundary, CloseCommand, ClosedRow, DaySum, Opening};
-use quorate_machine::day::Day;
+use quorate_machine::day::{Day, DayStart};
 use quorate_machine::entry::{self, Entry};
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::notes::{Label, Role};
@@ -208,7 +208,8 @@ fn terms(name: &str, numbers: &Numbers, which: usize) -> PostingTerms {
             name: (drawn & 32 != 0).then(|| name.to_owned()),
             role: [None, Some(Role::Fee), Some(Role::Split)][drawn % 3],
             is_forced: drawn & 64 != 0,
-            ..Label::default()
+            is_reversal: drawn & 8 != 0,
+            is_optional: drawn & 16 != 0,
         },
         tie: [Tie::First, Tie::Sibling, Tie::Part][drawn / 3 % 3],
         share: Share {
@@ -248,16 +249,29 @@ fn close(time_zone: &str, numbers: &Numbers) -> CloseCommand {
             pages: code,
         }),
     ];
-    match numbers.small[7] % 3 {
+    let (boundary, time_zone) = (
+        Boundary {
+            before,
+            last_entry: index,
+        },
+        time_zone.to_owned(),
+    );
+    match numbers.small[7] % 4 {
         0 => CloseCommand::Begin {
             ledger: code,
-            boundary: Boundary {
-                before,
-                last_entry: index,
-            },
-            time_zone: time_zone.to_owned(),
+            boundary,
+            time_zone,
         },
-        1 => CloseCommand::Store(numbers.account.iter().copied().zip(rows).collect()),
+        1 => CloseCommand::BeginWithDays {
+            ledger: code,
+            boundary,
+            time_zone,
+            days: Vec::from_iter(numbers.account.iter().map(|&start_ns| DayStart {
+                day: before,
+                start_ns,
+            })),
+        },
+        2 => CloseCommand::Store(numbers.account.iter().copied().zip(rows).collect()),
         _ => CloseCommand::Complete {
             ledger: code,
             before,

@@ -5,11 +5,11 @@ mod codec;
 mod draw;
 mod history;
 mod known;
-#[expect(dead_code, reason = "only the fault tests read reports")]
 #[path = "../checkers/market/mod.rs"]
 mod market;
 mod model;
 mod payments;
 mod property;
 mod refusals;
+mod reversals;
 mod script;

@@ -19,18 +19,20 @@ use crate::history::assert_rebuilds;
 use crate::market::draw::{Dealer, Dice};
 use crate::market::model::Market;
 use crate::market::{
-    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Side, Subject, Transaction,
-    posting_id,
+    ACCOUNTS, Deal, Kind, LEDGER, Order, Part, Posting, Receipt, Role, Rules, Side, Subject, Sweep,
+    Transaction, posting_id,
 };
 
 /// Number of deals in a history.
-const DEALS: usize = 200;
+const DEALS: usize = 250;
 
-fn open() -> Memory {
+pub(crate) fn open(rules: Rules) -> Memory {
+    let version = match rules {
+        Rules::Version5 => 5,
+        Rules::Newest => entry::CLUSTER_VERSION,
+    };
     let mut store = Memory::new();
-    store
-        .apply(1, &entry::switch(entry::CLUSTER_VERSION))
-        .expect("it applies");
+    store.apply(1, &entry::switch(version)).expect("it applies");
     execute(
         &mut store,
         Command::CreateLedger(NewLedger {
@@ -101,6 +103,7 @@ fn change<'a>(id: &'a str, original: &'a str, metadata: &'a str) -> Command<'a> 
 fn requested(
     accounts: [&str; 2],
     amount: i64,
+    code: u32,
     step: Step,
     terms: PostingTerms,
 ) -> postings::Posting<'static> {
@@ -118,7 +121,7 @@ fn requested(
         debit,
         credit,
         amount: amount.unsigned_abs().into(),
-        code: 0,
+        code,
         linked: false,
         metadata: "",
         step,
@@ -138,7 +141,8 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
             }
         }),
         is_forced: order.force,
-        ..Label::default()
+        is_reversal: order.reversal,
+        is_optional: order.sweep == Some(Sweep::Optional),
     };
     let mut group = Vec::new();
     for payment in model.payments(order) {
@@ -173,7 +177,13 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
                 tie,
                 share: Share::default(),
             };
-            group.push(requested(accounts, amount, step, terms));
+            let step = if order.sweep.is_some() {
+                step.sweeping()
+            } else {
+                step
+            };
+            let code = order.code.unwrap_or(earlier.code);
+            group.push(requested(accounts, amount, code, step, terms));
         }
         for part in &order.parts {
             let share = Share {
@@ -188,6 +198,7 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
             group.push(requested(
                 [&payment[0].accounts[1], &part.account],
                 part.fixed,
+                part.code,
                 Step::Transfer,
                 terms,
             ));
@@ -234,6 +245,8 @@ fn recorded(store: &mut Memory, positions: &[Position]) -> Vec<Posting> {
                 }
             }),
             forced: label.is_forced,
+            reversal: label.is_reversal,
+            code: past.code,
         });
     }
     postings
@@ -285,7 +298,7 @@ fn post(store: &mut Memory, model: &Market, request: &Transaction) -> Receipt {
 }
 
 /// Executes `deal` on the state machine. `model` has not seen it yet.
-fn apply(store: &mut Memory, model: &Market, deal: &Deal) -> Receipt {
+pub(crate) fn apply(store: &mut Memory, model: &Market, deal: &Deal) -> Receipt {
     let reply = match deal {
         Deal::Post(request) => return post(store, model, request),
         Deal::Freeze(account, sides) => {
@@ -302,6 +315,13 @@ fn apply(store: &mut Memory, model: &Market, deal: &Deal) -> Receipt {
                     freeze,
                 }),
             )
+        }
+        Deal::SetClosed(id, closed) => {
+            let of = ChangeOf::Account {
+                id,
+                closed: Some(*closed),
+            };
+            execute(store, Command::Change(Change { of, metadata: "" }))
         }
         Deal::Close(date) => execute(store, close(date, 0)),
         Deal::Redate { id, date } => {
@@ -322,22 +342,28 @@ fn spoil(deal: &mut Deal, dice: &mut Dice<'_>) {
         match (dice(30), request.orders[0].parts.first_mut()) {
             (0, Some(part)) => part.fixed += 20,
             (1, _) => "2000-01-01".clone_into(&mut request.date),
+            (2..8, _) => request.orders[0].reversal = false,
             _ => {}
         }
     }
 }
 
-/// Plays the history of `seed`, and returns the codes of its refusals.
-fn play(seed: u64) -> Result<BTreeSet<String>, TestCaseError> {
+/// Returns the [`Dice`] of `seed`.
+pub(crate) fn dice(seed: u64) -> impl FnMut(u64) -> u64 {
     let mut stream = blake3::Hasher::new()
         .update(&seed.to_le_bytes())
         .finalize_xof();
-    let mut dice = |end: u64| {
+    move |end| {
         let mut bytes = [0; 8];
         stream.fill(&mut bytes);
         u64::from_le_bytes(bytes) % end
-    };
-    let (mut store, mut model, mut dealer) = (open(), Market::default(), Dealer::default());
+    }
+}
+
+/// Plays the history of `seed`, and returns the codes of its refusals.
+fn play(seed: u64, rules: Rules) -> Result<BTreeSet<String>, TestCaseError> {
+    let mut dice = dice(seed);
+    let (mut store, mut model, mut dealer) = (open(rules), Market::new(rules), Dealer::new(rules));
     let (mut deals, mut refusals) = (Vec::<Deal>::new(), BTreeSet::new());
     for number in 0..DEALS {
         // A fifth of the deals are repetitions.
@@ -371,14 +397,23 @@ fn play(seed: u64) -> Result<BTreeSet<String>, TestCaseError> {
 #[test]
 fn deals_have_the_effects_of_the_model() {
     for_some(CASES / 8, &any::<u64>().no_shrink(), |seed| {
-        play(seed).map(drop)
+        play(seed, Rules::Newest).map(drop)
+    });
+}
+
+#[test]
+fn cluster_version_5_keeps_its_rules() {
+    for_some(CASES / 16, &any::<u64>().no_shrink(), |seed| {
+        play(seed, Rules::Version5).map(drop)
     });
 }
 
 #[test]
 fn the_drawn_deals_meet_every_refusal() {
-    let met = BTreeSet::from_iter((0..10).flat_map(|seed| play(seed).expect("it holds")));
+    let met =
+        BTreeSet::from_iter((0..10).flat_map(|seed| play(seed, Rules::Newest).expect("it holds")));
     let all = [
+        "account_closed",
         "account_frozen",
         "date_closed",
         "exceeds_credits",
@@ -387,16 +422,18 @@ fn the_drawn_deals_meet_every_refusal() {
         "exists_with_different_fields",
         "hold_ended",
         "parts_exceed_payment",
+        "wrong_kind",
     ];
     assert_eq!(Vec::from_iter(met), all);
 }
 
 #[test]
 fn a_transfer_without_a_date_has_the_day_of_its_entry() {
-    let mut store = open();
+    let mut store = open(Rules::Newest);
     let plain = requested(
         ["bank:eur", "ann:eur"],
         1,
+        0,
         Step::Transfer,
         PostingTerms::default(),
     )
@@ -427,42 +464,124 @@ fn a_transfer_without_a_date_has_the_day_of_its_entry() {
     }
 }
 
+/// Returns a transaction with one order.
+pub(crate) fn single(id: &str, order: Order) -> Deal {
+    Deal::Post(Transaction {
+        id: id.to_owned(),
+        date: "1971-01-01".to_owned(),
+        orders: vec![order],
+    })
+}
+
+/// Returns a transfer or a hold with the name `bell`, from the bank to Ann.
+pub(crate) fn to_ann(kind: Kind, amount: i64) -> Order {
+    let accounts = ["bank:eur", "ann:eur"].map(str::to_owned);
+    Order::plain(
+        kind,
+        Subject::New("bell".to_owned(), accounts),
+        Some(amount),
+    )
+}
+
+/// Returns a fee that is rounded up, and then up to three splits. Each has its own account.
+pub(crate) fn parts(percents: &[i64]) -> Vec<Part> {
+    let accounts = ["fees:eur", "bikes:eur", "books:eur", "loan:eur"];
+    let part = |(place, &percent): (usize, &i64)| Part {
+        role: if place == 0 { Role::Fee } else { Role::Split },
+        account: accounts[place].to_owned(),
+        fixed: 0,
+        percent,
+        rounds_up: place == 0,
+        code: 0,
+    };
+    percents.iter().enumerate().map(part).collect()
+}
+
+/// Executes `deals`, and returns the amounts or the refusal of the last one.
+fn last_amounts(rules: Rules, deals: &[Deal]) -> Result<Vec<i64>, String> {
+    let (mut store, mut model, mut receipt) = (open(rules), Market::new(rules), Ok(Vec::new()));
+    for deal in deals {
+        receipt = apply(&mut store, &model, deal);
+        assert_eq!(receipt, model.apply(deal));
+    }
+    Ok(receipt?.iter().map(|posting| posting.amount).collect())
+}
+
 #[test]
 fn only_force_passes_a_closed_account() {
-    for (force, refusal) in [(false, Some("account_closed")), (true, None)] {
-        let mut store = open();
-        execute(
-            &mut store,
-            Command::Change(Change {
-                of: ChangeOf::Account {
-                    id: "ann:eur",
-                    closed: Some(true),
+    for (force, due) in [
+        (false, Err("account_closed".to_owned())),
+        (true, Ok(vec![1])),
+    ] {
+        let deals = [
+            Deal::SetClosed("ann:eur".to_owned(), true),
+            single(
+                "t",
+                Order {
+                    force,
+                    ..to_ann(Kind::Transfer, 1)
                 },
-                metadata: "",
-            }),
-        );
-        let subject = Subject::New(
-            "bell".to_owned(),
-            ["bank:eur", "ann:eur"].map(str::to_owned),
-        );
+            ),
+        ];
+        assert_eq!(last_amounts(Rules::Newest, &deals), due);
+    }
+}
+
+#[test]
+fn parts_pass_through_a_closed_payee_after_version_5() {
+    let capture = Order::plain(Kind::Capture, Subject::Earlier("h".to_owned(), None), None);
+    let deals = [
+        single("h", to_ann(Kind::Hold, 100)),
+        Deal::SetClosed("ann:eur".to_owned(), true),
+        single(
+            "c",
+            Order {
+                parts: parts(&[3, 80]),
+                ..capture
+            },
+        ),
+    ];
+    assert_eq!(last_amounts(Rules::Newest, &deals), Ok(vec![100, 3, 80]));
+    assert_eq!(
+        last_amounts(Rules::Version5, &deals),
+        Err("account_closed".to_owned())
+    );
+}
+
+#[test]
+fn a_fee_that_is_rounded_up_leaves_an_exact_split_alone_after_version_5() {
+    for (rules, percents, due) in [
+        (Rules::Version5, [3, 80, 10], [50, 2, 39, 5]),
+        (Rules::Newest, [3, 80, 10], [50, 2, 40, 5]),
+        // The payee has no rest.
+        (Rules::Version5, [3, 80, 17], [50, 2, 39, 9]),
+        (Rules::Newest, [3, 80, 17], [50, 2, 40, 8]),
+        (Rules::Newest, [3, 17, 80], [50, 2, 8, 40]),
+    ] {
         let order = Order {
-            kind: Kind::Transfer,
-            subject,
-            amount: Some(1),
-            parts: Vec::new(),
-            force,
-            keep_fee: false,
+            parts: parts(&percents),
+            ..to_ann(Kind::Transfer, 50)
         };
-        let request = Transaction {
-            id: "t".to_owned(),
-            date: "1971-01-01".to_owned(),
-            orders: vec![order],
-        };
-        assert_eq!(
-            post(&mut store, &Market::default(), &request)
-                .err()
-                .as_deref(),
-            refusal
+        assert_eq!(last_amounts(rules, &[single("t", order)]), Ok(due.to_vec()));
+    }
+}
+
+#[test]
+fn reversals_and_optional_postings_need_cluster_version_6() {
+    for (is_reversal, is_optional, due) in [(false, false, 5), (true, false, 6), (false, true, 6)] {
+        let plain = requested(
+            ["bank:eur", "ann:eur"],
+            1,
+            0,
+            Step::Transfer,
+            PostingTerms::default(),
         );
+        let mut second = plain.clone();
+        second.terms.label = Label {
+            is_reversal,
+            is_optional,
+            ..Label::default()
+        };
+        assert_eq!(Command::Postings(vec![plain, second]).level(), due);
     }
 }

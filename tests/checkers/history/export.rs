@@ -294,6 +294,9 @@ fn said(line: &Line, has_key: bool, is_retry: bool) -> String {
 /// The prefix of the names of deals in the marketplace.
 pub const DEALS: &str = "deal-";
 
+/// The amount of a sweep in a deal. The log has only its maximum.
+pub const UNKNOWN_AMOUNT: i64 = -1;
+
 /// Returns the name of the deal that begins with `line`, if there is one.
 fn deal_name(line: &Line) -> Option<String> {
     if line.f == "close" && line.value["step"] == "begin" {
@@ -313,10 +316,16 @@ fn deal_entry(op: String, lines: &[&Line]) -> anyhow::Result<Entry> {
                 String::deserialize(&value["from"])?,
                 String::deserialize(&value["to"])?,
             ],
-            amount: number(&value["amount"])?,
+            amount: if value["amount"] == "available" {
+                UNKNOWN_AMOUNT
+            } else {
+                number(&value["amount"])?
+            },
             name: Option::deserialize(&value["name"])?,
             role: Option::deserialize(&value["role"])?,
             forced: value["force"] == true,
+            reversal: value["reversal"] == true,
+            code: u32::deserialize(&value["code"])?,
         })
     };
     let accepted = lines.iter().filter(|line| line.result == Some(true));

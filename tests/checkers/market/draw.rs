@@ -3,7 +3,9 @@
 
 use std::collections::VecDeque;
 
-use super::{ACCOUNTS, Deal, Kind, Order, Part, Posting, Role, Side, Subject, Transaction};
+use super::{
+    ACCOUNTS, Deal, Kind, Order, Part, Posting, Role, Rules, Side, Subject, Sweep, Transaction,
+};
 
 /// Returns a random number below its argument.
 pub type Dice<'a> = dyn FnMut(u64) -> u64 + 'a;
@@ -16,7 +18,12 @@ const DAY_MAX: u64 = 50 * 12 * 28;
 /// Draws the deals of one marketplace.
 #[derive(Debug, Default)]
 pub struct Dealer {
+    rules: Rules,
     recent: VecDeque<Vec<Posting>>,
+    /// Refunds and reversals are kept apart, so that they do not displace their payments.
+    refunds: VecDeque<Vec<Posting>>,
+    /// The account that the last [`Deal::SetClosed`] has closed.
+    closed: Option<String>,
     /// The day of the last close that was drawn. No two closes have the same day.
     pub day: u64,
 }
@@ -32,22 +39,30 @@ pub fn date(day: u64) -> String {
 }
 
 impl Dealer {
+    /// Returns a dealer that draws only what these `rules` know.
+    pub fn new(rules: Rules) -> Dealer {
+        Dealer {
+            rules,
+            ..Dealer::default()
+        }
+    }
+
     /// Lets later deals refer to the accepted `postings` of a transaction.
     pub fn learn(&mut self, postings: &[Posting]) {
-        if postings
-            .first()
-            .is_some_and(|first| !matches!(first.kind, Kind::Void | Kind::Refund))
-        {
-            self.recent.push_front(postings.to_vec());
-            self.recent.truncate(RECENT_MAX);
-        }
+        let known = match postings.first().map(|first| first.kind) {
+            None | Some(Kind::Void) => return,
+            Some(Kind::Refund) => &mut self.refunds,
+            Some(_) => &mut self.recent,
+        };
+        known.push_front(postings.to_vec());
+        known.truncate(RECENT_MAX);
     }
 
     /// Draws a deal. If it is a transaction, it has this `id`.
     pub fn draw(&mut self, id: &str, dice: &mut Dice<'_>) -> Deal {
         let drawn_date = date((self.day + dice(16)).saturating_sub(2));
         let earlier = (!self.recent.is_empty()).then(|| pick(&self.recent, dice));
-        let orders = match (dice(100), earlier) {
+        let orders = match (dice(140), earlier) {
             (0..3, _) if self.day < DAY_MAX => {
                 self.day += 1 + dice(3);
                 return Deal::Close(date(self.day));
@@ -67,6 +82,25 @@ impl Dealer {
             }
             (18..68, Some(earlier)) => vec![step(earlier, dice)],
             (68..80, _) => cart(Kind::Hold, dice),
+            (80..85, _) => return self.set_closed(dice),
+            (85..97, _) => self.sweeps(dice),
+            (97..120, _) if !self.refunds.is_empty() => {
+                // A few reversals name a posting that is no refund.
+                let known = if dice(12) == 0 {
+                    &self.recent
+                } else {
+                    &self.refunds
+                };
+                let earlier: &Vec<Posting> = pick(known, dice);
+                let mut order = step(earlier, dice);
+                // After a plain refund of a refund, the server refuses some requests by a state that the log
+                // does not name. The plain refund of a reversal is safe, because it must fail.
+                let is_plain =
+                    self.rules == Rules::Version5 || (earlier[0].reversal && dice(2) == 0);
+                order.reversal = order.kind == Kind::Refund && !is_plain;
+                order.force |= order.reversal && dice(2) == 0;
+                vec![order]
+            }
             _ => cart(Kind::Transfer, dice),
         };
         Deal::Post(Transaction {
@@ -75,15 +109,56 @@ impl Dealer {
             orders,
         })
     }
+
+    /// Opens the closed account, or else closes a recent payee, whose holds may still be open.
+    fn set_closed(&mut self, dice: &mut Dice<'_>) -> Deal {
+        if let Some(account) = self.closed.take() {
+            return Deal::SetClosed(account, false);
+        }
+        match self.recent.iter().find(|known| known[0].kind == Kind::Hold) {
+            Some(holds) if dice(2) == 0 => {
+                let payee = self.closed.insert(holds[0].accounts[1].clone());
+                Deal::SetClosed(payee.clone(), true)
+            }
+            // An earlier request to open an account may have been lost.
+            _ => Deal::SetClosed(account(&[], dice), false),
+        }
+    }
+
+    /// Draws a cart in which most orders take what is available.
+    fn sweeps(&self, dice: &mut Dice<'_>) -> Vec<Order> {
+        let mut orders = cart(
+            pick([Kind::Transfer, Kind::Transfer, Kind::Hold], dice),
+            dice,
+        );
+        for order in &mut orders {
+            if dice(3) > 0 {
+                let is_optional = self.rules == Rules::Newest && dice(5) > 0;
+                order.sweep = Some(if is_optional {
+                    Sweep::Optional
+                } else {
+                    Sweep::Required
+                });
+                order.parts.clear();
+            }
+        }
+        orders
+    }
 }
 
-fn pick<T>(from: impl IntoIterator<Item = T>, dice: &mut Dice<'_>) -> T {
+/// Returns one of the items.
+pub fn pick<T>(from: impl IntoIterator<Item = T>, dice: &mut Dice<'_>) -> T {
     let mut all = Vec::from_iter(from);
     all.swap_remove(usize::try_from(dice(all.len() as u64)).expect("it is below a length"))
 }
 
-fn up_to(most: i64, dice: &mut Dice<'_>) -> i64 {
+/// Returns a number from 1 to `most`.
+pub fn up_to(most: i64, dice: &mut Dice<'_>) -> i64 {
     1 + dice(most.unsigned_abs()).cast_signed()
+}
+
+fn code(dice: &mut Dice<'_>) -> u32 {
+    pick([0, 7, 20, 21, u32::MAX], dice)
 }
 
 fn account(except: &[&str], dice: &mut Dice<'_>) -> String {
@@ -105,16 +180,18 @@ fn cart(kind: Kind, dice: &mut Dice<'_>) -> Vec<Order> {
         };
         let amount = Some(up_to(most, dice));
         Order {
-            kind,
-            amount,
             parts: if kind.moves() {
                 parts(amount, &[&payee], dice)
             } else {
                 Vec::new()
             },
-            subject: Subject::New((*name).to_owned(), [payer, payee]),
             force: kind.moves() && dice(8) == 0,
-            keep_fee: false,
+            code: (dice(4) > 0).then(|| code(dice)),
+            ..Order::plain(
+                kind,
+                Subject::New((*name).to_owned(), [payer, payee]),
+                amount,
+            )
         }
     };
     ["bell", "lamp", "map"][..count].iter().map(order).collect()
@@ -127,10 +204,11 @@ fn step(earlier: &[Posting], dice: &mut Dice<'_>) -> Order {
         _ => Kind::Refund,
     };
     let role = (dice(6) == 0).then_some(Role::Fee);
+    // A refund can consist of parts alone.
     let one = pick(
-        earlier
-            .iter()
-            .filter(|posting| posting.role.is_none() || posting.role == role),
+        earlier.iter().filter(|posting| {
+            posting.role.is_none() || posting.role == role || **posting == earlier[0]
+        }),
         dice,
     );
     let name = if dice(5) > 0 { one.name.clone() } else { None };
@@ -138,9 +216,6 @@ fn step(earlier: &[Posting], dice: &mut Dice<'_>) -> Order {
         (name.is_some() && kind.moves() && dice(5) > 0).then(|| up_to(one.amount / 2 + 1, dice));
     let payees = Vec::from_iter(earlier.iter().map(|posting| posting.accounts[1].as_str()));
     Order {
-        kind,
-        subject: Subject::Earlier(earlier[0].id.clone(), name),
-        amount,
         parts: if kind == Kind::Capture {
             parts(amount, &payees, dice)
         } else {
@@ -148,6 +223,8 @@ fn step(earlier: &[Posting], dice: &mut Dice<'_>) -> Order {
         },
         force: kind.moves() && dice(6) == 0,
         keep_fee: kind == Kind::Refund && one.role.is_none() && dice(6) == 0,
+        code: (dice(4) == 0).then(|| code(dice)),
+        ..Order::plain(kind, Subject::Earlier(earlier[0].id.clone(), name), amount)
     }
 }
 
@@ -165,6 +242,7 @@ fn parts(amount: Option<i64>, payees: &[&str], dice: &mut Dice<'_>) -> Vec<Part>
                 fixed: 0,
                 percent,
                 rounds_up,
+                code: code(dice),
             });
         }
     }

@@ -1,5 +1,5 @@
-//! A marketplace with fees, splits, refunds of parts, force, freezes and closes: its requests, a
-//! [`model`] of their effects, and a way to [`draw`] them.
+//! A marketplace with fees, splits, refunds of parts, reversals, codes, sweeps, force, freezes and closes:
+//! its requests, a [`model`] of their effects, and a way to [`draw`] them.
 //!
 //! `tests/machine` includes this folder too, so it uses nothing else of this crate.
 
@@ -20,6 +20,17 @@ pub const ACCOUNTS: [(&str, Option<Side>); 6] = [
     ("loan:eur", Some(Side::Credits)),
 ];
 
+/// The rules of a cluster version.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Rules {
+    /// Version 5 has no reversals and no optional postings. A fee that is rounded up takes its unit
+    /// from the next split, and a closed payee passes no parts on.
+    Version5,
+    /// The newest version.
+    #[default]
+    Newest,
+}
+
 /// A side of an account. It is also the place in a pair of accounts or of sums.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -38,6 +49,8 @@ pub enum Deal {
     Post(Transaction),
     /// Sets the frozen sides of an account.
     Freeze(String, Vec<Side>),
+    /// Closes an account, or opens it again.
+    SetClosed(String, bool),
     /// Closes the days before a date.
     Close(String),
     /// Changes the date of all postings of a transaction.
@@ -71,10 +84,43 @@ pub struct Order {
     pub amount: Option<i64>,
     /// The fee, if there is one, and then the splits.
     pub parts: Vec<Part>,
-    /// Whether limits and freezes are ignored.
+    /// Whether limits, freezes and closed accounts are ignored.
     pub force: bool,
     /// Whether a refund leaves out the fees.
     pub keep_fee: bool,
+    /// Whether a refund of a refund makes the payment refundable again.
+    pub reversal: bool,
+    /// Without a code, a step has that of each earlier posting.
+    pub code: Option<u32>,
+    /// Set if the posting takes what is available, up to its amount.
+    pub sweep: Option<Sweep>,
+}
+
+impl Order {
+    /// Returns an order without parts and options.
+    pub fn plain(kind: Kind, subject: Subject, amount: Option<i64>) -> Order {
+        Order {
+            kind,
+            subject,
+            amount,
+            parts: Vec::new(),
+            force: false,
+            keep_fee: false,
+            reversal: false,
+            code: None,
+            sweep: None,
+        }
+    }
+}
+
+/// What becomes of a sweep if nothing is available.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Sweep {
+    /// It refuses its transaction.
+    Required,
+    /// It is skipped.
+    Optional,
 }
 
 /// What an [`Order`] is about.
@@ -123,6 +169,8 @@ pub struct Part {
     pub percent: i64,
     /// Whether a fee gets the fraction of a minor unit.
     pub rounds_up: bool,
+    /// Its code.
+    pub code: u32,
 }
 
 impl Part {
@@ -160,6 +208,10 @@ pub struct Posting {
     pub role: Option<Role>,
     /// Whether it was forced.
     pub forced: bool,
+    /// Whether it is a reversal.
+    pub reversal: bool,
+    /// Its code.
+    pub code: u32,
 }
 
 /// The postings of a deal, or the code of its refusal.

@@ -1,27 +1,40 @@
 //! The rules of `docs/payments.md` and `docs/bookkeeping.md`, with small signed numbers. A
 //! transaction is tried on a copy of the sums, and reports add up all postings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    ACCOUNTS, Deal, Kind, Order, Posting, Receipt, Role, Side, Subject, Transaction, posting_id,
+    ACCOUNTS, Deal, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Subject, Sweep,
+    Transaction, posting_id,
 };
 
 /// The debits and the credits of each account that has any.
 pub type Sums = BTreeMap<String, [i64; 2]>;
 
 const SIDES: [Side; 2] = [Side::Debits, Side::Credits];
-/// The refusal for the limit of each side. Only these two use up an id.
+/// The refusal for the limit of each side.
 const EXCEEDS: [&str; 2] = ["exceeds_credits", "exceeds_debits"];
+/// The refusals that use up an id.
+const REMEMBERED: [&str; 3] = [EXCEEDS[0], EXCEEDS[1], "account_closed"];
+
+/// For each account, how far each side with its holds exceeds the other one. Below zero, it has room.
+type Excess = BTreeMap<String, [i64; 2]>;
 
 /// The state of the marketplace.
 #[derive(Clone, Debug, Default)]
 pub struct Market {
+    rules: Rules,
     used_ids: BTreeMap<String, Used>,
-    /// How much of each posting was captured, voided or refunded.
+    /// How much of each posting was captured, voided or refunded, less the reversals.
     taken: BTreeMap<String, i64>,
-    /// How far each account is beyond its limit, with its holds. Below zero, it has room.
-    excess: BTreeMap<String, i64>,
+    /// The id of the earlier posting of each step.
+    origins: BTreeMap<String, String>,
+    /// How many reversals have restored each posting.
+    reversals: BTreeMap<String, usize>,
+    /// The parts that were posted together with their payment.
+    attached: BTreeSet<String>,
+    excess: Excess,
+    closed: BTreeSet<String>,
     frozen: BTreeMap<String, Vec<Side>>,
     first_open_date: String,
 }
@@ -44,6 +57,14 @@ struct Draft {
 }
 
 impl Market {
+    /// Returns an empty marketplace with these `rules`.
+    pub fn new(rules: Rules) -> Market {
+        Market {
+            rules,
+            ..Market::default()
+        }
+    }
+
     /// Executes `deal`.
     pub fn apply(&mut self, deal: &Deal) -> Receipt {
         match deal {
@@ -51,6 +72,8 @@ impl Market {
             Deal::Freeze(account, sides) => {
                 drop(self.frozen.insert(account.clone(), sides.clone()))
             }
+            Deal::SetClosed(account, true) => self.closed.extend([account.clone()]),
+            Deal::SetClosed(account, false) => self.closed.retain(|other| other != account),
             Deal::Close(date) => self.first_open_date = date.max(&self.first_open_date).clone(),
             Deal::Redate { id, date } => {
                 let used = self.used_ids.get_mut(id).ok_or("transfer_not_found")?;
@@ -117,7 +140,7 @@ impl Market {
         {
             return vec![vec![fee.clone()]];
         }
-        let payments = all.chunk_by(|_, next| next.role.is_some());
+        let payments = all.chunk_by(|_, next| self.attached.contains(&next.id));
         payments
             .filter(|payment| name.is_none() || payment[0].name == *name)
             .map(<[_]>::to_vec)
@@ -134,7 +157,7 @@ impl Market {
         if receipt
             .as_ref()
             .err()
-            .is_none_or(|code| EXCEEDS.contains(&code.as_str()))
+            .is_none_or(|code| REMEMBERED.contains(&code.as_str()))
         {
             let used = Used {
                 request: request.clone(),
@@ -150,47 +173,92 @@ impl Market {
     fn post(&mut self, request: &Transaction) -> Receipt {
         let (mut excess, mut accepted) = (self.excess.clone(), Vec::new());
         for order in &request.orders {
-            let mut group = Vec::new();
-            for payment in self.payments(order) {
-                group.extend(self.drafts(order, &payment)?);
+            if order.sweep == Some(Sweep::Optional) && available(order, &excess) == Some(0) {
+                continue;
             }
-            if order.kind.moves() && request.date < self.first_open_date {
-                return Err("date_closed".to_owned());
-            }
-            let left = group.first().map_or(Some(0), |first| {
-                first.earlier.as_ref().map(|earlier| self.left(earlier))
-            });
-            match left {
-                Some(0) if order.kind != Kind::Refund => return Err("hold_ended".to_owned()),
-                Some(left) if left < order.amount.unwrap_or(1) => {
-                    return Err("exceeds_remaining".to_owned());
+            let group = self.group(order, &request.date, &excess)?;
+            for (account, _) in ACCOUNTS {
+                for side in SIDES {
+                    excess.entry(account.to_owned()).or_default()[side as usize] +=
+                        burden(&group, account, side) - relief(&group, account, side);
                 }
-                _ => {}
-            }
-            if !order.force && order.kind != Kind::Void {
-                self.check_accounts(&group, &excess)?;
-            }
-            for (account, limit) in ACCOUNTS {
-                *excess.entry(account.to_owned()).or_default() += limit.map_or(0, |side| {
-                    burden(&group, account, side) - relief(&group, account, side)
-                });
             }
             accepted.extend(group);
         }
+        if accepted.is_empty() {
+            // The first order is refused as if it were not optional.
+            self.group(&request.orders[0], &request.date, &excess)?;
+        }
         self.excess = excess;
-        let accept = |(place, draft): (usize, Draft)| {
-            if let Some(earlier) = draft.earlier {
-                *self.taken.entry(earlier.id).or_default() += draft.posting.amount;
-            }
-            Posting {
-                id: posting_id(&request.id, place),
-                ..draft.posting
-            }
-        };
+        let accept = |(place, draft)| self.accept(posting_id(&request.id, place), draft);
         Ok(accepted.into_iter().enumerate().map(accept).collect())
     }
 
-    fn left(&self, posting: &Posting) -> i64 {
+    /// Returns all that `order` posts, or its refusal.
+    fn group(
+        &self,
+        order: &Order,
+        date: &str,
+        excess: &Excess,
+    ) -> Result<Vec<Draft>, &'static str> {
+        let (payments, mut group) = (self.payments(order), Vec::new());
+        if order.reversal
+            && payments
+                .iter()
+                .any(|payment| payment[0].kind != Kind::Refund)
+        {
+            return Err("wrong_kind");
+        }
+        for payment in &payments {
+            group.extend(self.drafts(order, payment)?);
+        }
+        if order.kind.moves() && date < self.first_open_date() {
+            return Err("date_closed");
+        }
+        let left = group.first().map_or(Some(0), |first| {
+            first.earlier.as_ref().map(|earlier| self.left(earlier))
+        });
+        match left {
+            Some(0) if order.kind != Kind::Refund => return Err("hold_ended"),
+            Some(left) if left < order.amount.unwrap_or(1) => return Err("exceeds_remaining"),
+            _ => {}
+        }
+        let swept = available(order, excess);
+        if let Some(amount) = swept {
+            group[0].posting.amount = amount;
+        }
+        if !order.force && order.kind != Kind::Void {
+            self.check_accounts(&group, excess)?;
+        }
+        if swept == Some(0) {
+            return Err("exceeds_credits");
+        }
+        Ok(group)
+    }
+
+    fn accept(&mut self, id: String, draft: Draft) -> Posting {
+        let amount = draft.posting.amount;
+        if let Some(earlier) = draft.earlier {
+            if draft.posting.reversal {
+                let payment = &self.origins[&earlier.id];
+                *self.taken.entry(payment.clone()).or_default() -= amount;
+                *self.reversals.entry(payment.clone()).or_default() += 1;
+                self.taken.insert(id.clone(), amount);
+            }
+            self.origins.insert(id.clone(), earlier.id.clone());
+            *self.taken.entry(earlier.id).or_default() += amount;
+        }
+        if draft.payment.is_some() {
+            self.attached.insert(id.clone());
+        }
+        Posting {
+            id,
+            ..draft.posting
+        }
+    }
+
+    /// Returns how much of `posting` can still be captured or refunded.
+    pub fn left(&self, posting: &Posting) -> i64 {
         posting.amount - self.taken.get(&posting.id).unwrap_or(&0)
     }
 
@@ -201,6 +269,8 @@ impl Market {
                 kind: order.kind,
                 amount,
                 forced: order.force,
+                reversal: order.reversal,
+                code: order.code.unwrap_or(earlier.code),
                 ..earlier.clone()
             };
             if order.kind == Kind::Refund {
@@ -217,30 +287,34 @@ impl Market {
         let amount = order.amount.unwrap_or(left);
         let mut drafts = vec![step(&earlier[0], amount)];
         let payment = (amount > 0).then(|| drafts[0].posting.accounts.clone());
+        // The last refund also takes a rest that the rounding of reversals can explain.
+        let reversals = self.reversals.get(&earlier[0].id).unwrap_or(&0);
+        let slack = if amount == left {
+            2 * reversals * (earlier.len() - 1)
+        } else {
+            0
+        };
         for (place, part) in earlier.iter().enumerate().skip(1) {
             let returned = |refunded| returned(&earlier[place..], refunded, whole);
             let due = order.amount.map_or(part.amount, |amount| {
                 returned(whole - left + amount) - returned(whole - left)
             });
+            let takes_all = self.left(part) - due <= slack as i64;
             drafts.push(Draft {
                 payment: payment.clone(),
-                ..step(part, due.min(self.left(part)))
+                ..step(part, if takes_all { self.left(part) } else { due })
             });
         }
-        // What the shares so far still have to get, in hundredths of a minor unit.
-        let (mut owed, mut rest) = (0, amount);
-        for part in if amount > 0 {
+        let parts = if amount > 0 {
             order.parts.as_slice()
         } else {
             &[]
-        } {
-            owed += amount * part.percent;
-            let units = (owed + if part.rounds_up { 99 } else { 0 }) / 100;
-            owed -= units * 100;
-            rest -= units + part.fixed;
+        };
+        for (part, amount) in parts.iter().zip(divide(amount, parts, self.rules)?) {
             let posting = Posting {
                 accounts: [earlier[0].accounts[1].clone(), part.account.clone()],
-                amount: units + part.fixed,
+                amount,
+                code: part.code,
                 name: part.name(&earlier[0]),
                 role: Some(part.role),
                 forced: order.force,
@@ -253,40 +327,41 @@ impl Market {
             });
         }
         drafts.retain(|draft| draft.posting.amount > 0);
-        if rest < 0 {
-            Err("parts_exceed_payment")
-        } else {
-            Ok(drafts)
-        }
+        Ok(drafts)
     }
 
-    /// Returns the refusal of the first posting in `group` that meets a freeze or a limit.
-    fn check_accounts(
-        &self,
-        group: &[Draft],
-        excess: &BTreeMap<String, i64>,
-    ) -> Result<(), &'static str> {
+    /// Returns the refusal of the first posting in `group` that meets a closed account, a freeze or a limit.
+    fn check_accounts(&self, group: &[Draft], excess: &Excess) -> Result<(), &'static str> {
         let is_burdened =
             |account: &str, side| burden(group, account, side) > relief(group, account, side);
         for (place, draft) in group.iter().enumerate() {
             let sides = || draft.posting.accounts.iter().zip(SIDES);
-            for (account, side) in sides() {
-                let is_shared = draft
+            let passes_through = |account: &str, side| {
+                let shared = draft
                     .payment
                     .as_ref()
-                    .is_some_and(|payment| payment[1 - side as usize] == *account);
-                let passes_through = is_shared && !is_burdened(account, side);
-                if !passes_through
-                    && self
-                        .frozen
-                        .get(account)
-                        .is_some_and(|frozen| frozen.contains(&side))
-                {
+                    .map(|payment| payment[1 - side as usize].as_str());
+                shared == Some(account) && !is_burdened(account, side)
+            };
+            for (account, side) in sides() {
+                let is_exempt = draft.posting.kind == Kind::Capture
+                    || (self.rules == Rules::Newest && passes_through(account, side));
+                if self.closed.contains(account) && !is_exempt {
+                    return Err("account_closed");
+                }
+            }
+            for (account, side) in sides() {
+                let is_frozen = self
+                    .frozen
+                    .get(account)
+                    .is_some_and(|frozen| frozen.contains(&side));
+                if is_frozen && !passes_through(account, side) {
                     return Err("account_frozen");
                 }
             }
             for (account, side) in sides() {
-                let room = relief(group, account, side) - excess.get(account).unwrap_or(&0);
+                let room = relief(group, account, side)
+                    - excess.get(account).unwrap_or(&[0; 2])[side as usize];
                 if draft.posting.kind != Kind::Capture
                     && ACCOUNTS.contains(&(account.as_str(), Some(side)))
                     && is_burdened(account, side)
@@ -298,6 +373,43 @@ impl Market {
         }
         Ok(())
     }
+}
+
+/// Returns what `order` finds to take, if it is a sweep.
+fn available(order: &Order, excess: &Excess) -> Option<i64> {
+    let (Some(_), Subject::New(_, [payer, _])) = (order.sweep, &order.subject) else {
+        return None;
+    };
+    let room = -excess.get(payer).unwrap_or(&[0; 2])[Side::Debits as usize];
+    Some(room.clamp(0, order.amount.unwrap_or(i64::MAX)))
+}
+
+/// Returns the amounts of the `parts` of a payment.
+fn divide(paid: i64, parts: &[Part], rules: Rules) -> Result<Vec<i64>, &'static str> {
+    // What the shares so far still have to get, in hundredths of a minor unit.
+    let (mut owed, mut amounts) = (0, Vec::new());
+    for part in parts {
+        owed += paid * part.percent;
+        let borrows = part.rounds_up && rules == Rules::Version5;
+        let units = (owed + if borrows { 99 } else { 0 }) / 100;
+        owed -= units * 100;
+        amounts.push(units + part.fixed);
+    }
+    let rest = paid - amounts.iter().sum::<i64>();
+    if rest < 0 {
+        return Err("parts_exceed_payment");
+    }
+    let surplus =
+        |place: usize| (amounts[place] - parts[place].fixed) * 100 - paid * parts[place].percent;
+    if parts.first().is_some_and(|fee| fee.rounds_up) && surplus(0) < 0 {
+        if rest > 0 {
+            amounts[0] += 1;
+        } else if let Some(giver) = (1..parts.len()).rfind(|place| surplus(*place) > 0) {
+            amounts[giver] -= 1;
+            amounts[0] += 1;
+        }
+    }
+    Ok(amounts)
 }
 
 /// Returns what `drafts` add to one side of an account. Held money counts from its hold on.

@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{Oracle, told};
 use crate::checkers::Fact;
 use crate::history::applied::REFUSED;
+use crate::history::export::UNKNOWN_AMOUNT;
 use crate::history::{Answer, Call, Operation};
+use crate::market::Receipt;
 use crate::market::model::Market;
 
 /// Returns the first contradiction with the model, after which everything is suspect.
@@ -42,11 +44,7 @@ pub(crate) fn check(oracle: &Oracle<'_>) -> Result<(), Fact> {
             Some((_, first)) if entry.dup => first,
             _ => market.apply(deal),
         };
-        if entry.result
-            != due
-                .as_ref()
-                .map_or(json!(REFUSED), |postings| json!(postings))
-        {
+        if entry.result != as_logged(&due, &entry.result) {
             let what = format!(
                 "log index {}: {}, the model says {} for {}",
                 entry.index,
@@ -77,6 +75,19 @@ pub(crate) fn check(oracle: &Oracle<'_>) -> Result<(), Fact> {
         }
     }
     Ok(())
+}
+
+/// Returns `due` as the result of a log entry, without the amounts that `logged` lacks.
+fn as_logged(due: &Receipt, logged: &Value) -> Value {
+    let Ok(mut postings) = due.clone() else {
+        return json!(REFUSED);
+    };
+    for (place, posting) in postings.iter_mut().enumerate() {
+        if logged[place]["amount"] == UNKNOWN_AMOUNT {
+            posting.amount = UNKNOWN_AMOUNT;
+        }
+    }
+    json!(postings)
 }
 
 fn check_report(market: &Market, read: &Operation) -> Result<(), Fact> {

@@ -4,7 +4,7 @@ use quorate_checkers::history::Level;
 use quorate_checkers::history::reports::{Figures, Report};
 use quorate_checkers::market::model::Sums;
 use quorate_checkers::market::{
-    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Subject,
+    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Subject, Sweep,
 };
 use quorate_test_support::http::{Request, Response};
 use serde::Deserialize as _;
@@ -34,6 +34,12 @@ pub(super) fn write(deal: &Deal, name: &str) -> Request {
                 json!({"frozen": frozen}),
             )
         }
+        Deal::SetClosed(account, closed) => (
+            "PATCH",
+            format!("accounts/{account}"),
+            key,
+            json!({"closed": closed}),
+        ),
         Deal::Close(date) => (
             "PUT",
             format!("ledgers/{LEDGER}/close"),
@@ -69,11 +75,20 @@ fn order(order: &Order) -> Value {
     if let Some(amount) = order.amount {
         body["amount"] = json!(amount.to_string());
     }
+    if order.sweep.is_some() {
+        body["max_amount"] = body["amount"].take();
+        body["amount"] = json!("available");
+    }
+    if let Some(code) = order.code {
+        body["code"] = json!(code);
+    }
     let keep = order.kind == Kind::Capture && order.amount.is_some();
     for (flag, is_set) in [
         ("keep", keep),
         ("force", order.force),
         ("keep_fee", order.keep_fee),
+        ("reversal", order.reversal),
+        ("optional", order.sweep == Some(Sweep::Optional)),
     ] {
         if is_set {
             body[flag] = json!(true);
@@ -82,6 +97,9 @@ fn order(order: &Order) -> Value {
     let mut splits = Vec::new();
     for part in &order.parts {
         let mut fields = json!({"account": part.account, "amount": part.fixed.to_string(), "share": format!("{}%", part.percent)});
+        if part.code != 0 {
+            fields["code"] = json!(part.code);
+        }
         if part.rounds_up {
             fields["remainder"] = json!("fee");
         }
@@ -119,6 +137,8 @@ fn posting(row: &Value) -> Option<Posting> {
         name: text("name"),
         role: Option::deserialize(&row["role"]).ok()?,
         forced: row["forced"] == true,
+        reversal: row["reversal"] == true,
+        code: u32::deserialize(&row["code"]).ok()?,
     })
 }
 

@@ -22,7 +22,7 @@ impl Workload for Market {
     }
 
     fn says(&self) -> &'static str {
-        "payments with fees and splits, refunds of parts, forced transfers, freezes, closes, and reports by date"
+        "payments with fees and splits, refunds of parts, reversals, codes, optional sweeps, forced transfers, freezes, closes, and reports by date"
     }
 
     fn setup(&self) -> Vec<(&'static str, Value)> {
