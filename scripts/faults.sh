@@ -220,7 +220,7 @@ build_mutant_units() {
   local built
   # With the package quorate among them, the dependencies keep their features and are not compiled again.
   built=$(with_mutants build_tests "building the unit tests with injected bugs" 200 --lib --package=quorate{,-machine,-storage,-raft} \
-    --test machine --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
+    --test machine --test cluster --features quorate/mutants "${UNOPTIMIZED[@]}") || die "the unit tests do not build"
   mapfile -t UNITS <<<"$built"
   UNITS=("${UNITS[@]/#/--units=}")
 }

@@ -16,7 +16,7 @@ pub struct Response {
 }
 
 impl Response {
-    /// Reads a response that has a `Content-Length`.
+    /// Reads a response that has a `Content-Length` or chunks.
     pub(crate) fn read(stream: &mut impl BufRead) -> io::Result<Response> {
         let status = line(stream)?;
         let status = status.split(' ').nth(1).and_then(|code| code.parse().ok());
@@ -31,6 +31,10 @@ impl Response {
             };
             let header = (name.to_ascii_lowercase(), value.trim().to_owned());
             answer.headers.push(header);
+        }
+        if answer.header("transfer-encoding") == Some("chunked") {
+            answer.body = chunks(stream)?;
+            return Ok(answer);
         }
         let length = answer.header("content-length");
         let length = length.and_then(|length| length.parse().ok());
@@ -71,6 +75,21 @@ impl Response {
     /// The body as text.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).into_owned()
+    }
+}
+
+/// Reads a body up to its last chunk.
+fn chunks(stream: &mut impl BufRead) -> io::Result<Vec<u8>> {
+    let mut body = Vec::new();
+    loop {
+        let length = usize::from_str_radix(&line(stream)?, 16).map_err(io::Error::other)?;
+        let start = body.len();
+        body.resize(start + length, 0);
+        stream.read_exact(&mut body[start..])?;
+        line(stream)?;
+        if length == 0 {
+            return Ok(body);
+        }
     }
 }
 

@@ -269,7 +269,11 @@ fn run(
     let left = options.patience.saturating_sub(start.elapsed().as_secs());
     let mut command = match by {
         By::Test(test) => {
-            let is_red = fails(&options.units, test, name)?;
+            let is_red = fails(&options.units, &options.binary, test, name)?;
+            anyhow::ensure!(
+                !fails(&options.units, &options.binary, test, mutants::NONE)?,
+                "{test} fails without a bug"
+            );
             return Ok(Vec::from_iter(is_red.then(|| FAILED.to_owned())));
         }
         By::Corruption(_) => Command::new(&options.harness),
@@ -280,10 +284,12 @@ fn run(
     findings(command, name, by, dir)
 }
 
-/// Returns whether the unit test at `path` fails with the bug `name` active.
-fn fails(units: &[PathBuf], path: &str, name: &str) -> anyhow::Result<bool> {
+/// Returns whether the unit test at `path` fails with the bug `name` active. Its nodes, if any, run `binary`.
+fn fails(units: &[PathBuf], binary: &Path, path: &str, name: &str) -> anyhow::Result<bool> {
     let mut command = unit_test(units, path)?;
-    command.env(mutants::VARIABLE, name);
+    command
+        .env(mutants::VARIABLE, name)
+        .env("QUORATE_BIN", binary);
     Ok(!command.output().context("a unit test")?.status.success())
 }
 

@@ -18,7 +18,7 @@ pub(super) enum By {
     Corruption(u64),
     /// The simulation: an optional scenario and the maximum number of seeds.
     Sim(Option<&'static str>, u64),
-    /// A unit test, by its path. The path begins with the name of the crate without `quorate-`.
+    /// A test of cargo, by its path. The path begins with its folder in `tests`, or its crate without `quorate-`.
     Test(&'static str),
 }
 
@@ -56,8 +56,8 @@ pub(super) const INVARIANT: &str = "invariant";
 pub(super) const IMPOSSIBLE: &[Mutant] = &[Mutant::LeaderRestored];
 
 const RECOVERY: By = By::Sim(Some("recovery"), 4000);
-const READINGS: By =
-    By::Test("storage::state::tests::readings::later_entries_change_no_list_of_an_earlier_state");
+const STATES: By =
+    By::Test("cluster::states::each_response_is_that_of_an_idle_cluster_after_the_same_writes");
 const MARKET: By = By::Run("market", "kill", 8);
 const MARKET_MODEL: By = By::Test("machine::payments::deals_have_the_effects_of_the_model");
 
@@ -295,6 +295,11 @@ pub(super) const CASES: &[Case] = &[
     case(Mutant::FrozenHoldCaptured, MARKET, &["witness"]),
     case(Mutant::ClosedDatePosted, MARKET_MODEL, &[FAILED]),
     case(Mutant::ClosedDatePosted, MARKET, &["witness"]),
+    case(Mutant::ReversalRefundable, MARKET_MODEL, &[FAILED]),
+    case(Mutant::ReversalRefundable, MARKET, &["witness"]),
+    case(Mutant::EmptySourceRefused, MARKET_MODEL, &[FAILED]),
+    case(Mutant::EmptySourceRefused, MARKET, &["witness"]),
+    case(Mutant::CodeLost, MARKET, &["witness"]),
     case(
         Mutant::ItemLostAtRestart,
         By::Test(
@@ -390,8 +395,8 @@ pub(super) const CASES: &[Case] = &[
         By::Sim(Some("idle-hung-disk"), 5),
         &[INVARIANT],
     ),
-    case(Mutant::LaterValueShown, READINGS, &[FAILED]),
-    case(Mutant::LaterSelection, READINGS, &[FAILED]),
+    case(Mutant::LaterValueShown, STATES, &[FAILED]),
+    case(Mutant::LaterSelection, STATES, &[FAILED]),
     case(Mutant::SnapshotIsStall, RECOVERY, &["available"]),
     case(Mutant::StalledVoterCounts, RECOVERY, &["available"]),
     case(Mutant::LagIgnored, RECOVERY, &["truthful", "stable"]),

@@ -86,9 +86,10 @@ fn finder(
 ) -> anyhow::Result<Option<String>> {
     for case in CASES.iter().filter(|case| case.mutant == bug) {
         if let By::Test(test) = case.by
+            && !test.starts_with("cluster::")
             && !slow.iter().any(|name| test.ends_with(name.as_str()))
         {
-            let is_red = |name| fails(&options.units, test, name);
+            let is_red = |name| fails(&options.units, &options.binary, test, name);
             anyhow::ensure!(!is_red(mutants::NONE)?, "{test} fails without a bug");
             if is_red(bug.name())? {
                 return Ok(Some(format!("{FAILED} {test}")));
