@@ -18,7 +18,7 @@ use quorate_client::Error;
 
 use self::incident::Incident;
 use self::payments::Payments;
-use self::plan::{Form, Plan};
+use self::plan::{Plan, RefundForm};
 use self::planner::Planner;
 use self::post::{Outcome, Poster};
 use self::report::{Mode, Report};
@@ -66,7 +66,7 @@ impl Undo {
             client: &client,
             incident: &self.incident,
             is_forced: self.force,
-            form: Form::Reversal,
+            form: RefundForm::Reversal,
         };
         for _ in 0..PASSES_MAX {
             report.begin_pass()?;

@@ -42,7 +42,7 @@ impl Reason {
 
 /// The form in which a cluster takes a refund back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum RefundForm {
     Reversal,
     /// The only form before cluster version 6. The payment does not become refundable again.
     RefundOfRefund,
@@ -79,10 +79,10 @@ pub struct Target {
 
 impl Target {
     /// Returns the step for `of`, which stands for the transfer or for its whole transaction.
-    pub fn step(&self, of: &str, form: Form) -> NewPosting {
+    pub fn step(&self, of: &str, form: RefundForm) -> NewPosting {
         match (&self.action, form) {
             (Action::Void, _) => NewPosting::void(of),
-            (Action::Reverse, Form::Reversal) => NewPosting::refund(of).reversal(),
+            (Action::Reverse, RefundForm::Reversal) => NewPosting::refund(of).reversal(),
             (Action::Refund | Action::Reverse, _) => NewPosting::refund(of),
             (Action::RefundAgain(payment), _) => NewPosting::refund(&only(payment))
                 .amount(Amount::minor_units(self.amount))
@@ -191,9 +191,9 @@ impl Plan {
     }
 
     /// Returns the target and the value of `of` for each step.
-    pub fn steps(&self, form: Form) -> Vec<(&Target, String)> {
+    pub fn steps(&self, form: RefundForm) -> Vec<(&Target, String)> {
         let first = &self.targets[0];
-        let is_uniform = form == Form::RefundOfRefund
+        let is_uniform = form == RefundForm::RefundOfRefund
             || self
                 .targets
                 .iter()

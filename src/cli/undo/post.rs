@@ -9,7 +9,7 @@ use quorate_interchange::journal::DATE;
 use serde::Serialize;
 
 use super::incident::{Incident, UNDO_AUTHOR, UNDO_INDEX, UNDO_OF};
-use super::plan::{Action, Form, Mark, Plan, Reason, only};
+use super::plan::{Action, Mark, Plan, Reason, RefundForm, only};
 use crate::cli::Global;
 use crate::cli::output::note;
 
@@ -64,7 +64,7 @@ pub struct Poster<'a> {
     pub client: &'a Client,
     pub incident: &'a Incident,
     pub is_forced: bool,
-    pub form: Form,
+    pub form: RefundForm,
 }
 
 impl Poster<'_> {
@@ -96,11 +96,11 @@ impl Poster<'_> {
         loop {
             let reason = match self.post(plans).await {
                 Ok(outcomes) => return Ok(outcomes),
-                Err(error) if self.form == Form::Reversal && lacks_reversals(&error) => {
+                Err(error) if self.form == RefundForm::Reversal && lacks_reversals(&error) => {
                     note(
                         "warning: before the end of the upgrade, the undo of a refund does not make its payment refundable again",
                     );
-                    self.form = Form::RefundOfRefund;
+                    self.form = RefundForm::RefundOfRefund;
                     continue;
                 }
                 Err(error) => Reason::of(error)?,
@@ -137,7 +137,7 @@ impl Poster<'_> {
             transactions: plans.iter().map(|plan| self.terms(plan)).collect(),
         };
         let mut ask = Ask::post("/v1/transactions/batch", &batch, Repeat::ById);
-        if self.form == Form::Reversal {
+        if self.form == RefundForm::Reversal {
             ask = ask.with_older_form();
         }
         let answer = self.global.try_ask(self.client, &ask).await?;

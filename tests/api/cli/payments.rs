@@ -77,7 +77,10 @@ fn new_fields_do_not_shift_the_columns_of_csv() {
         let before = heading("account list --prefix users:").await;
         expect(&url, 0, "account set users:alice --credit-limit 1.00").await;
         expect(&url, 0, "account freeze users:alice").await;
-        assert_eq!(heading("account list --prefix users:").await, before);
+        assert_eq!(
+            heading("account list --prefix users:").await,
+            before + ",frozen"
+        );
         nodes.end().await;
     });
 }
