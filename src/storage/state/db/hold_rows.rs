@@ -12,12 +12,13 @@
 //! | `0xd3` | [`HoldsStamp`] |
 //!
 //! The status is 0 for a whole hold, 1 captured, 2 voided, 3 expired, 4 for an open rest, and 5 for a
-//! whole hold that is linked. The step that ends such a hold is in no transfer list of steps.
+//! whole hold that is linked. From cluster version 6 on, a new hold has 6 instead of 0, followed by its code u32.
+//! The step that ends a hold in a page is in no transfer list of steps.
 //! One atomic write changes these rows and their stamp, so they are always as of one log entry.
 
 use quorate_machine::hold_state::{Hold, HoldStatus};
 use quorate_machine::id::AccountNumber;
-use quorate_machine::{Ending, Fault, Position, Record};
+use quorate_machine::{Ending, Fault, Position, Record, since};
 use rocksdb::Snapshot;
 use serde::{Deserialize, Serialize};
 
@@ -122,19 +123,26 @@ pub fn parse_page_key(key: &[u8]) -> Option<Position> {
 const TERMS_LEN: usize = 32;
 
 /// Appends `hold` to the row of its page. Of an ended hold, only the status stays.
-pub fn push_hold(hold: &Hold, row: &mut Vec<u8>) {
+pub fn push_hold(hold: &Hold, cluster_version: u8, row: &mut Vec<u8>) {
     let place = u8::try_from(hold.at.record % PAGE_RECORDS).expect("a page is small");
-    let status = match hold.status {
+    row.push(place);
+    match hold.status {
+        HoldStatus::Whole {
+            is_linked: false,
+            code: Some(code),
+        } if cluster_version >= since::INHERITED_CODES => {
+            row.push(6);
+            row.extend_from_slice(&code.to_le_bytes());
+        }
         HoldStatus::Whole {
             is_linked: false, ..
-        } => 0,
-        HoldStatus::Ended { how, .. } => how as u8,
-        HoldStatus::Partial => 4,
+        } => row.push(0),
+        HoldStatus::Ended { how, .. } => row.push(how as u8),
+        HoldStatus::Partial => row.push(4),
         HoldStatus::Whole {
             is_linked: true, ..
-        } => 5,
-    };
-    row.extend_from_slice(&[place, status]);
+        } => row.push(5),
+    }
     if let HoldStatus::Ended { by, .. } = hold.status {
         row.extend_from_slice(&position_bytes(by));
     } else {
@@ -175,6 +183,10 @@ fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
             5 => HoldStatus::Whole {
                 is_linked: true,
                 code: None,
+            },
+            6 => HoldStatus::Whole {
+                is_linked: false,
+                code: Some(u32::from_le_bytes(*take(rest)?)),
             },
             _ => return None,
         },

@@ -91,7 +91,7 @@ impl View {
 }
 
 impl Core {
-    /// Returns the code of each of the sorted `holds`. Pages lack the codes, so the records of older holds are read.
+    /// Returns the code of each of the sorted `holds`. The pages of cluster version 5 lack it, so the records of those holds are read.
     fn codes_of(&self, holds: &[Hold]) -> Result<Vec<u32>, Fault> {
         let (mut codes, mut places, floor) = (vec![0; holds.len()], Vec::new(), self.floor());
         for (place, hold) in holds.iter().enumerate() {

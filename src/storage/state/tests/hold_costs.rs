@@ -46,9 +46,13 @@ impl Twins {
 
     /// Returns twins at the newest cluster version, whose holds are in pages.
     fn with_pages() -> Twins {
+        Twins::at_version(entry::CLUSTER_VERSION)
+    }
+
+    fn at_version(cluster_version: u8) -> Twins {
         let mut twins = Twins::new();
         let raise = LogEntry {
-            body: entry::switch(entry::CLUSTER_VERSION).into(),
+            body: entry::switch(cluster_version).into(),
             ..commands(twins.state.view().index() + 1, &[ledger("usd")])
         };
         let (term, index) = (raise.id.term, raise.id.index);
@@ -276,4 +280,26 @@ fn earlier_transfers_come_in_the_order_of_their_ids_and_share_chunks() {
         Some(row)
     });
     assert_eq!(found, Vec::from_iter(singly));
+}
+
+#[test]
+fn the_code_of_a_hold_needs_its_record_only_in_a_page_of_version_5() {
+    for (cluster_version, reads_journal) in [(5, true), (6, false)] {
+        let mut twins = Twins::at_version(cluster_version);
+        let [a, b] = ["a", "b"].map(AccountRef::Id);
+        let hold = |id, code| NewTransfer {
+            step: HOLD,
+            code,
+            ..transfer(id, a, b, 9)
+        };
+        twins.apply(&[Command::Transfers(vec![hold("x", 7), hold("y", 8)])]);
+        twins.state.seal().unwrap();
+        let start = twins.journal_reads();
+        let found = twins.state.view().simple_holds(&["y", "x"]).unwrap();
+        assert_eq!(
+            Vec::from_iter(found.iter().flatten().map(|hold| hold.code)),
+            [8, 7]
+        );
+        assert_eq!(twins.journal_reads() > start, reads_journal);
+    }
 }

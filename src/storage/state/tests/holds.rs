@@ -61,8 +61,8 @@ fn compare(state: &State, memory: &mut Memory, seen: &mut BTreeSet<Position>) {
         let is_simple = at.index > 9 && is_whole && !hold.linked;
         let accounts = [hold.debit, hold.credit].map(|number| memory.account_id(number).unwrap());
         assert_eq!(
-            found.map(|found| (found.position, found.accounts, found.amount)),
-            is_simple.then_some((at, accounts, hold.amount))
+            found.map(|found| (found.position, found.accounts, found.amount, found.code)),
+            is_simple.then_some((at, accounts, hold.amount, hold.code))
         );
     }
     let mut live = core.write().unwrap();

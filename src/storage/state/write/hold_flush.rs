@@ -9,6 +9,7 @@
 //! accounts, so the replay of the journal corrects any row.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use quorate_machine::hold_state::{Hold, pending_row};
 use quorate_machine::id::AccountNumber;
@@ -75,6 +76,7 @@ pub fn write_holds(core: &Core, holds: &RecentHolds, to: u64, large: bool) -> Re
     let db = &core.db;
     let mut flush = HoldFlush {
         db,
+        cluster_version: core.cluster_version.load(Ordering::Acquire),
         rows: Rows {
             db,
             seed: core.read()?.seed,
@@ -178,6 +180,7 @@ struct TimerChange {
 /// Writes the pages, and collects what follows from them for the timers and the lists.
 struct HoldFlush<'a> {
     db: &'a Db,
+    cluster_version: u8,
     rows: Rows<'a>,
     timers: BTreeMap<PageTimer, TimerChange>,
     /// The stored holds that have ended, once for each of their accounts.
@@ -249,7 +252,7 @@ impl HoldFlush<'_> {
         }
         self.value.clear();
         for hold in holds {
-            push_hold(hold, &mut self.value);
+            push_hold(hold, self.cluster_version, &mut self.value);
         }
         let key = page_key(page_of(holds[0].at));
         self.rows.replace(&key, stored, &self.value)
