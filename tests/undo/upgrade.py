@@ -1,7 +1,6 @@
 """Tests `quorate undo` in each stage of an upgrade from cluster version 5. tests/undo/undo.sh runs it."""
 
 import os
-from unittest import mock
 
 import testbed
 from check import Books, start, step
@@ -11,8 +10,7 @@ class Upgrade(Books):
     @classmethod
     def setUpClass(cls):
         cls.node = cls.enterClassContext(testbed.Node())
-        with mock.patch.object(testbed, "BINARY", os.environ["OLD_BINARY"]):
-            cls.urls, cls.admin = start(cls.node)
+        cls.urls, cls.admin = start(cls.node, os.environ["OLD_BINARY"])
 
     def refundable_after_undo(self):
         paid = self.good(self.with_fee())
