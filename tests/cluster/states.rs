@@ -333,7 +333,7 @@ struct Read {
     response: Response,
 }
 
-/// What the writer and the readers share.
+/// The state that the writer and the readers share.
 #[derive(Default)]
 struct Load {
     nodes: Vec<SocketAddr>,

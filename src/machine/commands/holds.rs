@@ -184,7 +184,7 @@ pub(super) fn plan<S: Store>(
         is_debit: side == 0,
     });
     let frozen = freezes::refusal(store, accounts, &marks, waiver.freeze)?;
-    // Held money was promised before the account was closed. A refund is first compared with what is left, which keeps its id free.
+    // Held money was promised before the account was closed. A refund gets this refusal only after the check of the remainder.
     if let (Step::Transfer | Step::Hold { .. }, Some(refusal)) =
         (transfer.step.recorded(), closed.or(frozen))
     {

@@ -113,7 +113,7 @@ impl Order {
     }
 }
 
-/// What becomes of a sweep if nothing is available.
+/// The outcome of a sweep from an empty account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Sweep {
@@ -208,7 +208,7 @@ pub struct Posting {
     pub role: Option<Role>,
     /// Whether it was forced.
     pub forced: bool,
-    /// Whether it is a reversal.
+    /// Set if the refund is a reversal.
     pub reversal: bool,
     /// Its code.
     pub code: u32,

@@ -386,7 +386,7 @@ fn available(order: &Order, excess: &Excess) -> Option<i64> {
 
 /// Returns the amounts of the `parts` of a payment.
 fn divide(paid: i64, parts: &[Part], rules: Rules) -> Result<Vec<i64>, &'static str> {
-    // What the shares so far still have to get, in hundredths of a minor unit.
+    // The amount that the earlier shares are still owed, in hundredths of a minor unit.
     let (mut owed, mut amounts) = (0, Vec::new());
     for part in parts {
         owed += paid * part.percent;
