@@ -58,6 +58,12 @@ fn is_alike(first: &Operation, again: &Operation) -> bool {
                 }
             }
         }
+        // The log oracle judges the sums of a later state.
+        (_, Answer::Fates(was), Answer::Fates(is))
+            if was.iter().chain(is).any(|fate| fate.shown_at.is_some()) =>
+        {
+            (&was[0].result, was[0].made_at) == (&is[0].result, is[0].made_at)
+        }
         // Most refusals leave the id free. The log oracle knows which ones do not.
         (Call::Deal(_), Answer::Receipt(Err(_)), _) => true,
         _ => was == is,

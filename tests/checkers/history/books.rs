@@ -402,6 +402,10 @@ pub struct Fate {
     /// The log index of the creation, if the response gives it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made_at: Option<u64>,
+    /// The log index of `sums`, if it is later than the write. A node that has forgotten the state after a repeated write
+    /// shows the present account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shown_at: Option<u64>,
 }
 
 /// This write created the object.

@@ -450,7 +450,13 @@ pub(super) fn written(write: &Write, response: &Response) -> Option<Answer> {
             let mut row = account(&body)?;
             // Another client may have changed the credit limit since.
             row.new.credit_limit = row.new.credit_limit.and(new.credit_limit);
-            vec![made(response, row.created, vec![row.sums]).filter(|_| row.new == *new)?]
+            let mut fate =
+                made(response, row.created, vec![row.sums]).filter(|_| row.new == *new)?;
+            if response.status == 200 && response.header("idempotency-replayed").is_some() {
+                let written = response.number("quorate-index")?;
+                fate.shown_at = number(&body["index"]).filter(|shown| *shown > written);
+            }
+            vec![fate]
         }
         (What::Credit { id, .. }, 200) if body["id"] == id.as_str() => vec![Fate::of(CHANGED)],
         (What::Transfers(items), 200 | 201) if items.len() == 1 => {

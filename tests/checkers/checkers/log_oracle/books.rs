@@ -108,6 +108,11 @@ impl Books {
         fates
     }
 
+    /// Returns the posted sums of an account.
+    pub(crate) fn sums_of(&self, id: &str) -> Option<Sums> {
+        Some(self.accounts.get(id)?.sums)
+    }
+
     fn open_ledger(&mut self, new: &NewLedger, index: u64) -> Fate {
         if let Some(old) = self.ledgers.get(&new.id) {
             let odd = [
@@ -463,11 +468,12 @@ fn known(old: &Posted, new: &Item) -> Fate {
     }
 }
 
-/// Returns true if the result and all details that the response gives match `fate`.
+/// Returns true if the result and all details that the response gives match `fate`. The sums of a later state have
+/// their own check.
 pub(crate) fn tells(answered: &Fate, fate: &Fate) -> bool {
     answered.result == fate.result
         && (answered.fields.is_empty() || answered.fields == fate.fields)
-        && (answered.sums.is_empty() || answered.sums == fate.sums)
+        && (answered.sums.is_empty() || answered.shown_at.is_some() || answered.sums == fate.sums)
         && (answered.made_at.is_none() || answered.made_at == fate.made_at)
 }
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::checkers::Fact;
 use crate::history::applied::{self, Entry};
-use crate::history::books::Fate;
+use crate::history::books::{Fate, Sums, What};
 use crate::history::nemesis::Accounts;
 use crate::history::operation::DEAL;
 use crate::history::{Answer, Call, Happening, Operation};
@@ -38,6 +38,7 @@ pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
         reads.entry(seen).or_default().push(read);
     }
     look(oracle, &model, 0, &reads, &mut facts);
+    let later = LaterAccount::all(oracle);
     let (mut fates, mut is_whole) = (Fates::new(), true);
     for (at, entry) in oracle.log.iter().enumerate() {
         model.books.pass(entry.time_ns);
@@ -55,9 +56,56 @@ pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
             break;
         }
         look(oracle, &model, at + 1, &reads, &mut facts);
+        let shown = later.iter().filter(|account| account.seen == at + 1);
+        facts.extend(shown.filter_map(|account| account.contradiction(&model)));
     }
     facts.extend(answers(oracle, &fates, is_whole));
     facts
+}
+
+/// An account that the response to a repeated opening shows at a later index: see [`Fate::shown_at`].
+struct LaterAccount<'a> {
+    opening: &'a Operation,
+    id: &'a str,
+    sums: &'a [Sums],
+    /// The number of log entries up to that index.
+    seen: usize,
+}
+
+impl<'a> LaterAccount<'a> {
+    fn all(oracle: &Oracle<'a>) -> Vec<LaterAccount<'a>> {
+        let operations = oracle
+            .history
+            .operations
+            .iter()
+            .chain(&oracle.history.again);
+        let later = operations.filter_map(|opening| {
+            let (Call::Book(write), Answer::Fates(fates)) = (&opening.call, opening.answer()?)
+            else {
+                return None;
+            };
+            let (What::Account(new), [fate]) = (&write.what, &fates[..]) else {
+                return None;
+            };
+            let index = fate.shown_at?;
+            Some(LaterAccount {
+                opening,
+                id: &new.id,
+                sums: &fate.sums,
+                seen: oracle.log.partition_point(|entry| entry.index <= index),
+            })
+        });
+        later.collect()
+    }
+
+    fn contradiction(&self, model: &Model) -> Option<Fact> {
+        let due = model.books.sums_of(self.id);
+        (self.sums != due.as_slice()).then(|| {
+            let (opening, sums, due) = (self.opening.told(), json!(self.sums), json!(due));
+            let what = format!("{opening} shows {sums}, but at that index the account has {due}");
+            Fact::new(what).about([self.opening])
+        })
+    }
 }
 
 /// The results of writes to the ledger, by name and log index; a retry may stand at the index of the original.

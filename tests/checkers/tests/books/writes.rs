@@ -340,3 +340,31 @@ fn a_chain_that_was_refused_is_never_posted() {
     assert_green("once", &twice(posted, "exists exists exists"));
     assert_red("once", &twice(posted, first), "sent again, was answered");
 }
+
+#[test]
+fn a_repeated_opening_shows_the_account_at_the_index_that_it_names() {
+    let opening = r#"{"under":"o6","account":{"id":"b","ledger":"l","code":2,"limits":0}}"#;
+    let exists = |debits: u8, more: &str| {
+        format!(r#"[{{"result":"exists","sums":[["{debits}","0"]]{more}}}]"#)
+    };
+    let (first, payment) = (exists(0, ""), item("o7", "b", "a", "5"));
+    let script = |again: String| {
+        format!(
+            "0 > open-account {opening}\n0 ok ={first} @7\n\
+             0 > post {{\"transfers\":[{payment}]}}\n0 ok =[{{\"result\":\"created\"}}] @8\n\
+             1 > again o6\n1 ok ={again} @7\n"
+        )
+    };
+    let (log, later) = ("7 o6 [\"done\"]\n8 o7 [\"created\"]\n", r#","shown_at":8"#);
+    for right in [exists(0, ""), exists(5, later)].map(script) {
+        green(&right, log);
+        assert_green("once", &of(&right, log));
+    }
+    red(
+        &script(exists(0, later)),
+        log,
+        "at that index the account has",
+    );
+    red(&script(exists(5, "")), log, "the model says");
+    assert_red("once", &of(&script(exists(5, "")), log), "sent again");
+}
