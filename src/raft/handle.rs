@@ -681,7 +681,9 @@ impl<S: StateStore + Clone> Node<S> {
                 WriteError::NotReady(fault.what)
             })
         })?;
-        let mut bytes = vec![0; entry::HEADER_LEN];
+        // Most commands fit, so that the buffer need not grow in steps.
+        let mut bytes = Vec::with_capacity(512);
+        bytes.resize(entry::HEADER_LEN, 0);
         entry::encode_authored(author, resolved.as_ref().unwrap_or(command), &mut bytes);
         Ok(bytes)
     }

@@ -134,20 +134,28 @@ fn raft_json(standing: &Standing, applied: u64) -> Value {
 /// Adds headers with the id and role of this node, and with its view of the cluster. If the answer comes from the leader, it already
 /// has the leader's view of the cluster, which is kept.
 fn add_standing(headers: &mut Headers, standing: &Standing, applied: u64, is_of_leader: bool) {
-    headers.set(NODE, standing.node.into());
+    headers.set(NODE, small_number(standing.node));
     headers.set(ROLE, HeaderValue::from_static(standing.role.name()));
     if is_of_leader {
         return;
     }
-    headers.set(SERVED_BY, standing.node.into());
+    headers.set(SERVED_BY, small_number(standing.node));
     if let Some((id, url)) = &standing.leader {
-        headers.set(LEADER, (*id).into());
+        headers.set(LEADER, small_number(*id));
         if let Ok(url) = HeaderValue::from_str(url) {
             headers.set(LEADER_URL, url);
         }
     }
-    headers.set(TERM, standing.term.into());
+    headers.set(TERM, small_number(standing.term));
     headers.set(APPLIED, applied.into());
     let committed = standing.committed_index.unwrap_or(0).max(applied);
     headers.set(COMMITTED, committed.into());
+}
+
+/// Returns the value of a header. A single digit, as most node ids are, needs no allocation.
+fn small_number(number: u64) -> HeaderValue {
+    let digit = usize::try_from(number)
+        .ok()
+        .and_then(|at| "0123456789".get(at..=at));
+    digit.map_or_else(|| number.into(), HeaderValue::from_static)
 }

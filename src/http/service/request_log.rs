@@ -1,5 +1,6 @@
 //! The id of a request, and its line in the log output.
 
+use std::fmt::Write as _;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
@@ -26,7 +27,10 @@ pub fn request_id(headers: &HeaderMap) -> String {
         _ => {
             // Relaxed ordering is enough, because the ids only have to be unique.
             let count = COUNT.fetch_add(1, Ordering::Relaxed);
-            format!("{}-{count:x}", &PROCESS[..12])
+            let mut id = String::with_capacity(32);
+            id.push_str(&PROCESS[..12]);
+            let _ = write!(id, "-{count:x}");
+            id
         }
     }
 }

@@ -11,6 +11,7 @@ pub mod monitoring;
 pub mod options;
 mod problems;
 pub mod reads;
+mod responder;
 pub mod stats;
 pub mod times;
 pub mod types;
@@ -27,6 +28,7 @@ pub use monitoring::{FlushTimes, Line, ReportedProblems, Traffic};
 pub use options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
 pub use problems::{Cause, Health, Problem, Profile};
 pub use reads::{Permit, Proofs, ReadError, ReadLevel, ReadQueue, ReadTerms, Request, Waiter};
+pub(crate) use responder::{Completion, DirectResponder};
 pub use stats::Counters;
 pub use types::{Commands, Types};
 pub(crate) use types::{

@@ -52,6 +52,7 @@ openraft::declare_raft_types!(
         R = Replies,
         NodeId = u64,
         Node = Member,
+        Responder<T> = super::responder::DirectResponder<T>,
         AsyncRuntime = Runtime,
 );
 

@@ -14,7 +14,8 @@ use crate::core::{
 use crate::store::{FlushGate, Marks, RaftSnapshot, SnapshotData, Snapshots, StateStore, meta_of};
 
 /// A chunk of entries is full once it has this number of bytes. A full chunk is applied before more entries are collected.
-const CHUNK_BYTES_MAX: usize = 16 << 20;
+/// Callers and health checks see progress only after a chunk, so a slow state with many batches in one would look stalled.
+const CHUNK_BYTES_MAX: usize = 256 << 10;
 
 /// Applies committed log entries to the state. Clones share the state.
 #[derive(Clone)]

@@ -16,7 +16,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use openraft::errors::{ClientWriteError, ForwardToLeader};
-use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use quorate_machine::mutants::Mutant;
 use quorate_machine::{Reply, entry, mutants};
@@ -24,8 +23,8 @@ use quorate_storage::log::Log;
 use quorate_storage::{LogId, now, watch};
 
 use crate::core::{
-    Commands, Counters, DiskLevel, Member, Options, Types, WriteError, WriteStages, Written,
-    blocking, convert, times,
+    Commands, Completion, Counters, DirectResponder, DiskLevel, Member, Options, Types, WriteError,
+    WriteStages, Written, blocking, convert, times,
 };
 use crate::health::{LogClock, Space};
 use crate::store::{Raft, StateStore};
@@ -145,6 +144,7 @@ fn lost() -> WriteError {
 impl Task {
     /// Proposes batches of commands for as long as the consensus core runs.
     pub async fn run(mut self) {
+        let mut last_len = 0;
         loop {
             if self.queue.backlog().commands == 0 {
                 self.queue.changed().await;
@@ -160,11 +160,15 @@ impl Task {
                 continue;
             }
             // Requests that have already arrived at this node join the entry. A larger entry costs hardly more than a small one.
-            blocking::let_others_run().await;
+            // A lone writer would only wait. The command of a second one finds that of the first in the queue or in flight.
+            if last_len > 1 || self.queue.pending() > 1 {
+                blocking::let_others_run().await;
+            }
             let stamp_ns = self.clock.stamp_ns(times::lease(&self.options)).await;
             let batch = self
                 .queue
                 .take(self.options.batch_commands_max, full_bytes(&self.options));
+            last_len = batch.len();
             if !batch.is_empty() {
                 self.propose(batch, stamp_ns).await;
             }
@@ -235,24 +239,21 @@ impl Task {
         if self.space.room() > DiskLevel::Enough {
             entry::save_space(&mut bytes, self.state.level());
         }
-        let (responder, committed, result) =
-            ProgressResponder::<Types, ClientWriteResult<Types>>::new();
-        let commands = batch.len();
+        let (commands, len) = (batch.len(), bytes.len());
         self.in_flight.add(commands);
-        let sent = self
-            .raft
-            .client_write_ff(Commands(bytes.into()), Some(responder))
-            .await;
         let (queue, in_flight) = (self.queue.clone(), self.in_flight.clone());
         let counters = self.counters.clone();
-        tokio::spawn(async move {
-            let committed = committed.await.map_or(proposed, |_| now());
-            let answers = match sent {
-                Ok(()) => result.await.map_or_else(|_| Err(lost()), outcome),
-                Err(fatal) => Err(WriteError::Unknown(format!("this node failed: {fatal}"))),
+        let responder = DirectResponder::new(move |done| {
+            let (committed, answers) = match done {
+                Some(Completion { committed, result }) => {
+                    (committed.unwrap_or(proposed), outcome(result))
+                }
+                None => (proposed, Err(lost())),
             };
             if answers.is_ok() {
-                counters.committed.record(now() - proposed);
+                let applied = now();
+                counters.committed.record(applied - proposed);
+                queue.note_applied(len, committed..applied);
             }
             let stages = |(log_id, replies): (LogId, Vec<Reply>)| {
                 let flushed = counters.flushes.of(log_id.index).unwrap_or(proposed);
@@ -268,6 +269,11 @@ impl Task {
             hand_out(&queue, batch, proposed, answers.map(stages));
             queue.wake();
         });
+        // A core that has stopped drops the responder, which then reports an unknown outcome.
+        let _ = self
+            .raft
+            .client_write_ff(Commands(bytes.into()), Some(responder))
+            .await;
     }
 }
 

@@ -7,6 +7,7 @@
 //! limits until it is done, even if its caller is gone, because the limits bound memory and the data that waits for the disk.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,6 +17,7 @@ use quorate_storage::now;
 use tokio::sync::{Notify, oneshot};
 
 use crate::core::{Options, WriteError, Written};
+use crate::write::apply_rate::ApplyRate;
 
 /// Answer to one command.
 pub type CommandOutcome = Result<Written, WriteError>;
@@ -105,6 +107,7 @@ struct Inner {
     callers: usize,
     /// Error for new commands. `None` while the queue is open.
     closed: Option<WriteError>,
+    apply_rate: ApplyRate,
 }
 
 /// Number and total size of the commands that are waiting.
@@ -301,6 +304,11 @@ impl Queue {
         self.changed.notify_one();
     }
 
+    /// Records the speed of the state: see [`ApplyRate::note`].
+    pub fn note_applied(&self, bytes: usize, time: Range<Instant>) {
+        self.inner.lock().apply_rate.note(bytes, time);
+    }
+
     /// Sends `answer` to the caller of a command that was handed over.
     pub fn finish(&self, waiting: Waiting, answer: CommandOutcome) {
         let mut inner = self.inner.lock();
@@ -367,7 +375,8 @@ impl Inner {
         let limit = self
             .limit_reached(limits, weight)
             .or_else(|| self.answered_too_late(limits, now))
-            .or_else(|| self.wait_too_long(deadline, now));
+            .or_else(|| self.wait_too_long(deadline, now))
+            .or_else(|| self.applied_too_late(weight, deadline, now));
         match limit {
             Some(limit) => Err(WriteError::Overloaded { limit }),
             None => Ok(()),
@@ -384,6 +393,16 @@ impl Inner {
         (wait >= left).then(|| {
             let (wait, left) = (wait.as_millis(), left.as_millis());
             format!("writes wait {wait} ms before they are proposed, but the deadline of this one is in {left} ms")
+        })
+    }
+
+    /// Returns the reason to refuse a command that would miss its deadline if the state became twice as slow.
+    fn applied_too_late(&self, weight: usize, deadline: Instant, now: Instant) -> Option<String> {
+        let needed = self.apply_rate.time_for(self.bytes, weight)?;
+        let left = deadline.saturating_duration_since(now);
+        (needed > left / 2).then(|| {
+            let (needed, left) = (needed.as_millis(), left.as_millis());
+            format!("the leader needs about {needed} ms to apply the writes up to this one, but its deadline is in {left} ms")
         })
     }
 

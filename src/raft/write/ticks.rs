@@ -6,12 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::impls::ProgressResponder;
-use openraft::raft::ClientWriteResult;
 use quorate_machine::{Command, entry};
 use quorate_storage::{LogId, pulse};
 
-use crate::core::{Commands, DiskLevel, Faults, Options, Types, blocking};
+use crate::core::{Commands, DirectResponder, DiskLevel, Faults, Options, blocking};
 use crate::health::{LogClock, Now, Space};
 use crate::store::{Raft, StateStore};
 
@@ -131,7 +129,8 @@ struct NextDue {
 
 /// Proposes an entry that no client has asked for. Returns whether it was committed and applied on this node.
 pub async fn propose(raft: &Raft, entry: Vec<u8>) -> bool {
-    let (responder, result) = ProgressResponder::<Types, ClientWriteResult<Types>>::complete_only();
+    let (sender, done) = tokio::sync::oneshot::channel();
+    let responder = DirectResponder::new(|done| drop(sender.send(done)));
     let sent = raft.client_write_ff(Commands(entry.into()), Some(responder));
-    sent.await.is_ok() && matches!(result.await, Ok(Ok(_)))
+    sent.await.is_ok() && matches!(done.await, Ok(Some(done)) if done.result.is_ok())
 }

@@ -244,3 +244,29 @@ fn four_large_commands_may_wait_for_any_time() {
     let refused = check().unwrap_err().to_string();
     assert!(refused.contains("queue_wait_max"), "{refused}");
 }
+
+#[test]
+fn a_slow_state_gets_only_the_commands_that_it_can_apply_in_time() {
+    const BATCH: usize = 1 << 20;
+    let (queue, start) = (queue(100, 100 * BATCH), Instant::now());
+    let accepted = || {
+        let tickets = (0..20).map_while(|_| queue.enter(vec![], BATCH, later()).ok());
+        Vec::from_iter(tickets).len()
+    };
+    // All entries are committed at the start, and then applied one after the other.
+    let mut end = start;
+    let mut apply = |bytes, seconds| {
+        end += Duration::from_secs(seconds);
+        queue.note_applied(bytes, start..end);
+    };
+    apply(100, 50);
+    assert_eq!(accepted(), 20, "a small entry does not count");
+    apply(BATCH, 8);
+    assert_eq!(accepted(), 3, "half of the 60 s suffices for three");
+    apply(BATCH, 0);
+    assert_eq!(accepted(), 7, "the estimate falls slowly");
+    apply(BATCH, 100);
+    let _first = queue.enter(vec![], BATCH, later()).unwrap();
+    let limit = overloaded(queue.enter(vec![], 1, later()));
+    assert!(limit.contains("needs about 100000 ms"), "{limit}");
+}
