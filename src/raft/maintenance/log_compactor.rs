@@ -53,11 +53,28 @@ impl LogCompactor {
         let mut is_stuck = false;
         loop {
             pulse(self.options.heartbeat).await;
+            self.uncache();
             self.snapshot(&mut due).await;
             if self.tend(&mut is_stuck).await.is_none() {
                 // The core has ended. Another task reports that.
                 return std::future::pending().await;
             }
+        }
+    }
+
+    /// Frees the memory of the entries that this node has applied, and that no other node or backup target will ask it for.
+    fn uncache(&self) {
+        let applied_and_sent = {
+            let metrics = self.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            let sent = metrics.replication.iter().flat_map(|nodes| nodes.values());
+            sent.fold(metrics.last_applied, |least, sent| least.min(*sent))
+        };
+        if let Some(last) = applied_and_sent {
+            self.log.uncache(
+                last.index
+                    .min(self.backups_need_after().unwrap_or(u64::MAX)),
+            );
         }
     }
 

@@ -427,6 +427,14 @@ impl Log {
         shared.wake_writer(inner);
     }
 
+    /// Frees the memory of the entries before log index `end`, as far as they are on the disk.
+    #[doc(hidden)]
+    pub fn uncache(&self, end: u64) {
+        let mut inner = self.shared().lock();
+        let written = inner.written;
+        inner.cache.release(end, written);
+    }
+
     /// Saves the id of the last committed entry. The id is written to the disk together with a later operation, or after a short
     /// delay.
     pub fn save_committed(&self, committed: Option<LogId>) {
@@ -532,7 +540,7 @@ pub fn weight(entry: &LogEntry) -> u64 {
 }
 
 /// The newest entries of the log, without gaps. Entries that are not yet on the disk always stay in the cache. Other entries stay
-/// only as long as the cache does not exceed its maximum size.
+/// until they are released, or the cache exceeds its maximum size.
 #[derive(Debug, Default)]
 pub struct Cache {
     /// The entries, each with the number of the operation that appended it.
@@ -576,6 +584,15 @@ impl Cache {
     /// is on the disk. Entries of later operations stay in the cache.
     pub fn evict(&mut self, bytes_max: u64, done: u64) {
         while self.bytes > bytes_max && self.entries.front().is_some_and(|(_, op)| *op <= done) {
+            let gone = self.entries.pop_front();
+            self.forget(gone);
+        }
+    }
+
+    /// Removes the entries before log index `end`, except those of operations after `done`.
+    pub fn release(&mut self, end: u64, done: u64) {
+        let is_needless = |(entry, op): &(LogEntry, u64)| entry.id.index < end && *op <= done;
+        while self.entries.front().is_some_and(is_needless) {
             let gone = self.entries.pop_front();
             self.forget(gone);
         }

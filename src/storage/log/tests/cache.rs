@@ -84,3 +84,17 @@ fn a_reopened_log_has_its_end_in_memory() {
     assert!(log.is_cached(6..9) && !log.is_cached(5..9));
     assert_eq!(log.read(0..9, u64::MAX).unwrap().len(), 9);
 }
+
+#[test]
+fn entries_that_nobody_needs_leave_the_cache_once_they_are_on_the_disk() {
+    let (log, mut writer) = with_cache(u64::MAX);
+    let entries = Vec::from_iter((0..9).map(|index| entry(1, index, 1000)));
+    log.append(entries[..6].to_vec(), done());
+    writer.step().unwrap();
+    log.append(entries[6..].to_vec(), done());
+    for (end, first_cached) in [(4, 4), (9, 6)] {
+        log.uncache(end);
+        assert!(log.is_cached(first_cached..9) && !log.is_cached(first_cached - 1..9));
+        assert_eq!(log.read(0..9, u64::MAX).unwrap(), entries);
+    }
+}
