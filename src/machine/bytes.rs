@@ -173,7 +173,56 @@ pub(super) fn fixed<const N: usize>(layout: &[u8], at: usize) -> [u8; N] {
 /// Encodes a command or an auxiliary row that needs no fixed layout.
 pub(super) fn to_postcard(value: &impl Serialize) -> Vec<u8> {
     // Most values are short, and a vector that grows to their size would be copied several times.
-    postcard::to_extend(value, Vec::with_capacity(64)).expect("plain data into memory")
+    let mut bytes = Vec::with_capacity(64);
+    push_postcard(value, &mut bytes);
+    bytes
+}
+
+/// Appends the result of [`to_postcard`] to `out`.
+pub(super) fn push_postcard(value: &impl Serialize, out: &mut Vec<u8>) {
+    let append = Pieces(|piece: &[u8]| {
+        // Without room for the short fields after a long value, the vector would grow again and copy that value.
+        if out.capacity() - out.len() < piece.len() {
+            out.reserve(piece.len() + 64);
+        }
+        out.extend_from_slice(piece);
+    });
+    postcard::serialize_with_flavor(value, append).expect("plain data into memory");
+}
+
+/// Returns whether [`to_postcard`] gives these `bytes`, without a copy of `value`.
+fn is_postcard_of(value: &impl Serialize, bytes: &[u8]) -> bool {
+    let mut rest = Some(bytes);
+    let compare = Pieces(|piece: &[u8]| {
+        rest = match (piece, rest) {
+            // Most pieces are too short to pay for a call.
+            ([byte], Some([first, later @ ..])) => (byte == first).then_some(later),
+            _ => rest.and_then(|rest| rest.strip_prefix(piece)),
+        };
+    });
+    postcard::serialize_with_flavor(value, compare).is_ok() && rest == Some(&[])
+}
+
+/// Passes the pieces of an encoding to a function.
+struct Pieces<F>(F);
+
+impl<F: FnMut(&[u8])> postcard::ser_flavors::Flavor for Pieces<F> {
+    type Output = ();
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.try_extend(&[byte])
+    }
+
+    #[inline]
+    fn try_extend(&mut self, piece: &[u8]) -> postcard::Result<()> {
+        (self.0)(piece);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
+    }
 }
 
 /// Decodes the result of [`to_postcard`], and refuses every other encoding of the same value.
@@ -183,7 +232,7 @@ pub(super) fn from_postcard<T: Serialize + DeserializeOwned>(
 ) -> Result<T, DecodeError> {
     let value = postcard::from_bytes(bytes)
         .ok()
-        .filter(|value| to_postcard(value) == bytes);
+        .filter(|value| is_postcard_of(value, bytes));
     value.ok_or_else(|| DecodeError::new(format!("the encoding of the {what} is not valid")))
 }
 

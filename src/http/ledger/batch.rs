@@ -2,7 +2,6 @@
 //! transfer is independent, unless it is linked with others into a chain. A batch of transactions is such a command too, with one chain
 //! and one result for each transaction.
 
-use std::borrow::Cow;
 use std::ops::Range;
 use std::time::Instant;
 
@@ -253,7 +252,8 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let max = app.limits.batch_transfers_max;
     let chains = read_transactions(&call.body, max)?;
-    let mut drafts: Vec<_> = chains.into_iter().flatten().collect();
+    let mut drafts = Vec::with_capacity(chains.iter().map(Vec::len).sum());
+    chains.into_iter().for_each(|chain| drafts.extend(chain));
     let spans = spans_of(&drafts);
     let pointer = |place| {
         let which = spans.partition_point(|span| span.end <= place);
@@ -298,14 +298,23 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         .iter()
         .map(|span| span.clone().find(is_cause).unwrap_or(span.start));
     let places: Vec<usize> = places.collect();
-    let chosen = places
-        .iter()
-        .map(|place| (drafts[*place].clone(), results[*place]));
-    let (mut postings, results): (Vec<_>, Vec<_>) = chosen.unzip();
-    let mut explained = explain(app, call, written.index, &mut postings, &results).await?;
-    for (which, fate) in explained.results.iter_mut().enumerate() {
-        let first = spans[which].start;
-        fate.id = Cow::Borrowed(&drafts[first].id);
+    let results = Vec::from_iter(places.iter().map(|place| results[*place]));
+    let requested = Vec::from_iter(spans.iter().zip(&places).map(|(span, place)| {
+        let chain = &drafts[span.clone()];
+        (
+            chain[0].id.clone(),
+            place_in_request(chain, place - span.start),
+        )
+    }));
+    let warning = warning(&drafts);
+    // The places ascend, so no swap moves a later one of these postings.
+    for (which, place) in places.iter().enumerate() {
+        drafts.swap(which, *place);
+    }
+    let postings = &mut drafts[..places.len()];
+    let mut explained = explain(app, call, written.index, postings, &results).await?;
+    for (which, (fate, (id, posting))) in explained.results.iter_mut().zip(requested).enumerate() {
+        fate.id = id;
         match results[which] {
             // Only the last posting of a transaction is not linked.
             TransferResult::Refused(Rejection::ExistsWithDifferentFields { fields })
@@ -313,9 +322,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             {
                 fate.detail = Some(OTHER_POSTINGS.to_owned());
             }
-            TransferResult::Refused(_) => {
-                fate.posting = Some(place_in_request(&drafts[first..], places[which] - first))
-            }
+            TransferResult::Refused(_) => fate.posting = Some(posting),
             TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {}
         }
     }
@@ -323,7 +330,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         let which = spans.partition_point(|span| span.end <= place);
         explained.results[which].amount.get_or_insert(amount);
     }
-    Ok(conclude(&explained, must_post, &written)?.warn(warning(&drafts)))
+    Ok(conclude(&explained, must_post, &written)?.warn(warning))
 }
 
 /// Describes the `results` that `drafts` got in the log entry at `index`, with the units and the earlier refusals from the state.

@@ -580,6 +580,14 @@ pub fn warning(drafts: &[Draft<'_>]) -> Option<String> {
 /// Marks each step in `drafts` that follows another step for the same transfer in its chain, so that a refusal can mention this.
 pub fn mark_shared(drafts: &mut [Draft<'_>]) {
     for chain in drafts.split_inclusive_mut(|draft| !draft.linked) {
+        if chain
+            .iter()
+            .filter(|draft| draft.referred.is_some())
+            .count()
+            < 2
+        {
+            continue;
+        }
         let mut seen = BTreeSet::new();
         for draft in chain {
             if let Some(referred) = &mut draft.referred {

@@ -262,7 +262,7 @@ fn end<S: Store>(
     } else {
         usize::MAX
     };
-    let has_room = store.mark() < RECORDS_MAX / 10 && reviser.work.endings < work_max;
+    let has_room = store.record_count() < RECORDS_MAX / 10 && reviser.work.endings < work_max;
     let max = if has_room { KEYS_AT_ONCE } else { 0 };
     let [from, to] = lease_keys(id);
     let rows = store.rows(&from, &to, max.saturating_add(1))?;

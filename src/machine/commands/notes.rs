@@ -171,8 +171,10 @@ pub enum ByPosition {
 
 impl ByPosition {
     /// Returns the key of the row for the transfer at `at`.
-    pub fn key(self, at: Position) -> Vec<u8> {
-        [&[self as u8], &position_bytes(at)[..]].concat()
+    pub fn key(self, at: Position) -> [u8; 13] {
+        let mut key = [self as u8; 13];
+        key[1..].copy_from_slice(&position_bytes(at));
+        key
     }
 
     /// Returns the position in the result of [`ByPosition::key`].

@@ -28,10 +28,10 @@ pub use self::shares::{SHARE_PLACES, Share, WHOLE_SHARE, divide};
 use super::NewTransfer;
 use super::notes::{ByPosition, Label, Note, Request};
 use super::transfers::{
-    OTHER_CHAIN, Touched, compare, decode_batch, encode_batch, post_batch, refusal, remember,
-    try_post,
+    OTHER_CHAIN, Touched, assert_ids, compare, decode_batch, encode_with_valid_ids, post_batch,
+    refusal, remember, try_post,
 };
-use crate::bytes::{DecodeError, Reader, from_postcard, to_postcard};
+use crate::bytes::{DecodeError, Reader, from_postcard, push_postcard};
 use crate::reply::fields;
 use crate::{Fault, Position, Record, Rejection, Store, TransferResult};
 
@@ -85,13 +85,24 @@ fn has_terms(chain: &[Posting<'_>]) -> bool {
 }
 
 pub(super) fn encode(postings: &[Posting<'_>], out: &mut Vec<u8>) {
-    let terms = to_postcard(&Vec::from_iter(
-        postings.iter().map(|posting| &posting.terms),
-    ));
-    let len = u32::try_from(terms.len()).expect("a batch is far below 4 GiB");
-    out.extend_from_slice(&len.to_le_bytes());
-    out.extend_from_slice(&terms);
-    encode_batch(&transfers(postings), out);
+    postings
+        .iter()
+        .for_each(|posting| assert_ids(&posting.transfer));
+    encode_valid(postings, out);
+}
+
+fn encode_valid(postings: &[Posting<'_>], out: &mut Vec<u8>) {
+    let start = out.len();
+    out.extend_from_slice(&[0; 4]);
+    // This is the encoding of a list.
+    push_postcard(&postings.len(), out);
+    postings
+        .iter()
+        .for_each(|posting| push_postcard(&posting.terms, out));
+    let (len, terms) = out[start..].split_at_mut(4);
+    let terms_len = u32::try_from(terms.len()).expect("a batch is far below 4 GiB");
+    len.copy_from_slice(&terms_len.to_le_bytes());
+    encode_with_valid_ids(postings.iter().map(|posting| &posting.transfer), out);
 }
 
 pub(super) fn decode<'a>(reader: &mut Reader<'a>) -> Result<Vec<Posting<'a>>, DecodeError> {
@@ -134,7 +145,7 @@ pub(super) fn execute<S: Store>(
 fn hash(chain: &[Posting<'_>]) -> [u8; 16] {
     // This is room for a payment with a few parts.
     let mut bytes = Vec::with_capacity(1024);
-    encode(chain, &mut bytes);
+    encode_valid(chain, &mut bytes);
     *blake3::hash(&bytes)
         .as_bytes()
         .first_chunk()
@@ -145,6 +156,8 @@ fn hash(chain: &[Posting<'_>]) -> [u8; 16] {
 struct Tried<'a> {
     transfer: NewTransfer<'a>,
     note: Note,
+    /// Its place in the request.
+    place: usize,
 }
 
 /// The postings of a transaction, before they get their notes or are undone.
@@ -166,7 +179,7 @@ fn attempt<'a, S: Store>(
     touched: &mut Touched,
 ) -> Result<Attempt<'a>, Fault> {
     let mut results = vec![TransferResult::Skipped; chain.len()];
-    let mut tried: Vec<Tried<'_>> = Vec::new();
+    let mut tried: Vec<Tried<'_>> = Vec::with_capacity(chain.len());
     let (mut start, mut posted_len, mut cause) = (0usize, 0, None);
     'groups: for group in chain.chunk_by(|_, next| next.terms.tie != Tie::First) {
         if chain.len() > 1 && group::is_empty_source(store, group)? {
@@ -198,7 +211,11 @@ fn attempt<'a, S: Store>(
                     .map(|payment| first_number.saturating_add(payment)),
                 request: None,
             };
-            tried.push(Tried { transfer, note });
+            tried.push(Tried {
+                transfer,
+                note,
+                place,
+            });
             (results[place], _) =
                 try_post(store, &transfer, Some(&planned.waiver), time_ns, touched)?;
             if let TransferResult::Refused(rejection) = results[place] {
@@ -257,13 +274,22 @@ fn post<S: Store>(
         });
     }
     // The notes come last, so that the postings have consecutive positions.
-    for Tried { transfer, note } in tried.iter().filter(|tried| tried.note != Note::default()) {
-        let at = store.find_transfer(transfer.id)?;
+    let mut row = Vec::with_capacity(64);
+    for Tried {
+        transfer,
+        note,
+        place,
+    } in tried.iter().filter(|tried| tried.note != Note::default())
+    {
+        let at = if let TransferResult::Created(at) = results[*place] {
+            Some(at)
+        } else {
+            store.find_transfer(transfer.id)?
+        };
         let at = at.ok_or_else(|| Fault::new("a posting was not recorded"))?;
-        store.append(&Record::LedgerRow(
-            &ByPosition::Notes.key(at),
-            Some(&to_postcard(note)),
-        ))?;
+        row.clear();
+        push_postcard(note, &mut row);
+        store.append(&Record::LedgerRow(&ByPosition::Notes.key(at), Some(&row)))?;
         if note.label.is_forced {
             store.append(&Record::LedgerRow(&ByPosition::Forced.key(at), Some(&[])))?;
         }

@@ -80,7 +80,7 @@
 mod encoding;
 pub mod refusal;
 
-pub(super) use self::encoding::{decode_batch, encode_batch};
+pub(super) use self::encoding::{assert_ids, decode_batch, encode_batch, encode_with_valid_ids};
 use super::holds::{self, Plan, Step, StepRecord};
 use super::ledgers::bit;
 use super::notes::Note;

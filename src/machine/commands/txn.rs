@@ -23,7 +23,7 @@ use super::{
     ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, LARGE_VALUE_LEN_MAX, ModIndex, Selection,
     Sender, VALUE_LEN_MAX, is_long_key, revision_of_time,
 };
-use crate::bytes::{DecodeError, Reader};
+use crate::bytes::{DecodeError, Reader, push_postcard};
 use crate::{Fault, Rejection, Reply, Store, since};
 
 /// Maximum number of conditions of a transaction, and of operations in one of its branches.
@@ -391,7 +391,7 @@ impl KeyRequest {
             Ok(()),
             "the caller has checked the command"
         );
-        out.extend(postcard::to_allocvec(self).expect("a command is plain data"));
+        push_postcard(self, out);
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyRequest, DecodeError> {
@@ -464,7 +464,7 @@ impl KeyCommand {
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         assert_eq!(self.check(), Ok(()), "the caller has checked the command");
-        out.extend(postcard::to_allocvec(self).expect("a command is plain data"));
+        push_postcard(self, out);
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<KeyCommand, DecodeError> {

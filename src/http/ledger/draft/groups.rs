@@ -227,7 +227,9 @@ fn too_many_postings(id: &str) -> ApiError {
 pub fn link<'a>(chain: &mut [Draft<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>) {
     let count = chain.len();
     for (number, draft) in (1..).zip(&mut *chain) {
-        draft.id = posting(&id, number).into();
+        if number > 1 {
+            draft.id = posting(&id, number).into();
+        }
         draft.linked = number < count;
     }
     if let Some(first) = chain.first_mut() {

@@ -1,12 +1,10 @@
 //! Decides which postings of a group are posted, with which amounts, and how far they may exceed the
 //! limits of their accounts meanwhile.
 
-use std::collections::BTreeMap;
-
 use super::shares::{divide, returned};
 use super::{Posting, Tie, reversals};
 use crate::commands::transfers::{Waiver, account, resolve};
-use crate::commands::{Balance, NewTransfer, Step, holds, sweeps};
+use crate::commands::{AccountRef, Balance, NewTransfer, Step, holds, sweeps};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store, since};
@@ -21,6 +19,16 @@ pub(super) struct Planned<'a> {
     pub payment: Option<usize>,
     pub waiver: Waiver,
     amount: u128,
+}
+
+impl Planned<'_> {
+    fn moved(&self) -> u128 {
+        if self.transfer.step.moves() {
+            self.amount
+        } else {
+            0
+        }
+    }
 }
 
 /// Returns whether `group` is an optional sweep with nothing to take. A sweep with wrong accounts is never skipped, or the
@@ -62,12 +70,13 @@ pub(super) fn plan<'a, S: Store>(
             return Ok(Err(Rejection::WrongKind));
         }
     }
-    let (mut plan, mut places) = (Vec::new(), 0..);
+    let (mut plan, mut places) = (Vec::with_capacity(group.len()), 0..);
     for family in group.chunk_by(|_, next| next.terms.tie == Tie::Part) {
-        let Some(amounts) = amounts(store, family, time_ns, cluster_version)? else {
+        let Some((paid, of_parts)) = amounts(store, family, time_ns, cluster_version)? else {
             return Ok(Err(Rejection::PartsExceedPayment));
         };
         let (mut payment, takes_all) = (None, family[0].transfer.amount == 0);
+        let amounts = std::iter::once(paid).chain(of_parts);
         for ((posting, amount), place) in family.iter().zip(amounts).zip(&mut places) {
             if amount == 0 {
                 continue;
@@ -109,7 +118,7 @@ fn amounts<S: Store>(
     family: &[Posting<'_>],
     time_ns: u64,
     cluster_version: u8,
-) -> Result<Option<Vec<u128>>, Fault> {
+) -> Result<Option<(u128, Vec<u128>)>, Fault> {
     let (payment, parts) = (&family[0].transfer, &family[1..]);
     let paid = if payment.amount == 0 {
         left_for(store, payment, time_ns)?
@@ -118,7 +127,7 @@ fn amounts<S: Store>(
     };
     let of_parts = if !matches!(payment.step, Step::Refund { .. }) {
         if paid == 0 {
-            return Ok(Some(vec![0; family.len()]));
+            return Ok(Some((0, vec![0; parts.len()])));
         }
         let mut amounts = divide(
             paid,
@@ -150,7 +159,7 @@ fn amounts<S: Store>(
             amounts
         })
     };
-    Ok(of_parts.map(|of_parts| [vec![paid], of_parts].concat()))
+    Ok(of_parts.map(|of_parts| (paid, of_parts)))
 }
 
 /// Returns what a refund of `amount` of `payment` returns of each of its `parts`.
@@ -237,6 +246,16 @@ struct Flow {
     later: Balance,
 }
 
+/// Returns the number of `account`, and puts it in the place of the id, so that the posting needs no second look-up.
+fn resolve_in_place<S: Store>(
+    store: &mut S,
+    account: &mut AccountRef<'_>,
+) -> Result<Option<AccountNumber>, Fault> {
+    let number = resolve(store, *account)?;
+    *account = number.map_or(*account, AccountRef::Number);
+    Ok(number)
+}
+
 /// Sets the waivers, so that the limits apply to the effect of the whole group.
 fn waive<S: Store>(
     store: &mut S,
@@ -245,37 +264,40 @@ fn waive<S: Store>(
     cluster_version: u8,
 ) -> Result<(), Fault> {
     let add = |sum: &mut u128, amount| *sum = sum.saturating_add(amount);
-    let mut flows: BTreeMap<Option<AccountNumber>, Flow> = BTreeMap::new();
     let mut accounts = Vec::with_capacity(plan.len());
-    for &Planned {
-        transfer, amount, ..
-    } in &*plan
-    {
-        let [debit, credit] = [
-            resolve(store, transfer.debit)?,
-            resolve(store, transfer.credit)?,
-        ];
-        let moved = if transfer.step.moves() { amount } else { 0 };
+    for Planned { transfer, .. } in &mut *plan {
+        accounts.push([
+            resolve_in_place(store, &mut transfer.debit)?,
+            resolve_in_place(store, &mut transfer.credit)?,
+        ]);
+    }
+    let mut sorted = accounts.as_flattened().to_vec();
+    sorted.sort_unstable();
+    sorted.dedup();
+    let mut flows = vec![Flow::default(); sorted.len()];
+    let flow_of = |account| sorted.partition_point(|other| *other < account);
+    let accounts = Vec::from_iter(accounts.into_iter().map(|both| both.map(flow_of)));
+    for (planned, &[debit, credit]) in plan.iter().zip(&accounts) {
+        let (transfer, amount, moved) = (&planned.transfer, planned.amount, planned.moved());
         let counted = if matches!(transfer.step, Step::Capture { .. }) {
             0
         } else {
             amount
         };
-        let flow = flows.entry(debit).or_default();
+        let flow = &mut flows[debit];
         add(&mut flow.moved.debits, moved);
         add(&mut flow.counted.debits, counted);
-        let flow = flows.entry(credit).or_default();
+        let flow = &mut flows[credit];
         add(&mut flow.moved.credits, moved);
         add(&mut flow.counted.credits, counted);
-        accounts.push(([debit, credit], moved));
     }
-    for (planned, &([debit, credit], moved)) in plan.iter_mut().zip(&accounts).rev() {
-        let (from, to) = (flows[&debit], flows[&credit]);
+    for (planned, &[debit, credit]) in plan.iter_mut().zip(&accounts).rev() {
+        let (from, to) = (&flows[debit], &flows[credit]);
         let is_covered = [
             from.counted.debits <= from.moved.credits,
             to.counted.credits <= to.moved.debits,
         ];
-        let payment = planned.payment.map(|place| accounts[place].0);
+        let payment = planned.payment.map(|place| accounts[place]);
         // A part only passes through the account that it shares with its payment.
         let passes = payment.map_or([false; 2], |[payer, payee]| {
             [
@@ -307,8 +329,8 @@ fn waive<S: Store>(
         if is_forced && mutants::on(Mutant::ForceLimited) {
             planned.waiver.debt = [0; 2];
         }
-        add(&mut flows.entry(debit).or_default().later.debits, moved);
-        add(&mut flows.entry(credit).or_default().later.credits, moved);
+        add(&mut flows[debit].later.debits, planned.moved());
+        add(&mut flows[credit].later.credits, planned.moved());
     }
     Ok(())
 }

@@ -38,6 +38,27 @@ const CREDIT_BY_ID: u16 = 4;
 /// Appends the encoded `batch` to `out`. Panics if the batch exceeds a limit, so the caller must check the limits
 /// first.
 pub(in crate::commands) fn encode_batch(batch: &[NewTransfer<'_>], out: &mut Vec<u8>) {
+    batch.iter().for_each(assert_ids);
+    encode_with_valid_ids(batch.iter(), out);
+}
+
+/// Panics if an id in `transfer` is not valid. No node could decode such a transfer.
+#[inline]
+pub(in crate::commands) fn assert_ids(transfer: &NewTransfer<'_>) {
+    let id = transfer.id;
+    assert!(id::is_transfer(id), "transfer id {id:?} is not valid");
+    for account in [transfer.debit, transfer.credit] {
+        if let AccountRef::Id(id) = account {
+            assert!(id::is_valid(id), "id {id:?} is not valid");
+        }
+    }
+}
+
+/// Does the same as [`encode_batch`] for transfers that were decoded, or have passed [`assert_ids`].
+pub(in crate::commands) fn encode_with_valid_ids<'t>(
+    batch: impl ExactSizeIterator<Item = &'t NewTransfer<'t>> + Clone,
+    out: &mut Vec<u8>,
+) {
     assert!(
         (1..=BATCH_LEN_MAX).contains(&batch.len()),
         "a batch is 1 to {BATCH_LEN_MAX} transfers"
@@ -45,7 +66,7 @@ pub(in crate::commands) fn encode_batch(batch: &[NewTransfer<'_>], out: &mut Vec
     out.reserve(batch.len().saturating_mul(ROW_LEN + 32));
     let count = u32::try_from(batch.len()).expect("checked above");
     out.extend_from_slice(&count.to_le_bytes());
-    for transfer in batch {
+    for transfer in batch.clone() {
         out.extend_from_slice(&encode_row(transfer));
     }
     for transfer in batch {
@@ -59,6 +80,7 @@ pub(in crate::commands) fn encode_batch(batch: &[NewTransfer<'_>], out: &mut Vec
     }
 }
 
+#[inline]
 fn encode_row(transfer: &NewTransfer<'_>) -> [u8; ROW_LEN] {
     let metadata_len = transfer.metadata.len();
     assert!(
@@ -78,7 +100,7 @@ fn encode_row(transfer: &NewTransfer<'_>) -> [u8; ROW_LEN] {
     row[24..32].copy_from_slice(&credit.to_le_bytes());
     row[32..36].copy_from_slice(&transfer.code.to_le_bytes());
     row[36..38].copy_from_slice(&flags.to_le_bytes());
-    row[38] = id::encoded_transfer_len(transfer.id);
+    row[38] = id::short_len(transfer.id);
     row[40..42].copy_from_slice(&metadata_len.to_le_bytes());
     if transfer.step != Step::Transfer {
         row[STEP_AT..ROW_END].copy_from_slice(&transfer.step.encode());
@@ -92,7 +114,7 @@ fn encode_account(account: AccountRef<'_>) -> (u64, bool) {
             assert!(number != 0, "account numbers start at 1");
             (number, false)
         }
-        AccountRef::Id(id) => (id::encoded_len(id).into(), true),
+        AccountRef::Id(id) => (id::short_len(id).into(), true),
     }
 }
 

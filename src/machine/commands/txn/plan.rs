@@ -71,7 +71,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         allowance: Allowance,
     ) -> TxnPlan<'s, S> {
         TxnPlan {
-            keys_left: if store.mark() < RECORDS_MAX {
+            keys_left: if store.record_count() < RECORDS_MAX {
                 TXN_KEYS_MAX
             } else {
                 0

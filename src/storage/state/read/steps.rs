@@ -295,10 +295,10 @@ impl Core {
 
     /// Returns false if one seek shows that no transfer at `positions` has an auxiliary row with this `key`. A list of
     /// plain transfers then needs no look-up for each of them.
-    pub(super) fn may_have_rows(
+    pub(super) fn may_have_rows<K: AsRef<[u8]>>(
         &self,
         positions: impl ExactSizeIterator<Item = Position> + Clone,
-        key: impl Fn(Position) -> Vec<u8>,
+        key: impl Fn(Position) -> K,
     ) -> Result<bool, Fault> {
         let is_worth_a_seek = positions.len() > LOOK_UPS_PER_SEEK;
         let ends = positions.clone().min().zip(positions.max());
@@ -306,7 +306,7 @@ impl Core {
             return Ok(true);
         };
         let [from, to] = [first, next_position(last)].map(key);
-        let found = self.auxiliary_rows(&*self.read()?, &from, &to, 1)?;
+        let found = self.auxiliary_rows(&*self.read()?, from.as_ref(), to.as_ref(), 1)?;
         Ok(!found.is_empty())
     }
 }
