@@ -18,14 +18,12 @@
 #   --batches N       number of full batches in each run of --holds, which takes no --seconds (default 120)
 #   --sustained       post batches to one cluster without a pause, by default for 10 rounds of 60 s, with a row for each round. Needs
 #                     tens of gigabytes of disk
-#   --full-filter     measure batches on a cluster whose filter of ids has reached a limit of 8 MiB, against one with the default limit.
-#                     Both first get five million transfers, and begin index flushes as with --holds. Add --random-ids for the slow case
 #   --idle            measure the CPU time of three nodes without clients against etcd, by default for 5 rounds of 10 s
 #   --backups         measure puts and batches with encrypted backups to a directory, against a cluster without
 #   --nodes BINARY    run this version of Quorate instead of the one that creates the data, as for two runs of --sustained or --holds
 #   --window AGE      keep the journal only for this time, such as 5s, and cut it as often; not in the earlier version
 #   --workloads LIST  of kv-put, kv-put-one (from one client), kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch,
-#                     payment, payment-batch, grpc-put, grpc-get, grpc-put-large, grpc-get-large (default: all)
+#                     payment, payment-batch, grpc-put, grpc-get, grpc-put-large, grpc-get-large, grpc-update (default: all)
 #   --random-ids      give transfers and payments ids without an order, like UUIDs, instead of ascending ones
 #   --clients N       number of concurrent clients with one request each (default 64; a sixteenth of them for batches)
 #   --seconds N       load on each system in a round (default 2)
@@ -47,7 +45,8 @@
 # 256 bytes.
 #
 # The workloads grpc-* send the requests of etcd to both Quorate and etcd: puts, and linearizable ranges of one key. Those that end in
-# -large use 2,000 keys with values of 8 KiB. They come last, because they replace the values of the others.
+# -large use 2,000 keys with values of 8 KiB. grpc-update replaces one of 50,000 objects of 3 KiB in a transaction with a condition,
+# as Kubernetes does. These three come last, because they replace the values of the others.
 #
 # The reads of other systems: kv-get-leader is a linearizable range in etcd, sync and getData in ZooKeeper, and a select on the
 # primary in PostgreSQL (which a deposed primary would answer too). kv-get-follower is a serializable range in etcd, getData in
@@ -62,9 +61,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 
 CLIENTS='' SECONDS_EACH='' ROUNDS='' TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
 WORKLOADS='' MODE='' IDS=ascending BATCHES='' NODES=''
-GRPC_WORKLOADS=grpc-put,grpc-get,grpc-put-large,grpc-get-large
+GRPC_WORKLOADS=grpc-put,grpc-get,grpc-put-large,grpc-get-large,grpc-update
 ALL_WORKLOADS=kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,transfer,transfer-batch,payment,payment-batch,$GRPC_WORKLOADS
-ACCOUNTS=10000 SMALL_KEYS=10000 LARGE_KEYS=2000 TRANSFER_BATCH=8190
+ACCOUNTS=10000 SMALL_KEYS=10000 LARGE_KEYS=2000 OBJECTS=50000 TRANSFER_BATCH=8190
 # A full batch of payments can take so long that a short run would count only a few.
 PAYMENT_BATCH=1000
 ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
@@ -75,7 +74,7 @@ while (($# > 0)); do
       usage
       exit
       ;;
-    --grpc | --payments | --holds | --sustained | --full-filter | --idle | --backups)
+    --grpc | --payments | --holds | --sustained | --idle | --backups)
       [[ -z $MODE || $MODE == "${1#--}" ]] || die "--$MODE excludes $1"
       MODE=${1#--}
       shift
@@ -122,7 +121,6 @@ case $MODE in
   idle) AGAINST=etcd WORKLOADS=idle ROUNDS=${ROUNDS:-5} SECONDS_EACH=${SECONDS_EACH:-10} ;;
   grpc) AGAINST=etcd WORKLOADS=$GRPC_WORKLOADS ;;
   backups) WORKLOADS=kv-put,transfer-batch ;;
-  full-filter) WORKLOADS=transfer-batch ;;
   holds) WORKLOADS=transfer-batch ROUNDS=${ROUNDS:-5} ;;
   counts) ROUNDS=${ROUNDS:-6} ;;
   sustained) WORKLOADS=transfer-batch SECONDS_EACH=${SECONDS_EACH:-60} ;;
@@ -147,7 +145,6 @@ for program in "$EARLIER" "$NODES"; do
 done
 [[ -z $EARLIER ]] || peers+=(earlier)
 [[ $MODE != backups ]] || peers+=(backups)
-[[ $MODE != full-filter ]] || peers+=(unfiltered)
 
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
@@ -172,7 +169,7 @@ fi
 RUNS=$DIR/runs
 QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 # The clusters of Quorate, each with the port before those of its nodes.
-declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)) [unfiltered]=$((QUORATE_PORT + 600)))
+declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)))
 endpoints_of() { printf 'http://127.0.0.1:%d\n' $((PORTS[$1] + 1)) $((PORTS[$1] + 2)) $((PORTS[$1] + 3)) | paste --serial --delimiters ,; }
 
 # family NAME: the process ids of a system: those of its nodes and of their child processes.
@@ -279,12 +276,17 @@ for system in "${systems[@]}"; do
   leader_of "$system" >/dev/null
   [[ $MODE == counts ]] || measure_base_load "$system"
 done
-small=() large=()
+small=() large=() updates=()
 for workload in "${workloads[@]}"; do
-  if [[ $workload == *-large ]]; then large+=("$workload"); else small+=("$workload"); fi
+  case $workload in
+    *-large) large+=("$workload") ;;
+    grpc-update) updates+=("$workload") ;;
+    *) small+=("$workload") ;;
+  esac
 done
 ((${#small[@]} == 0)) || measure_all "$SMALL_KEYS" 256 "${small[@]}"
 ((${#large[@]} == 0)) || measure_all "$LARGE_KEYS" 8192 "${large[@]}"
+((${#updates[@]} == 0)) || measure_all "$OBJECTS" 3072 "${updates[@]}"
 
 if [[ $JSON != - ]]; then
   conditions

@@ -1,16 +1,20 @@
 //! What one node pays to apply transfers: the machine and its state on RocksDB, without consensus and HTTP.
 //!
-//! `cargo bench --bench apply -- [--transfers N] [--accounts N] [--ids random|ordered] [--metadata N] [--level N] [--keys N]
-//! [--rate N] [--snapshots N] [--dir PATH] [--json]`
+//! `cargo bench --bench apply -- [--transfers N] [--accounts N] [--ids random|ordered|prefixed] [--metadata N] [--level N] [--keys N]
+//! [--scale N] [--rate N] [--snapshots N] [--dir PATH] [--json]`
 //!
 //! Entries of 8,190 transfers between uniformly drawn accounts, each with an id of 26 characters,
 //! one in 8,190 a retry of an old transfer. `random` ids are random, `ordered` ones begin with
-//! their time, as ULIDs do. With `--metadata` each has a pair with one of so many values. The state
+//! their time, as ULIDs do, and `prefixed` ones have 20 more characters before it.
+//! With `--metadata` each has a pair with one of so many values. The state
 //! has `--level`, and indexes these pairs from cluster version 3 on. With `--keys` there are as
 //! many writes of 100 bytes to so many keys in their place, and each counts as a transfer. With
 //! `--rate` entries are handed over at that many transfers a second, otherwise as fast as they are
 //! taken. With `--snapshots` one is made beside, as a node does, whenever so many entries were
 //! applied.
+//!
+//! `--scale` divides the transfers, the accounts, the batches and all sizes of the state, so that a short run behaves like a long one.
+//! Such a run prints each tenth of its way, and fails beyond the bounds in `tenths.rs`.
 //!
 //! CPU is that of the whole process, RocksDB's threads, index flushes and compaction included, up
 //! to when nothing is left to compact, less what the main thread used while it generated entries
@@ -18,6 +22,7 @@
 
 #![allow(
     clippy::print_stdout,
+    clippy::print_stderr,
     clippy::unwrap_used,
     missing_docs,
     reason = "a program for a terminal"
@@ -25,25 +30,37 @@
 
 mod puts;
 mod snapshots;
+mod tenths;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use quorate_machine::{
     AccountRef, Command, Limits, NewAccount, NewLedger, NewTransfer, Step, entry,
 };
-use quorate_storage::state::{State, StateOptions, Stats};
+use quorate_storage::state::{State, Stats, scaled};
 use quorate_storage::{Kind, LogEntry, LogId};
 
 use snapshots::Snapshots;
+use tenths::{Bounds, Tenths};
 
 const BATCH: u64 = 8190;
 
+/// The form of the ids.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ids {
+    Random,
+    Ordered,
+    Prefixed,
+}
+
 struct Args {
+    scale: u64,
     transfers: u64,
     accounts: u64,
-    ordered: bool,
+    ids: Ids,
     metadata: u64,
     cluster_version: u8,
     keys: u64,
@@ -57,7 +74,8 @@ fn args() -> Args {
     let mut args = Args {
         transfers: 20_000_000,
         accounts: 10_000,
-        ordered: false,
+        ids: Ids::Random,
+        scale: 1,
         metadata: 0,
         cluster_version: entry::RULES,
         keys: 0,
@@ -77,7 +95,15 @@ fn args() -> Args {
         match word.as_str() {
             "--transfers" => args.transfers = number(value()),
             "--accounts" => args.accounts = number(value()),
-            "--ids" => args.ordered = value() == "ordered",
+            "--ids" => {
+                args.ids = match value().as_str() {
+                    "random" => Ids::Random,
+                    "ordered" => Ids::Ordered,
+                    "prefixed" => Ids::Prefixed,
+                    other => panic!("unknown form of ids {other}"),
+                }
+            }
+            "--scale" => args.scale = number(value()),
             "--metadata" => args.metadata = number(value()),
             "--level" => args.cluster_version = value().parse().expect("a number"),
             "--keys" => args.keys = number(value()),
@@ -90,6 +116,10 @@ fn args() -> Args {
             other => panic!("unknown argument {other}; see the head of benches/apply/main.rs"),
         }
     }
+    assert!((1..=256).contains(&args.scale), "--scale is from 1 to 256");
+    args.transfers /= args.scale;
+    args.accounts = (args.accounts / args.scale).max(2);
+    args.metadata = args.metadata.div_ceil(args.scale);
     args
 }
 
@@ -97,7 +127,7 @@ fn args() -> Args {
 struct Generator {
     random: u64,
     accounts: u64,
-    ordered: bool,
+    ids: Ids,
     /// If not 0, each transfer has one of so many pairs of metadata.
     metadata: u64,
     /// If not 0, so many keys are written to instead.
@@ -123,10 +153,9 @@ impl Generator {
     fn id(&mut self) -> String {
         const DIGITS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
         // About 250,000 ids a second: the first ten characters are milliseconds.
-        let time = if self.ordered {
-            1_700_000_000_000 + self.made / 250
-        } else {
-            self.next()
+        let time = match self.ids {
+            Ids::Random => self.next(),
+            Ids::Ordered | Ids::Prefixed => 1_700_000_000_000 + self.made / 250,
         };
         let (a, b) = (self.next(), self.next());
         let digit = |bits: u64| char::from(DIGITS[usize::try_from(bits & 31).unwrap()]);
@@ -135,7 +164,17 @@ impl Generator {
                 .rev()
                 .map(move |place| digit(bits >> (5 * place)))
         };
-        part(time, 10).chain(part(a, 8)).chain(part(b, 8)).collect()
+        let prefix = if self.ids == Ids::Prefixed {
+            "marketplace-payment-"
+        } else {
+            ""
+        };
+        prefix
+            .chars()
+            .chain(part(time, 10))
+            .chain(part(a, 8))
+            .chain(part(b, 8))
+            .collect()
     }
 
     fn entry(&mut self, count: u64) -> Vec<u8> {
@@ -158,8 +197,10 @@ impl Generator {
             })
             .collect();
         self.old.push_back(rows[0].clone());
+        // Smaller batches keep the share of retries.
         if self.old.len() > 400
             && let Some(old) = self.old.pop_front()
+            && self.made % BATCH < count
         {
             *rows.last_mut().unwrap() = old;
         }
@@ -310,6 +351,7 @@ fn disk_bytes(dir: &Path) -> u64 {
 }
 
 struct Run {
+    tenths: Option<Tenths>,
     transfers: u64,
     snapshots: u32,
     snapshots_took: Duration,
@@ -329,13 +371,13 @@ struct Run {
 
 fn run(args: &Args, dir: &Path) -> Run {
     std::fs::create_dir_all(dir).unwrap();
-    let state = State::open(&dir.join("state"), StateOptions::default()).unwrap();
+    let state = scaled::open(&dir.join("state"), args.scale.try_into().unwrap()).unwrap();
     let mut snapshots = Snapshots::new(state.clone(), dir);
     let mut index = set_up(&state, args.cluster_version, args.accounts);
     let mut generator = Generator {
         random: 42,
         accounts: args.accounts,
-        ordered: args.ordered,
+        ids: args.ids,
         metadata: args.metadata,
         keys: args.keys,
         made: 0,
@@ -346,19 +388,28 @@ fn run(args: &Args, dir: &Path) -> Run {
         (process_cpu(), thread_cpu(), rocksdb_cpu(), Instant::now());
     let (mut generating, mut took) = (Duration::ZERO, Vec::new());
     let mut rss_peak_mb = 0;
+    let mut tenths = (args.scale > 1).then(|| Tenths::new(&state, args.transfers));
     while generator.made < args.transfers {
-        let begun = thread_cpu();
-        let body = generator.entry(BATCH.min(args.transfers - generator.made));
+        // At any scale, a round has about as many transfers as a full batch, so that reading the clocks costs the same for each.
+        let (begun, mut entries) = (thread_cpu(), Vec::new());
+        while generator.made < args.transfers && (entries.len() as u64) < args.scale {
+            let count = (BATCH / args.scale).min(args.transfers - generator.made);
+            index += 1;
+            entries.push(log_entry(index, generator.entry(count)));
+        }
         generating += thread_cpu() - begun;
-        index += 1;
-        let entry = [log_entry(index, body)];
         if let Some(rate) = args.rate {
             let due = start + Duration::from_secs_f64(generator.made as f64 / rate as f64);
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
         }
         let begun = Instant::now();
-        state.apply(&entry).unwrap();
+        for entry in entries {
+            state.apply(&[entry]).unwrap();
+        }
         took.push(begun.elapsed());
+        if let Some(tenths) = &mut tenths {
+            tenths.note(&state, generator.made);
+        }
         let every = args.snapshots.unwrap_or(u64::MAX);
         if (took.len() as u64).is_multiple_of(every) {
             snapshots.begin();
@@ -378,6 +429,7 @@ fn run(args: &Args, dir: &Path) -> Run {
     state.settle().unwrap();
     let stats = subtract(&state.stats(), &before);
     Run {
+        tenths,
         transfers: generator.made,
         snapshots: snapshots.made,
         snapshots_took: snapshots.took,
@@ -469,7 +521,7 @@ fn report(args: &Args, run: &Run) -> Vec<(&'static str, f64)> {
     ]
 }
 
-fn main() {
+fn main() -> ExitCode {
     // As a node does.
     quorate::node::tune_allocator();
     let args = args();
@@ -491,5 +543,18 @@ fn main() {
     }
     if args.dir.is_none() {
         std::fs::remove_dir_all(&temporary).unwrap();
+    }
+    let bounds = match args.ids {
+        Ids::Random => Bounds::RANDOM,
+        Ids::Ordered | Ids::Prefixed => Bounds::ORDERED,
+    };
+    // Metadata has no bounds, because its cost depends on the number of values.
+    if run
+        .tenths
+        .is_none_or(|tenths| args.metadata > 0 || tenths.judge(&bounds))
+    {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     }
 }

@@ -29,7 +29,8 @@ check_counts() {
 
 check_grpc() {
   check_ratio rate quorate etcd --at-least 1.3 --workload grpc-put
-  check_ratio rate quorate etcd --at-least 0.8 --workload grpc-put-large
+  check_ratio rate quorate etcd --at-least 1 --workload grpc-put-large
+  check_ratio rate quorate etcd --at-least 1.3 --workload grpc-update
   check_ratio rate quorate etcd --at-least 1.5 --workload grpc-get
   check_ratio rate quorate etcd --at-least 1.5 --workload grpc-get-large
 }
@@ -47,11 +48,6 @@ check_holds() {
   check_flushes "index flushes in a run" flushes-in-runs
   # The first one may have begun before the last hold.
   check_flushes "index flushes between holds and captures" flushes-before-captures
-}
-
-check_full_filter() {
-  check_errors errors
-  check_ratio rate unfiltered quorate --at-least 0.5
 }
 
 check_backups() {

@@ -30,7 +30,7 @@ start_cluster() {
 start_quorate() {
   local flags=()
   [[ -z $WINDOW ]] || flags+=(--cut-every "$WINDOW")
-  [[ $MODE != @(holds|full-filter) ]] || flags+=(--seal-journal-bytes "$SHORT_JOURNAL")
+  [[ $MODE != holds ]] || flags+=(--seal-journal-bytes "$SHORT_JOURNAL")
   start_cluster quorate "${NODES:-$(binary)}" "${flags[@]}"
   [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
 }
@@ -77,7 +77,6 @@ fill_cluster() {
   [[ $workloads != *grpc-* ]] || fill_peer etcd "$(grpc_endpoints "$leader")"
   [[ $workloads != *transfer* ]] || quorate_bench "$1" transfer --ops 1 >/dev/null
   [[ $workloads != *payment* ]] || quorate_bench "$1" payment --ops 1 >/dev/null
-  [[ $MODE != full-filter ]] || fill_ids "$1"
 }
 fill_quorate() { fill_cluster quorate "$@"; }
 
@@ -128,20 +127,6 @@ start_backups() {
 }
 leader_backups() { leader_of_cluster backups; }
 fill_backups() { fill_cluster backups "$@"; }
-
-# --- A cluster that has given up its filter of ids.
-
-# fill_ids CLUSTER: posts more transfers than the smallest filter takes, and than two index flushes can leave in memory.
-fill_ids() { quorate_bench "$1" transfer-batch --clients "$(clients_of transfer-batch)" --ops 620 >/dev/null; }
-
-install_unfiltered() { VERSIONS[unfiltered]="the same with a full filter of ids"; }
-start_unfiltered() { start_cluster unfiltered "${NODES:-$(binary)}" --seal-journal-bytes "$SHORT_JOURNAL" --id-filter-bytes 8MiB; }
-leader_unfiltered() { leader_of_cluster unfiltered; }
-are_filters_full() { [[ $(metric_of unfiltered quorate_id_filter_full | paste --serial --delimiters ' ') == '1 1 1' ]]; }
-fill_unfiltered() {
-  fill_cluster unfiltered "$@"
-  wait_until "$PEER_SECONDS" are_filters_full || die "a node still has its filter of ids"
-}
 
 # --- A server that only answers: the least that a request over HTTP can cost on this machine.
 

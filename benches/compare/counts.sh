@@ -8,12 +8,12 @@
 # writes, so that one more or less changes its count little. The other workloads take about the same time each.
 declare -A WAVES=(
   [kv-put]=32 [kv-put-one]=64 [kv-get-leader]=12 [kv-get-lease]=12 [kv-get-follower]=12 [transfer]=8 [transfer-batch]=1 [payment]=2
-  [payment-batch]=1 [grpc-put]=6 [grpc-get]=8 [grpc-put-large]=1 [grpc-get-large]=4
+  [payment-batch]=1 [grpc-put]=6 [grpc-get]=8 [grpc-put-large]=1 [grpc-get-large]=4 [grpc-update]=2
 )
 
 prepare_counts() {
   has valgrind || install_packages valgrind >&2 || die "valgrind is not here and could not be installed (Debian: valgrind)"
-  ACCOUNTS=500 SMALL_KEYS=500 LARGE_KEYS=100 TRANSFER_BATCH=1000 PAYMENT_BATCH=100 PEER_SECONDS=300
+  ACCOUNTS=500 SMALL_KEYS=500 LARGE_KEYS=100 OBJECTS=500 TRANSFER_BATCH=1000 PAYMENT_BATCH=100 PEER_SECONDS=300
   # Valgrind leaves its pipes in TMPDIR when it is killed.
   export QUORATE_PATIENCE=$PEER_SECONDS TMPDIR=$DIR
 }

@@ -7,7 +7,7 @@ applies() {
     disk:kv-put-one) return 0 ;;
     disk:* | bare:kv-put*) return 1 ;;
     earlier:*) [[ -z ${REFUSED[$1]:-} ]] ;;
-    quorate:* | backups:* | unfiltered:*) return 0 ;;
+    quorate:* | backups:*) return 0 ;;
     etcd:grpc-* | *:idle | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer* | postgres:payment*) return 0 ;;
     *) return 1 ;;
   esac
@@ -26,6 +26,7 @@ options_of() {
   local kind=${1#kv-} batch=$TRANSFER_BATCH
   case $1 in
     *-put*) kind=put ;;
+    grpc-update) kind=update ;;
     grpc-get*) kind=get-leader ;;
     payment-batch) batch=$PAYMENT_BATCH ;;
   esac

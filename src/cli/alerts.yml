@@ -139,12 +139,6 @@ groups:
           summary: "{{ $labels.instance }} takes {{ $value }} bytes, over 1.5 times its budget: add memory, or lower state_cache_bytes."
           action: "Add memory, or lower state_cache_bytes. `quorate config show` prints the budget."
       # A filter that was given up does not return, so the operator can act only before that.
-      - alert: QuorateIdFilterNearLimit
-        expr: quorate_id_filter_bytes > 0.75 * quorate_id_filter_max_bytes
-        labels: { severity: warning }
-        annotations:
-          summary: "The filter of transfer ids of {{ $labels.instance }} is near its limit. Beyond it, batches of random ids stay slower."
-          action: "Unless your ids ascend, raise id_filter_bytes on all nodes, and restart one after the other."
       - alert: QuorateSyncsSlow
         expr: histogram_quantile(0.99, rate(quorate_log_fsync_seconds_bucket[5m])) > 0.5
         for: 10m

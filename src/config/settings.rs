@@ -267,7 +267,7 @@ settings! {
     STORAGE: accounts_cache_bytes, Bytes(KIB, 256 * GIB), base.state.accounts_bytes;
         "Memory for accounts, at 64 bytes each; the other accounts are read from the disk, which makes batches slower"
     STORAGE: id_filter_bytes, Bytes(8 * MIB, 4 * GIB), id_filter_bytes;
-        "Maximum memory for the filter that shows that a transfer id is new, at 2 bytes for each id; a full filter is given up for good, which makes batches with random ids slower"
+        "Maximum memory for the filter that shows that a transfer id is new; with less than a byte for each id, batches with random ids become gradually slower"
     STORAGE: history_dirs, List("DIR,DIR..."), base.raft.history_dirs, unset "only the folder periods in the data directory";
         "Folders to which period files were moved"
     STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), base.raft.cut_every;

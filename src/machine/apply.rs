@@ -49,24 +49,83 @@ pub fn apply_in_term<S: Store>(
     last_time_ns: u64,
     store: &mut S,
 ) -> Result<Outcome, Fault> {
-    let wrong = |what: String| Fault::new(format!("log entry {index}: {what}"));
-    let entry = entry::Entry::parse(bytes).map_err(wrong)?;
-    let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(wrong)?;
+    apply_decoded(&DecodedEntry::new(bytes, index)?, term, last_time_ns, store)
+}
+
+/// A log entry with its commands. A store can prepare for them before it locks its state.
+#[derive(Debug)]
+pub struct DecodedEntry<'a> {
+    index: u64,
+    entry: entry::Entry<'a>,
+    commands: Vec<entry::Authored<'a>>,
+}
+
+impl<'a> DecodedEntry<'a> {
+    /// Decodes the entry at the log `index`.
+    ///
+    /// # Errors
+    /// If the bytes are not a valid entry, or if the entry has a newer version.
+    pub fn new(bytes: &'a [u8], index: u64) -> Result<DecodedEntry<'a>, Fault> {
+        let entry = entry::Entry::parse(bytes).map_err(|what| invalid(index, &what))?;
+        // A damaged entry can claim far more commands than it has.
+        let mut commands = Vec::with_capacity(entry.count.min(256) as usize);
+        for command in entry.authored() {
+            commands.push(command.map_err(|what| invalid(index, &what))?);
+        }
+        Ok(DecodedEntry {
+            index,
+            entry,
+            commands,
+        })
+    }
+
+    /// Calls `each` with the id of each transfer that the entry asks for.
+    #[inline]
+    pub fn transfer_ids(&self, mut each: impl FnMut(&'a str)) {
+        for (_, command) in &self.commands {
+            let command = if let Command::Keyed(once) = command {
+                &*once.command
+            } else {
+                command
+            };
+            if let Command::Transfers(batch) = command {
+                batch.iter().for_each(|new| each(new.id));
+            } else if let Command::Postings(postings) = command {
+                postings.iter().for_each(|new| each(new.transfer.id));
+            }
+        }
+    }
+}
+
+fn invalid(index: u64, what: &str) -> Fault {
+    Fault::new(format!("log entry {index}: {what}"))
+}
+
+/// Does the same as [`apply_in_term`] for an entry that is already decoded.
+///
+/// # Errors
+/// If the store failed.
+pub fn apply_decoded<S: Store>(
+    decoded: &DecodedEntry<'_>,
+    term: u64,
+    last_time_ns: u64,
+    store: &mut S,
+) -> Result<Outcome, Fault> {
+    let DecodedEntry { index, entry, .. } = *decoded;
+    let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(|what| invalid(index, &what))?;
     let mut reviser = Reviser::new(index, time_ns, entry.saves_space);
     cluster_version::raise(store, &mut reviser, entry.level)?;
     timers::fire_due(store, &mut reviser, term, last_time_ns, entry.count)?;
-    let mut replies =
-        Vec::with_capacity(usize::try_from(entry.count).map_err(|err| wrong(err.to_string()))?);
+    let mut replies = Vec::with_capacity(decoded.commands.len());
     let mut touched = Touched::default();
     let (mut authors, mut has_transfers) = (AuthorList::default(), false);
-    for (command, position) in entry.authored().zip(0..) {
+    for ((author, command), position) in decoded.commands.iter().zip(0..) {
         let at = ModIndex {
             index,
             command: position,
         };
-        let (author, command) = command.map_err(wrong)?;
         let first_record = store.record_count();
-        let reply = if let Command::Keyed(once) = &command {
+        let reply = if let Command::Keyed(once) = command {
             match idempotency::known(store, once)? {
                 Some(reply) => reply,
                 None => {

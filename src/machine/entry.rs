@@ -193,7 +193,7 @@ impl<'a> Entry<'a> {
 }
 
 /// A command after its author.
-type Authored<'a> = (Option<&'a str>, Command<'a>);
+pub(crate) type Authored<'a> = (Option<&'a str>, Command<'a>);
 
 /// The iterator behind [`Entry::commands`].
 struct Commands<'a> {

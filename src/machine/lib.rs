@@ -52,7 +52,7 @@ pub mod text;
 pub mod units;
 pub mod zone;
 
-pub use apply::{Outcome, apply, apply_in_term, log_time};
+pub use apply::{DecodedEntry, Outcome, apply, apply_decoded, apply_in_term, log_time};
 pub use commands::*;
 pub use idempotency::{ForgottenRecord, KeyedCommand, ReplyRecord};
 pub use memory::Memory;

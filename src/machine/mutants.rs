@@ -138,6 +138,7 @@ mutants! {
     ReversalRefundable "reversal-refundable" "A reversal restores its payment, and can be refunded too."
     CodeLost "code-lost" "The refund of a fee or a split does not inherit its code."
     EmptySourceRefused "empty-source-refused" "An optional posting is refused if nothing is available."
+    FilterBitLost "filter-bit-lost" "A filter of ids that is built from the table lacks one bit of an id."
 }
 
 /// Places in the code where a test can make the process end or sleep. They lie between the steps that make data
@@ -190,6 +191,11 @@ pub const CRASH_POINTS: &[(&str, &str)] = &[
     ("seal:history", "a seal has written the history"),
     ("seal:holds", "a seal has written the holds"),
     ("seal:filters", "a seal has made the filters"),
+    ("filter:begun", "a new filter of ids is still empty"),
+    (
+        "filter:built",
+        "a new filter of ids is complete and not in use",
+    ),
     ("seal:stamped", "a seal is complete and not published"),
     ("close:file", "a period file is there, without its rows"),
     (

@@ -59,9 +59,6 @@ pub const CLASS_LISTS: u8 = 5;
 pub const BYTE_KEYS: u8 = 5;
 /// The storage keeps holds in pages, and writes them and the pending sums at index flushes.
 pub const HOLD_PAGES: u8 = 5;
-/// Table files can have Bloom filters without partitions. Older releases do not pin these in the
-/// cache, so they must not get such files in a snapshot.
-pub const WHOLE_BLOOM_FILTERS: u8 = 5;
 
 /// The state records the log index at which each cluster version began.
 pub(crate) const VERSION_STARTS: u8 = 6;
@@ -79,3 +76,5 @@ pub const INHERITED_CODES: u8 = 6;
 pub(crate) const FEE_ROUNDED_ALONE: u8 = 6;
 /// The parts of a capture pass through a closed payee.
 pub(crate) const PARTS_PASS_CLOSED: u8 = 6;
+/// The storage uses long transfer ids as keys without hashing them, so they keep their order.
+pub const WHOLE_ID_KEYS: u8 = 6;

@@ -430,6 +430,7 @@ pub trait Store {
         self.append(&Record::Row(&key, value.as_deref())).map(drop)
     }
     /// Returns the number of records that this entry has journaled so far, as a mark for [`Store::undo_to`].
+    /// The state machine returns only to its latest mark.
     fn mark(&self) -> u32;
     /// Returns the same number as [`Store::mark`] to a caller that undoes nothing.
     fn record_count(&self) -> u32 {

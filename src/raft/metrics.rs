@@ -127,11 +127,10 @@ impl RaftHandle {
             "Number of accounts.",
             state.account_count()?,
         );
-        let filter_bytes = state.id_filter_bytes()?;
         page.value(
             "quorate_id_filter_bytes",
             "Memory of the filter of transfer ids.",
-            filter_bytes.unwrap_or(0),
+            state.id_filter_bytes()?.unwrap_or(0),
         );
         page.value(
             "quorate_id_filter_max_bytes",
@@ -140,8 +139,8 @@ impl RaftHandle {
         );
         page.value(
             "quorate_id_filter_full",
-            "1 if the filter of transfer ids has reached its limit, so that each new id is looked up in the database.",
-            u64::from(filter_bytes.is_none()),
+            "1 if the filter of transfer ids has outgrown its limit, so that more and more new ids are looked up in the database.",
+            u64::from(state.is_id_filter_full()?),
         );
         let view = state.view();
         page.value("quorate_keys", "Number of keys.", view.key_count()?);

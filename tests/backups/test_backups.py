@@ -470,19 +470,3 @@ class Monitoring(Case):
         self.cluster.do("up")
         wait_for("the alert without a target", lambda: self.rules()["QuorateBackupsEnded"]["state"] == "pending")
         self.assertEqual(len(self.values(self.rules()["QuorateBackupOld"]["query"].replace("> 300", ">= 0"))), len(NODES))
-
-    def test_the_filter_of_ids_has_an_alert_while_a_higher_limit_can_save_it(self):
-        (self.dir / "alerts.yml").write_text(self.run_command(BINARY, "alerts").stdout)
-        series = [
-            {"series": f'quorate_id_filter_{metric}{{instance="{node}"}}', "values": str(value)}
-            for node, size in {"roomy": 376, "near": 440, "given-up": 0}.items()
-            for metric, value in {"bytes": size, "max_bytes": 504}.items()
-        ]
-        firing = {
-            "expr": 'sum by (instance) (ALERTS{alertname="QuorateIdFilterNearLimit", alertstate="firing"})',
-            "eval_time": "1m",
-            "exp_samples": [{"labels": '{instance="near"}', "value": 1}],
-        }
-        test = {"interval": "1m", "input_series": series, "promql_expr_test": [firing]}
-        (self.dir / "test.yml").write_text(json.dumps({"rule_files": ["alerts.yml"], "tests": [test]}))
-        self.assertIn("SUCCESS", self.run_command("promtool", "test", "rules", self.dir / "test.yml").stdout)

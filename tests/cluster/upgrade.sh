@@ -3,7 +3,7 @@
 # and ends with 0 only if no request failed, every transfer is there exactly once on each node, keys keep their tags, and the new version
 # restores a backup that the old one made. One node also returns to the old version in between. After the upgrade, the transfers must move
 # to period files. The old version must then refuse the data if the cluster version has risen, and serve it otherwise.
-# tests/cluster/upgrade-holds.sh follows, if the old version has holds.
+# tests/cluster/upgrade-ids.sh follows, and tests/cluster/upgrade-holds.sh if the old version has holds.
 #
 #   tests/cluster/upgrade.sh                 from every release, side by side
 #   tests/cluster/upgrade.sh latest          from the newest release
@@ -258,6 +258,8 @@ for node in 1 2 3; do
   ! "$BIN" verify "$WORK/cluster/node$node" >"$WORK/verified" 2>&1 || WHOLE=1
   check_row "files of node $node are intact" "$WHOLE" "$WHOLE == 1"
 done
+say "upgrade: a node that goes back after an index flush"
+QUORATE_BIN=$BIN "$ROOT/tests/cluster/upgrade-ids.sh" "$OLD"
 # Holds began with cluster version 3.
 if ((OLD_CLUSTER_VERSION >= 3)); then
   say "upgrade: a node with open holds"

@@ -192,12 +192,12 @@ impl Core {
     pub fn point(&self, name: &'static str) -> Result<(), Fault> {
         crash::at(name);
         if let Some(crash) = self.hook.as_ref().and_then(|hook| hook(name)) {
-            if crash == Crash::Keep && !self.halted.load(Ordering::SeqCst) {
+            if crash == Crash::Keep && !self.is_halted() {
                 self.db.flush()?;
             }
             self.halted.store(true, Ordering::SeqCst);
         }
-        if self.halted.load(Ordering::SeqCst) {
+        if self.is_halted() {
             return Err(Fault::new(format!("stopped at {name}")));
         }
         Ok(())
@@ -246,6 +246,10 @@ impl Core {
     /// Makes every later crash point ([`Core::point`]) fail, which ends all writes.
     pub fn halt(&self) {
         self.halted.store(true, Ordering::SeqCst);
+    }
+
+    pub fn is_halted(&self) -> bool {
+        self.halted.load(Ordering::SeqCst)
     }
 
     /// Has the directory of the database removed when this [`Core`] is dropped.

@@ -8,7 +8,7 @@
 //!    archiving step or scan of the tables. No thread holds two of them.
 //! 2. [`Core::writer`].
 //! 3. `Flusher::joining`, and then `Flusher::flush_state`. Joining the thread of an index flush counts
-//!    as taking the latter.
+//!    as taking the latter. `FilterBuilder::thread` follows them.
 //! 4. `Core::live`. A reader must not take it twice: a waiting writer would block the second read.
 //! 5. [`Core::applied`] or [`Core::names`].
 //! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],
@@ -66,7 +66,7 @@ impl Engine {
         hook: Option<Hook>,
         folders: Arc<Folders>,
     ) -> Result<Engine, Fault> {
-        let db = Db::open(path, Access::Existing, tuning.cache_bytes)?;
+        let db = Db::open_scaled(path, Access::Existing, tuning.cache_bytes, tuning.scale)?;
         Engine::load(db, path, tuning, hook, folders)
     }
 
@@ -77,7 +77,7 @@ impl Engine {
         hook: Option<Hook>,
         folders: Arc<Folders>,
     ) -> Result<Engine, Fault> {
-        let db = Db::open(path, Access::Create, tuning.cache_bytes)?;
+        let db = Db::open_scaled(path, Access::Create, tuning.cache_bytes, tuning.scale)?;
         let origin = meta::Origin {
             format: meta::format(entry::RULES),
             seed: Seed::random(),
@@ -100,9 +100,6 @@ impl Engine {
         let catalog = Catalog::load(&db, path, folders)?;
         let (mut loaded, flush_state) = load(&db, &tuning)?;
         let live = &mut loaded.live;
-        if !live.filter.complete {
-            db.resize_cache(tuning.unfiltered_cache_bytes());
-        }
         live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, Held::size);
         let leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
         live.stored_rows = StoredRows::new(live.seed, leases, tuning.amount_cache_bytes);

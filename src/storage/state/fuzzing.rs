@@ -16,7 +16,6 @@ use super::db::layout::{
 use super::db::meta::{
     AnswersRow, AppliedRow, Indexed, MembershipRow, MetaRow, Origin, Tallies, decode,
 };
-use super::memory::filter::{Filter, FilterSegment};
 use super::verify::journal_reader::JournalReader;
 
 /// Reads the `MANIFEST` of RocksDB.
@@ -87,14 +86,6 @@ pub(crate) fn rows(bytes: &[u8]) {
         let mut again = Vec::new();
         page.iter().for_each(|row| push_page_row(row, &mut again));
         assert_eq!(again, bytes);
-    }
-    if let Some(segment) = FilterSegment::from_bytes(bytes) {
-        assert_eq!(segment.to_bytes(), bytes);
-        let filter = Filter {
-            segments: vec![segment.into()].into(),
-            complete: true,
-        };
-        filter.may_contain(u64::MAX);
     }
     pair(bytes);
     meta::<Origin>(bytes);

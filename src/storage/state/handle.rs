@@ -182,22 +182,27 @@ impl State {
         Ok(self.core().read()?.account_count())
     }
 
-    /// Returns the memory of the filter of transfer ids in bytes, or `None` once the filter has
-    /// reached its limit and is given up.
+    /// Returns the memory of the filter of transfer ids in bytes, or `None` until the node has
+    /// built it after its start.
     ///
     /// # Errors
     /// If an earlier entry failed while it was being applied.
     pub fn id_filter_bytes(&self) -> Result<Option<u64>, Fault> {
-        let core = self.core();
-        let live = core.read()?;
-        Ok(live.filter.complete.then(|| live.filter.bytes() as u64))
+        Ok(self.core().read()?.filter.bytes().map(|bytes| bytes as u64))
     }
 
-    /// Returns the largest value of [`State::id_filter_bytes`] that the settings permit. The filter
-    /// grows in steps, so this can be far below the limit.
+    /// Returns the largest value of [`State::id_filter_bytes`] that the settings permit.
     #[doc(hidden)]
     pub fn id_filter_max_bytes(&self) -> u64 {
-        self.core().tuning.filter.final_bytes() as u64
+        self.core().tuning.filter.bytes_for(u64::MAX) as u64
+    }
+
+    /// Returns whether the filter of transfer ids would grow if the settings permitted it.
+    #[doc(hidden)]
+    pub fn is_id_filter_full(&self) -> Result<bool, Fault> {
+        let core = self.core();
+        let ids = core.read()?.indexed_ids;
+        Ok(core.tuning.filter.is_exceeded_by(ids))
     }
 
     /// Returns the number of ledgers whose total debits and total credits differ. The number is 0 unless memory is corrupt. All
@@ -233,8 +238,10 @@ impl State {
         self.core().db.table_bytes()
     }
 
-    /// Waits until RocksDB has finished all flushes and compactions. Benchmarks use this function. This call blocks the thread.
+    /// Waits for the filter of ids, and until RocksDB has finished all flushes and compactions. Benchmarks use this function.
+    /// This call blocks the thread.
     pub fn settle(&self) -> Result<(), Fault> {
+        self.engine().flusher.filter_builder.join();
         self.core().db.settle()
     }
 

@@ -25,7 +25,7 @@ use super::db::meta::{
 use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, anchors, meta, table_checksum};
 use super::memory::accounts::slot;
-use super::memory::filter::load_filter;
+use super::memory::filter::Filter;
 use super::memory::holds::Holds;
 use super::memory::live::{LedgerState, Live, Reach};
 use super::memory::old_values::OldValues;
@@ -104,11 +104,17 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.stored_counter = counter.map(|row| row.to_vec());
     load_ledgers(db, &stamps.indexed.balances, &mut live)?;
     let pages = load_balances(db, &stamps.indexed.balances, &mut live)?;
-    let filter = load_filter(db, &stamps.indexed, tuning.filter)?;
-    live.filter = filter.clone();
+    if db
+        .rows(Table::Ids, Range::default(), None)
+        .next()?
+        .is_none()
+    {
+        live.filter = Filter::empty(live.seed);
+    }
     live.indexed = stamps.indexed.transfers.index;
     let IdsTally(ids) = meta::get(db)?.unwrap_or_default();
-    let mut flush_state = FlushState::new(stamps.indexed, filter, pages, ids);
+    live.indexed_ids = ids.rows();
+    let mut flush_state = FlushState::new(stamps.indexed, pages, ids);
     let mut loaded = Loaded {
         live,
         cluster_version: stamps.cluster_version,

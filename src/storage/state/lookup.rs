@@ -1,22 +1,20 @@
-//! Look-ups in the tables that both the state machine and readers need: records, transfer ids,
+//! Look-ups in the tables that both the state machine and readers need: records,
 //! accounts, stored replies and auxiliary rows. None of them locks the live state, so the caller
 //! may hold that lock.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{AuxiliaryRow, Fault, OldReply, Position, StoredReply};
 
 use super::core::Core;
 use super::db::journal::{CHUNK_RECORDS, Chunk, chunk_of};
 use super::db::layout::{
-    AccountFixed, FIRST, IdKey, KvCell, REPLIES_END, account_id_key, as_index, auxiliary_row_key,
-    journal_key, next_position, parse_auxiliary_row_key, parse_old_reply, parse_position,
-    parse_reply, reply_key, reply_order_key,
+    AccountFixed, FIRST, KvCell, REPLIES_END, account_id_key, as_index, auxiliary_row_key,
+    journal_key, next_position, parse_auxiliary_row_key, parse_old_reply, parse_reply, reply_key,
+    reply_order_key,
 };
 use super::db::{Db, Range, Table};
-use super::memory::filter::Filter;
 use super::memory::live::Live;
 
 impl Core {
@@ -78,43 +76,6 @@ impl Core {
     fn missing_record(&self, at: Position) -> Fault {
         self.db
             .damaged(Table::Journal, format_args!("no record {at}"))
-    }
-
-    /// Looks up the transfer `id` in [`Table::Ids`] and returns its journal position. If `filter` shows that the table does not
-    /// contain the id, does not read the table.
-    pub fn find_indexed(
-        &self,
-        filter: &Filter,
-        hash: u64,
-        id: &str,
-    ) -> Result<Option<Position>, Fault> {
-        if !filter.may_contain(hash) || mutants::on(Mutant::SealedForgotten) {
-            return Ok(None);
-        }
-        let key = IdKey::new(id.as_bytes());
-        let Some(value) = self.db.get(Table::Ids, key.as_bytes())? else {
-            return Ok(None);
-        };
-        self.indexed_position(id, &key, &value).map(Some)
-    }
-
-    /// Parses the journal position in `value`, the value of the row for transfer `id` in
-    /// [`Table::Ids`]. If the row's key is a hash of the id, also checks that the journal record at
-    /// this position has the same id, unless it is archived.
-    pub fn indexed_position(&self, id: &str, key: &IdKey, value: &[u8]) -> Result<Position, Fault> {
-        let damaged = |what: String| {
-            self.db
-                .damaged(Table::Ids, format_args!("row of {id:?} {what}"))
-        };
-        let at = parse_position(value).ok_or_else(|| damaged("is not a position".to_owned()))?;
-        // Two long ids have the same key only if their BLAKE3 hashes are equal. In this practically impossible case, the node stops
-        // instead of confusing the two transfers.
-        if key.is_digest() && !self.past(at)?.may_be(id) {
-            return Err(damaged(format!(
-                "leads to record {at}, which has another id"
-            )));
-        }
-        Ok(at)
     }
 
     /// Returns the number of the account with this id, from the cache or the tables.

@@ -22,7 +22,7 @@
 //! | `db` | RocksDB: tables, layout of rows and of the journal, checksums, and marks of damage |
 //! | `memory` | the live state: balances, recent transfers, caches and filters |
 //! | `options`, `stats` | settings and statistics |
-//! | `core`, `lookup`, `hold_lookup` | the database with the live state, and look-ups of rows and holds |
+//! | `core`, `lookup`, `hold_lookup`, `id_lookup` | the database with the live state, and look-ups of rows, holds and transfer ids |
 //! | `write` | applying entries, and index flushes |
 //! | `archive` | moving the old part of the journal to period files |
 //! | `load` | restoring the live state when a database is opened |
@@ -30,6 +30,7 @@
 //! | `handle` | [`State`]: opening, checkpoints, and installing a snapshot |
 //! | `read` | [`View`], [`Reading`] and all their reads |
 //! | `verify` | checks, and access to the journal for tools |
+//! | `scaled` | a shrunken state for benchmarks |
 
 mod archive;
 mod core;
@@ -39,11 +40,14 @@ mod engine;
 pub(crate) mod fuzzing;
 mod handle;
 mod hold_lookup;
+mod id_lookup;
 mod load;
 mod lookup;
 mod memory;
 mod options;
 mod read;
+#[doc(hidden)]
+pub mod scaled;
 mod stats;
 #[cfg(test)]
 mod tests;

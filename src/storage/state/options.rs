@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::db::Scale;
 use super::db::layout::as_index;
 use super::memory::filter::Sizes;
 use super::memory::pending_sums::SUMS_BYTES;
@@ -42,8 +43,7 @@ impl Default for StateOptions {
 pub struct StateSettings {
     /// The settings that have no field of their own here.
     pub base: StateOptions,
-    /// Maximum memory for the filter of transfer ids, in bytes. An id takes 2. The filter always
-    /// gets 8 MiB.
+    /// Maximum memory for the filter of transfer ids, in bytes. The filter always gets 8 MiB.
     pub id_filter_bytes: u64,
 }
 
@@ -79,8 +79,14 @@ pub struct Tuning {
     pub held_bytes_max: usize,
     /// Maximum number of journal positions in one row of an account's transfer list.
     pub list_row_max: usize,
-    /// Sizes of the filters over the transfer ids in `Table::Ids`.
+    /// Sizes of the filter over the transfer ids in `Table::Ids`.
     pub filter: Sizes,
+    /// Number of rows that the builder of the filter reads with one cursor.
+    pub filter_part_rows: usize,
+    /// If the first reads of a look-up of many ids take this long, several threads read the rest.
+    pub slow_id_reads: Duration,
+    /// Divides the sizes of RocksDB's files and levels.
+    pub scale: Scale,
     /// Maximum number of cached account ids.
     pub names_max: usize,
     /// Size of the cache for rows of the key-value store, in bytes.
@@ -114,9 +120,8 @@ pub struct Tuning {
 impl Tuning {
     /// Returns the settings for production.
     pub fn new(settings: impl Into<StateSettings>) -> Tuning {
-        /// Number of ids in the first segment of the filter. Older releases take a filter without
-        /// segments for a state without transfers, so this one is within every limit.
-        const FIRST_IDS: usize = 4 << 20;
+        /// The first filter of ids has room for a full index flush.
+        const FILTER_BYTES_MIN: usize = 8 << 20;
         /// Approximate memory that a cached account id takes, in bytes.
         const NAME_BYTES: u64 = 64;
         /// With less, a single large batch would replace all old values, and no list could be read beside such batches.
@@ -145,10 +150,12 @@ impl Tuning {
             held_bytes_max: 512 << 10,
             list_row_max: 1024,
             filter: Sizes {
-                first: FIRST_IDS,
-                largest: 32 << 20,
-                bytes_max: as_index(settings.id_filter_bytes).max(2 * FIRST_IDS),
+                bytes_min: FILTER_BYTES_MIN,
+                bytes_max: as_index(settings.id_filter_bytes).max(FILTER_BYTES_MIN),
             },
+            filter_part_rows: 4 << 20,
+            slow_id_reads: Duration::from_millis(3),
+            scale: Scale::FULL,
             names_max: as_index(name_cache_bytes / NAME_BYTES),
             key_cache_bytes: as_index(key_cache_bytes),
             lease_cache_bytes: as_index(lease_cache_bytes),
@@ -162,12 +169,5 @@ impl Tuning {
             stays_bytes: 1 << 30,
             rewrite_pause: Duration::from_secs(30),
         }
-    }
-
-    /// Returns the size of the block cache once the filter of ids is given up. The cache gets the
-    /// memory of that filter, because RocksDB's own filters then do its work. As always, it counts
-    /// twice.
-    pub fn unfiltered_cache_bytes(&self) -> u64 {
-        self.cache_bytes + self.filter.bytes_max as u64 / 2
     }
 }

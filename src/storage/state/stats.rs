@@ -43,6 +43,8 @@ pub struct Counters {
     pub refused: Counter,
     pub decide_ns: Counter,
     pub id_check_ns: Counter,
+    /// Number of the ids of applied entries that were looked up in the table.
+    pub passed_ids: Counter,
     pub digest_ns: Counter,
     pub encode_ns: Counter,
     pub write_ns: Counter,
@@ -103,7 +105,7 @@ pub struct Stats {
     pub transfers: u64,
     /// Number of transfers that were recorded as permanently refused.
     pub refused: u64,
-    /// Time for decoding entries and executing their commands, while the state is locked. Includes `id_check`.
+    /// Time for decoding entries and executing their commands. Includes `id_check`.
     pub decide: Duration,
     /// Part of `decide` that was spent looking up transfer ids, estimated from a sample.
     pub id_check: Duration,

@@ -1,4 +1,4 @@
-//! etcd's gRPC API over HTTP/2 by hand: the part of both that two unary calls need.
+//! etcd's gRPC API over HTTP/2 by hand: the part of both that three unary calls need.
 //!
 //! A real client's optimisations are kept: headers are indexed after the first request of a connection, the requests of all
 //! clients of a connection go out in one write, and flow control never holds the server back. A compressed header of the
@@ -62,17 +62,14 @@ impl Etcd {
         }
     }
 
-    fn writes(&self) -> bool {
-        matches!(self.workload, Workload::Fill | Workload::Put)
-    }
-
     /// The protobuf of the request for key `key`.
     fn encode(&mut self, key: u64) {
         let message = &mut self.message;
         message.clear();
-        field(message, 1, format!("bench/{key:08}").as_bytes());
+        let key = format!("bench/{key:08}");
+        field(message, 1, key.as_bytes());
         match self.workload {
-            Workload::Fill | Workload::Put => {
+            Workload::Fill | Workload::Put | Workload::Update => {
                 let letter = b'a' + (self.random.below(26) as u8);
                 self.value.fill(letter);
                 field(message, 2, &self.value);
@@ -80,6 +77,16 @@ impl Etcd {
             // serializable = true
             Workload::GetFollower => message.extend_from_slice(&[7 << 3, 1]),
             _ => {}
+        }
+        if self.workload == Workload::Update {
+            let mut success = Vec::new();
+            field(&mut success, 2, message);
+            // result = GREATER, target = MOD, mod_revision = 0
+            let mut compare = vec![1 << 3, 1, 2 << 3, 2, 6 << 3, 0];
+            field(&mut compare, 3, key.as_bytes());
+            message.clear();
+            field(message, 1, &compare);
+            field(message, 2, &success);
         }
     }
 
@@ -91,9 +98,10 @@ impl Etcd {
             block.extend_from_slice(&[0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62]);
             return;
         }
-        let path: &[u8] = match self.writes() {
-            true => b"/etcdserverpb.KV/Put",
-            false => b"/etcdserverpb.KV/Range",
+        let path: &[u8] = match self.workload {
+            Workload::Fill | Workload::Put => b"/etcdserverpb.KV/Put",
+            Workload::Update => b"/etcdserverpb.KV/Txn",
+            _ => b"/etcdserverpb.KV/Range",
         };
         block.push(0x44);
         string(block, path);
@@ -111,9 +119,12 @@ impl Etcd {
         slot.ok_or_else(|| broken("a frame of a stream that was not opened"))
     }
 
-    /// A message that only a success has: for a read, one that holds the key.
+    /// A message that only a success has: for a read, one that holds the key, and for a transaction, `succeeded`.
     fn is_success(&self, message: &[u8]) -> bool {
-        let wanted = if self.writes() { 1 } else { 2 };
+        let wanted = match self.workload {
+            Workload::Fill | Workload::Put => 1,
+            _ => 2,
+        };
         let mut rest = message;
         while let [tag, after @ ..] = rest {
             if tag >> 3 == wanted {

@@ -10,6 +10,8 @@ pub(crate) enum Workload {
     Fill,
     /// Write a random key.
     Put,
+    /// Write a random key in a transaction of etcd, with a condition on its revision.
+    Update,
     /// Read a random key, seeing every write acknowledged before.
     GetLeader,
     /// The same under the lease of the leader. Only Quorate has it.

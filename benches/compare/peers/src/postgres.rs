@@ -47,6 +47,7 @@ impl Postgres {
     /// Returns the statement of each step. Its name is its place.
     fn statements(&self) -> &'static [&'static str] {
         match self.options.workload {
+            Workload::Update => panic!("only the API of etcd has this workload"),
             Workload::Fill | Workload::Put => &[
                 "insert into kv values ($1, $2) on conflict (key) do update set value = excluded.value",
             ],

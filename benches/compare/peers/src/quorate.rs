@@ -178,6 +178,7 @@ impl Protocol for Quorate {
                 let key = self.random.below(self.options.keys);
                 self.put(key, out)
             }
+            Workload::Update => Err(broken("only the API of etcd has this workload")),
             Workload::GetLeader => self.get("leader", out),
             Workload::GetLease => self.get("lease", out),
             Workload::GetFollower => self.get("follower", out),

@@ -103,11 +103,12 @@ impl Protocol for Zookeeper {
                 self.call(GET_DATA, &path, out);
             }
             Workload::GetFollower => self.call(GET_DATA, &path, out),
-            Workload::Transfer
+            Workload::Update
+            | Workload::Transfer
             | Workload::TransferBatch
             | Workload::Payment
             | Workload::PaymentBatch => {
-                return Err(io::Error::other("ZooKeeper has no transfers"));
+                return Err(io::Error::other("ZooKeeper lacks this workload"));
             }
         }
         Ok(())

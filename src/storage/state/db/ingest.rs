@@ -5,29 +5,10 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use quorate_machine::Fault;
-use rocksdb::{Cache, IngestExternalFileOptions, Options, SstFileWriter};
+use rocksdb::{IngestExternalFileOptions, SstFileWriter};
 
-use super::tables::{BloomLayout, block_options};
 use super::{Db, Table};
 use crate::directory;
-
-/// The options for the files of one table, for each [`BloomLayout`].
-pub struct SstOptions {
-    partitioned: Options,
-    whole: Options,
-}
-
-impl SstOptions {
-    /// Derives them from the `options` of `table`.
-    pub fn new(table: Table, options: &Options, cache: &Cache) -> SstOptions {
-        let mut whole = options.clone();
-        whole.set_block_based_table_factory(&block_options(table, cache, BloomLayout::Whole));
-        SstOptions {
-            partitioned: options.clone(),
-            whole,
-        }
-    }
-}
 
 /// A file of sorted rows that is being written. Keys must be added in ascending order.
 pub struct Sst<'a> {
@@ -74,15 +55,12 @@ impl Db {
     /// A file with the same name may exist after a crash. To ingest a file, RocksDB gives it a second name as a table file and
     /// removes the first name, but does not sync the directory. After a power cut, the first name may therefore still refer to a
     /// file that the table uses. This function removes the old name, so that it never writes to such a file.
-    pub fn sst(&self, table: Table, name: &str, layout: BloomLayout) -> Result<Sst<'_>, Fault> {
+    pub fn sst(&self, table: Table, name: &str) -> Result<Sst<'_>, Fault> {
         let path = self.path.join(format!("{name}.ingest"));
         self.remove_name(&path)?;
         let place = Table::ALL.iter().position(|other| *other == table);
         let options = &self.sst_options[place.expect("all tables are listed")];
-        let writer = SstFileWriter::create(match layout {
-            BloomLayout::Partitioned => &options.partitioned,
-            BloomLayout::Whole => &options.whole,
-        });
+        let writer = SstFileWriter::create(options);
         writer
             .open(&path)
             .map_err(|error| self.fault("creation of a file to ingest", error))?;

@@ -53,6 +53,11 @@ impl EntryRows {
         }
     }
 
+    /// Makes room for the records of commands of this size. A buffer that grows in steps would copy each value again.
+    pub fn reserve_for(&mut self, command_bytes: usize) {
+        self.framed.reserve(command_bytes + command_bytes / 2);
+    }
+
     /// Adds a record. Returns its journal position.
     #[inline]
     pub fn push(&mut self, record: &Record<'_>) -> Position {

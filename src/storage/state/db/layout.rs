@@ -10,8 +10,6 @@ use quorate_machine::{
 
 /// Number of accounts in one page of balances.
 pub const PAGE_ACCOUNTS: usize = 32;
-/// Maximum length of a transfer id that is used unchanged as a key, in bytes.
-pub const ID_KEY_MAX: usize = 40;
 
 /// The smallest journal position.
 pub const FIRST: Position = Position {
@@ -83,40 +81,6 @@ pub fn parse_journal_key(key: &[u8]) -> Option<(u64, u16)> {
     let index = u64::from_be_bytes(*take(&mut rest)?);
     let chunk = u16::from_be_bytes(*take(&mut rest)?);
     rest.is_empty().then_some((index, chunk))
-}
-
-/// Key for a transfer id in the table of transfer ids. An id of up to 40 bytes is used as the key unchanged, so ids that were
-/// generated in time order are also stored in that order. The key for a longer id consists of the first 8 bytes of the id, a zero
-/// byte, and the BLAKE3 hash of the id. No id contains a zero byte, so a short id never equals the key of a long one.
-#[derive(Clone, Copy, Debug)]
-pub struct IdKey {
-    bytes: [u8; 41],
-    len: u8,
-}
-
-impl IdKey {
-    /// Creates the key for `id`.
-    pub fn new(id: &[u8]) -> IdKey {
-        let mut bytes = [0; 41];
-        if let Ok(len @ 0..=40) = u8::try_from(id.len()) {
-            bytes[..id.len()].copy_from_slice(id);
-            return IdKey { bytes, len };
-        }
-        bytes[..8].copy_from_slice(&id[..8]);
-        bytes[9..].copy_from_slice(blake3::hash(id).as_bytes());
-        IdKey { bytes, len: 41 }
-    }
-
-    /// Returns the bytes of the key.
-    pub fn as_bytes(&self) -> &[u8] {
-        &self.bytes[..usize::from(self.len)]
-    }
-
-    /// Returns whether the key contains a hash instead of the whole id. If a row with such a key is found, the caller must
-    /// compare the id with the journal record of the transfer.
-    pub fn is_digest(&self) -> bool {
-        usize::from(self.len) > ID_KEY_MAX
-    }
 }
 
 /// Encodes a journal position as the value of a row.
@@ -512,17 +476,4 @@ pub fn parse_list(first: Position, row: &[u8]) -> Option<Vec<Position>> {
         positions.push(last);
     }
     Some(positions)
-}
-
-/// Returns the key of a row that stores part `part` of a filter segment. Only full segments are stored in this form.
-pub fn segment_key(segment: u32, part: u32) -> [u8; 9] {
-    join([b"s", &segment.to_be_bytes(), &part.to_be_bytes()])
-}
-
-/// Returns the key of a row that stores a part of the hashes of the ids in a filter segment. Each
-/// index flush adds its own rows. `to` is the log index of the last entry that the index flush
-/// covers. Hashes are stored only while the segment is not full.
-pub fn hashes_key(segment: u32, to: u64, part: u32) -> [u8; 17] {
-    let part = part.to_be_bytes();
-    join([b"h", &segment.to_be_bytes(), &to.to_be_bytes(), &part])
 }

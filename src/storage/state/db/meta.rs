@@ -216,11 +216,11 @@ pub struct Indexed {
     pub balances: FlushPoint,
     /// Number of finished index flushes.
     pub index_flushes: u64,
-    /// Number of full segments of the filter over transfer ids.
+    /// Number of full segments of the [filter of older releases](super::released_filter).
     pub segments_full: u32,
     /// Number of ids in the filter segment that is not full yet.
     pub segment_ids: u64,
-    /// Number of ids in [`Table::Ids`] that are in no filter segment, because the filter has reached its memory limit.
+    /// Above zero if that filter lacks ids of [`Table::Ids`].
     pub unfiltered: u64,
 }
 

@@ -10,12 +10,14 @@
 //! |---|---|
 //! | `anchors.rs` | the index that leads into the past of keys |
 //! | `dirs.rs` | the directories of databases, the pointer to the current one, and marks of damage |
+//! | `id_keys.rs` | the keys of transfer ids |
 //! | `ingest.rs` | files of sorted rows that are added to a table as a whole |
 //! | `hold_rows.rs` | the pages of holds, with their timers and lists |
 //! | `journal.rs` | the chunks in which the journal is stored |
 //! | `layout.rs` | keys and values of the rows |
 //! | `meta.rs` | the rows that describe the database itself |
 //! | `range.rs` | the rows that a cursor reads |
+//! | `released_filter.rs` | the stored filter of ids that older releases load |
 //! | `table_checksum.rs` | checksums over all rows of a table |
 //! | `tables.rs` | the tables, and all settings of RocksDB |
 
@@ -23,11 +25,13 @@ pub mod anchors;
 pub mod classes;
 pub mod dirs;
 pub mod hold_rows;
+pub mod id_keys;
 mod ingest;
 pub mod journal;
 pub mod layout;
 pub mod meta;
 mod range;
+pub mod released_filter;
 pub mod table_checksum;
 mod tables;
 
@@ -41,15 +45,14 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, FaultKind};
 use rocksdb::{
     Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBPinnableSlice, DBRawIterator, ErrorKind,
-    FlushOptions, ReadOptions, ReadTier, Snapshot, WriteBatch, WriteOptions,
+    FlushOptions, Options, ReadOptions, ReadTier, Snapshot, WriteBatch, WriteOptions,
 };
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::dirs::{Alarm, Cause};
 pub use self::ingest::Sst;
-use self::ingest::SstOptions;
 pub use self::range::{Caching, Range};
-pub use self::tables::{Access, BloomLayout, Table};
+pub use self::tables::{Access, Scale, Table};
 use self::tables::{all_exist, database_options, table_options};
 use crate::{OpenError, directory};
 
@@ -71,12 +74,11 @@ pub type Row<'a> = (&'a [u8], &'a [u8]);
 pub struct Db {
     db: DB,
     path: PathBuf,
-    cache: Cache,
     write_options: WriteOptions,
     /// Options for a read that fails instead of waiting for the disk.
     cached_only: ReadOptions,
     /// Options for the files to ingest, in the order of [`Table::ALL`].
-    sst_options: Vec<SstOptions>,
+    sst_options: Vec<Options>,
     /// Alarm that is raised when damage is found or a write fails. `None` if failures must not raise an alarm.
     alarm: Mutex<Option<Arc<Alarm>>>,
 }
@@ -87,6 +89,16 @@ impl Db {
     /// # Errors
     /// If the database cannot be opened. [`Fault::is_damage`] tells whether it is damaged.
     pub fn open(path: &Path, access: Access, cache_bytes: u64) -> Result<Db, Fault> {
+        Db::open_scaled(path, access, cache_bytes, Scale::FULL)
+    }
+
+    /// Does the same as [`Db::open`], with files and levels of this `scale` for the indexes of transfers.
+    pub fn open_scaled(
+        path: &Path,
+        access: Access,
+        cache_bytes: u64,
+        scale: Scale,
+    ) -> Result<Db, Fault> {
         let cache = Cache::new_lru_cache(usize::try_from(cache_bytes).unwrap_or(usize::MAX));
         let failed = |error: rocksdb::Error| told(&error, about(path, &error));
         dirs::check_manifest(path).map_err(|what| Fault::damage(about(path, what)))?;
@@ -94,12 +106,12 @@ impl Db {
         let mut tables = Vec::with_capacity(Table::ALL.len() + 1);
         tables.push(ColumnFamilyDescriptor::new(
             "default",
-            table_options(Table::Meta, &cache).map_err(failed)?,
+            table_options(Table::Meta, &cache, scale).map_err(failed)?,
         ));
         let mut sst_options = Vec::with_capacity(Table::ALL.len());
         for table in Table::ALL {
-            let options = table_options(table, &cache).map_err(failed)?;
-            sst_options.push(SstOptions::new(table, &options, &cache));
+            let options = table_options(table, &cache, scale).map_err(failed)?;
+            sst_options.push(options.clone());
             tables.push(ColumnFamilyDescriptor::new(table.name(), options));
         }
         // A table can be missing only in a database of format 1, which no release has ever written.
@@ -119,7 +131,6 @@ impl Db {
         let db = Db {
             db,
             path: path.to_owned(),
-            cache,
             write_options,
             cached_only,
             sst_options,
@@ -147,12 +158,6 @@ impl Db {
         let path = dirs::inspect(root)?;
         let path = path.ok_or_else(|| OpenError(dirs::about(root, "contains no state")))?;
         Ok(Db::read_only(&path)?)
-    }
-
-    /// Changes the size of the block cache.
-    pub fn resize_cache(&self, bytes: u64) {
-        let mut shared = self.cache.clone();
-        shared.set_capacity(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
 
     /// Sets the alarm that is raised when damage is found in this database or a write fails. With `None`, no alarm is raised.
@@ -719,6 +724,8 @@ pub struct TableFile {
     pub table: Table,
     /// Name of the file.
     pub file: String,
+    /// Size of the file.
+    pub bytes: usize,
     /// First key in the file.
     pub first: Vec<u8>,
     /// Last key in the file.
@@ -735,6 +742,7 @@ impl Db {
             Some(TableFile {
                 table: tables.find(|table| table.name() == file.column_family_name)?,
                 file: file.name.trim_start_matches('/').to_owned(),
+                bytes: file.size,
                 first: file.start_key.unwrap_or_default(),
                 last: file.end_key.unwrap_or_default(),
             })

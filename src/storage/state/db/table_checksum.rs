@@ -47,8 +47,9 @@ const PIECE_BYTES: u64 = 1 << 20;
 
 /// Bugs that tests inject to prove that other checks find them. While one of these bugs is active, table checksums are not
 /// compared.
-const UNSEEN: [Mutant; 4] = [
+const UNSEEN: [Mutant; 5] = [
     Mutant::DamageBelieved,
+    Mutant::FilterBitLost,
     Mutant::KeysNotInSnapshot,
     Mutant::SealedForgotten,
     Mutant::TransferPostedAgain,

@@ -39,7 +39,7 @@ pub enum Table {
     /// Journal positions of the transfers of each account, by account number and first position.
     /// The [`hold_rows`](super::hold_rows) and the rows that archiving leaves behind come after these positions.
     History,
-    /// Bloom filters over the transfer ids in [`Table::Ids`].
+    /// The [filter of ids that older releases load](super::released_filter).
     Filter,
     /// Value and metadata of each key in the key-value store.
     Kv,
@@ -88,7 +88,7 @@ impl Table {
     pub(super) fn write_buffer_bytes(self) -> usize {
         match self {
             Table::Journal => 64 << 20,
-            Table::Kv | Table::Ids | Table::History | Table::Balances | Table::Filter => 32 << 20,
+            Table::Ids | Table::History | Table::Balances => 32 << 20,
             _ => 16 << 20,
         }
     }
@@ -136,19 +136,41 @@ const WRITE_BUFFERS_MAX: i32 = 4;
 /// flush meanwhile. At 20 such files, RocksDB delays all writes and flushes, so the node would apply no entry until that compaction ends.
 const BACKGROUND_JOBS: i32 = 4;
 
-/// Number of files in level 0 of [`Table::Ids`] or [`Table::History`] that starts a compaction.
+/// Number of files in level 0 of [`Table::History`] that starts a compaction.
 /// A file of an index flush can span the whole table, so each compaction rewrites the whole next
 /// level. More files make that rarer, but a read must search each of them.
 const INGESTED_FILES_MERGED: i32 = 8;
 
-/// Numbers of files in level 0 of these tables at which RocksDB delays and stops all writes. Each
+/// Numbers of files in level 0 of that table and of [`Table::Ids`] at which RocksDB delays and stops all writes. Each
 /// index flush adds files, also during a long compaction. More files waste little space here.
 const INGESTED_FILES_MAX: (i32, i32) = (64, 96);
 
-/// Size of level 0 of [`Table::Ids`] that starts a compaction, and the size of the next level. An
-/// index flush of random ids writes 200 MiB. With RocksDB's default of 256 MiB, every second one
-/// would push these levels into a far larger one. A compaction needs twice this much free space.
-const ID_LEVEL_BYTES: usize = 1 << 30;
+/// The compaction of [`Table::Ids`]. Each index flush of random ids overlaps the whole table, so compaction by levels would rewrite
+/// an id many times. Universal compaction merges only sorted runs of a similar size. No row is ever replaced, so neither the
+/// size nor the age of the runs is a reason to merge. The table keeps its seven levels, which older releases need.
+const IDS_COMPACTION: &str = "compaction_style=kCompactionStyleUniversal;level0_file_num_compaction_trigger=12;\
+    ttl=0;periodic_compaction_seconds=0;compaction_options_universal={\
+    size_ratio=20;min_merge_width=3;allow_trivial_move=true;max_size_amplification_percent=1000000}";
+
+/// Size of the files that a compaction writes.
+const FILE_BYTES: usize = 64 << 20;
+/// Each file takes a fixed part of the cache, so a scaled cache has no room for thousands of tiny files.
+const SCALED_FILE_BYTES_MIN: usize = 8 << 20;
+/// Size of the first level below level 0.
+const LEVEL_BYTES: usize = 256 << 20;
+
+/// A divisor for sizes. With smaller sizes, a short benchmark behaves like a long one.
+#[derive(Clone, Copy, Debug)]
+pub struct Scale(pub usize);
+
+impl Scale {
+    /// The sizes of a node.
+    pub const FULL: Scale = Scale(1);
+
+    pub fn of(self, size: usize) -> usize {
+        size / self.0
+    }
+}
 
 /// Size of one partition of an index or of a filter, in bytes.
 const METADATA_BLOCK_BYTES: usize = 4 << 10;
@@ -181,48 +203,44 @@ fn staggered(bytes: usize) -> usize {
     bytes - bytes / 1024 * usize::try_from(drawn).expect("a number below 256")
 }
 
-/// The form of the Bloom filter in a table file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BloomLayout {
-    /// A look-up reads only a few kilobytes, so the cache need not hold the filters of all files.
-    Partitioned,
-    /// A look-up need not search for a partition, which is most of its cost. The filter can take
-    /// megabytes and stays in the cache, so it suits only files that a compaction will replace.
-    Whole,
-}
-
 /// Returns the options for the blocks in the files of `table`.
-pub fn block_options(table: Table, cache: &Cache, layout: BloomLayout) -> BlockBasedOptions {
+fn block_options(table: Table, cache: &Cache) -> BlockBasedOptions {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(cache);
     blocks.set_cache_index_and_filter_blocks(true);
-    blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
+    // A file stays pinned if it leaves level 0 without a rewrite, as all of the journal do. Their indexes would fill the whole cache.
+    blocks.set_pin_l0_filter_and_index_blocks_in_cache(table != Table::Journal);
     // Only the top level of a partitioned index or filter has to stay in the cache.
     blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     blocks.set_metadata_block_size(METADATA_BLOCK_BYTES);
     blocks.set_pin_top_level_index_and_filter(true);
     if table.has_bloom() {
         blocks.set_bloom_filter(10.0, false);
-        blocks.set_partition_filters(layout == BloomLayout::Partitioned);
-        // A whole filter can exceed a shard of the cache. Each look-up would then read it again.
+        blocks.set_partition_filters(true);
+        // Files of 0.1.5 can have a filter without partitions, which can exceed a shard of the cache. Each look-up would then read it again.
         blocks.set_unpartitioned_pinning_tier(BlockBasedTablePinningTier::All);
     }
     blocks
 }
 
 /// Returns the options of one table.
-pub fn table_options(table: Table, cache: &Cache) -> Result<Options, rocksdb::Error> {
+pub fn table_options(table: Table, cache: &Cache, scale: Scale) -> Result<Options, rocksdb::Error> {
     let mut options = Options::default().get_options_from_string(TABLE_OPTIONS)?;
-    options.set_block_based_table_factory(&block_options(table, cache, BloomLayout::Partitioned));
+    match table {
+        Table::Ids => options = options.get_options_from_string(IDS_COMPACTION)?,
+        Table::History => options.set_level_zero_file_num_compaction_trigger(INGESTED_FILES_MERGED),
+        _ => {}
+    }
+    options.set_block_based_table_factory(&block_options(table, cache));
     options.set_write_buffer_size(staggered(table.write_buffer_bytes()));
     options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
     if matches!(table, Table::Ids | Table::History) {
-        options.set_level_zero_file_num_compaction_trigger(INGESTED_FILES_MERGED);
+        options.set_target_file_size_base(scale.of(FILE_BYTES).max(SCALED_FILE_BYTES_MIN) as u64);
+        options.set_max_bytes_for_level_base(scale.of(LEVEL_BYTES) as u64);
+        // RocksDB also derives from this size which files of level 0 keep their filters in the cache.
+        options.set_write_buffer_size(staggered(scale.of(table.write_buffer_bytes())));
         options.set_level_zero_slowdown_writes_trigger(INGESTED_FILES_MAX.0);
         options.set_level_zero_stop_writes_trigger(INGESTED_FILES_MAX.1);
-    }
-    if table == Table::Ids {
-        options.set_max_bytes_for_level_base(staggered(ID_LEVEL_BYTES) as u64);
     }
     options.set_compression_type(rocksdb::DBCompressionType::None);
     options.set_level_compaction_dynamic_level_bytes(true);

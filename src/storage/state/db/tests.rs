@@ -127,7 +127,7 @@ fn reopen_with_slow_recovery(db: Db, away: &Path) -> Db {
     drop(db.db);
     let cache = Cache::new_lru_cache(1 << 20);
     let tables = Table::ALL.map(|table| {
-        let mut options = table_options(table, &cache).unwrap();
+        let mut options = table_options(table, &cache, Scale::FULL).unwrap();
         let (path, away) = (db.path.clone(), away.to_owned());
         options.set_disable_auto_compactions(true);
         options.set_compaction_filter("move", move |_: u32, key: &[u8], _: &[u8]| {
@@ -194,7 +194,7 @@ fn compactions_without_room_end_no_later_write() {
 fn compactions_without_room_end_no_later_ingestion() {
     survives_failed_compactions(|db| {
         flush_in_background(db);
-        let mut file = db.sst(Table::Kv, "rows", BloomLayout::Partitioned).unwrap();
+        let mut file = db.sst(Table::Kv, "rows").unwrap();
         file.put(b"a", b"3").unwrap();
         db.ingest(Table::Kv, vec![file]).unwrap();
     });
@@ -205,8 +205,8 @@ fn several_files_add_and_remove_rows_without_a_flush() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state-0");
     let db = with_two_files(&path);
-    let [mut first, empty, mut last] = ["first", "empty", "last"]
-        .map(|name| db.sst(Table::Kv, name, BloomLayout::Partitioned).unwrap());
+    let [mut first, empty, mut last] =
+        ["first", "empty", "last"].map(|name| db.sst(Table::Kv, name).unwrap());
     first.delete(b"a").unwrap();
     first.put(b"b", b"3").unwrap();
     last.put(b"z", b"4").unwrap();
@@ -257,7 +257,7 @@ fn an_ingested_file_has_a_bloom_filter_only_if_its_table_uses_one() {
     let dir = tempfile::tempdir().unwrap();
     let db = Db::open(&dir.path().join("state-0"), Access::Create, 1 << 20).unwrap();
     let [with, without] = [Table::Ids, Table::History].map(|table| {
-        let mut file = db.sst(table, "rows", BloomLayout::Partitioned).unwrap();
+        let mut file = db.sst(table, "rows").unwrap();
         for row in 0..10_000_u32 {
             file.put(&row.to_be_bytes(), b"").unwrap();
         }
@@ -268,19 +268,17 @@ fn an_ingested_file_has_a_bloom_filter_only_if_its_table_uses_one() {
 }
 
 #[test]
-fn a_whole_bloom_filter_stays_in_a_cache_that_is_too_small_for_it() {
-    const ROWS: u64 = 100_000;
-    let [partitioned, whole] = [BloomLayout::Partitioned, BloomLayout::Whole].map(|layout| {
-        let dir = tempfile::tempdir().unwrap();
-        let db = Db::open(&dir.path().join("state-0"), Access::Create, 16 << 10).unwrap();
-        let mut file = db.sst(Table::Ids, "rows", layout).unwrap();
-        for row in 0..ROWS {
-            file.put(&row.to_be_bytes(), b"").unwrap();
-        }
-        db.ingest(Table::Ids, vec![file]).unwrap();
-        assert!(db.get(Table::Ids, &7_u64.to_be_bytes()).unwrap().is_some());
-        db.cache.get_pinned_usage() as u64
-    });
-    // A row takes ten bits of the filter.
-    assert!(partitioned < ROWS && whole > ROWS, "{partitioned}, {whole}");
+fn the_index_of_the_journal_can_leave_the_cache() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = Db::open(&dir.path().join("state-0"), Access::Create, 1 << 20).unwrap();
+    let mut batch = db.batch();
+    for row in 0..2000_u64 {
+        batch.put(Table::Journal, &row.to_be_bytes(), &[0; 4096]);
+    }
+    db.write(batch).unwrap();
+    db.flush().unwrap();
+    let pinned = db
+        .property(Table::Journal, "rocksdb.block-cache-pinned-usage")
+        .unwrap();
+    assert!(pinned < 4096, "{pinned}");
 }

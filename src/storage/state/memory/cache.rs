@@ -161,6 +161,8 @@ impl<V: Clone, K: AsRef<[u8]> + ?Sized> BoundedCache<V, K> {
 
 /// Maximum size of a cached value, in bytes. Of larger values, only the metadata is cached.
 pub const VALUE_BYTES_MAX: usize = 16 << 10;
+/// Maximum size of a value that is cached before a client has read it. The memtables have it twice already.
+const UNREAD_BYTES_MAX: usize = 512;
 /// Approximate memory that a row takes in addition to its key and its value, in bytes.
 const ROW_BYTES: usize = size_of::<Entry<Held>>() + 32;
 
@@ -189,6 +191,13 @@ impl Held {
             len,
             value,
         }
+    }
+
+    /// Does the same as [`Held::new`] for a row that only a write has needed.
+    pub fn unread(cell: KvCell, hash: u64) -> Held {
+        let mut held = Held::new(cell, hash);
+        held.value.take_if(|value| value.len() > UNREAD_BYTES_MAX);
+        held
     }
 
     /// Returns the row, if its value is cached.

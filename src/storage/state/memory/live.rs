@@ -150,6 +150,8 @@ pub struct Live {
     pub indexed: u64,
     /// Filter over the ids of the transfers that are in the tables.
     pub filter: Filter,
+    /// Number of these transfers.
+    pub indexed_ids: u64,
     /// Log index of the last entry whose balances are all in the tables. A start replays the journal from there.
     pub balanced: u64,
     /// Summary of the stored replies to commands with idempotency keys.
@@ -191,6 +193,7 @@ impl Live {
             old: OldValues::new(0, 0),
             indexed: 0,
             filter: Filter::default(),
+            indexed_ids: 0,
             balanced: 0,
             replies: StoredReplies::default(),
             overlay: Overlay::default(),
@@ -558,8 +561,7 @@ impl Live {
 
     /// Returns whether any transfer was recorded.
     pub fn has_transfers(&self) -> bool {
-        let is_indexed = !self.filter.segments.is_empty() || !self.filter.complete;
-        self.transfer_index.next_slot() > 1 || is_indexed
+        self.transfer_index.next_slot() > 1 || self.indexed_ids > 0
     }
 
     /// Completes the entry at `index`. Its new accounts and ledgers get the log time `time_ns` as their creation time.

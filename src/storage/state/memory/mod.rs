@@ -10,7 +10,7 @@
 //! | `recent_holds.rs` | the holds that have changed since the last index flush |
 //! | `pending_sums.rs` | the cache of pending sums |
 //! | `old_values.rs` | the values that recent entries have overwritten |
-//! | `filter.rs` | Bloom filters over the ids of older transfers |
+//! | `filter.rs` | the Bloom filter over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
 //! | `key_counts.rs` | the numbers of keys in ranges that readers have counted |
 //! | `lease_rows.rs` | a copy of the auxiliary rows of leases |

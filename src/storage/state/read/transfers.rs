@@ -12,8 +12,9 @@ use super::reading::Reading;
 use super::{Order, StepRow, TransferRow, ledger_of};
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
-use crate::state::db::layout::{FIRST, IdKey, is_pair_list, list_key, parse_list, parse_list_key};
+use crate::state::db::layout::{FIRST, is_pair_list, list_key, parse_list, parse_list_key};
 use crate::state::db::{Range, Table};
+use crate::state::id_lookup::IdLookup;
 use crate::state::memory::live::Live;
 use crate::state::memory::transfer_index::TransferIndex;
 
@@ -240,40 +241,27 @@ impl Core {
         if let Some(at) = live.find_recent(hash, id) {
             return Ok(Some(at));
         }
-        let filter = live.filter.clone();
+        if !live.filter.may_contain(hash, id) {
+            return Ok(None);
+        }
+        let keys = live.filter.keys_of(id);
         drop(live);
-        self.find_indexed(&filter, hash, id)
+        self.find_indexed(id, keys)
     }
 
-    /// Returns the journal position of each of `ids`. Those that are not in memory are read together
-    /// and in order, which costs far less than reading them one by one.
+    /// Returns the journal position of each of `ids`.
     pub(super) fn transfer_positions(&self, ids: &[&str]) -> Result<Vec<Option<Position>>, Fault> {
-        /// Fewer ids do not pay for the change of thread in [`wait_for_disk`](crate::state::db::wait_for_disk).
-        const TOGETHER_MIN: usize = 32;
-        if ids.len() < TOGETHER_MIN {
-            let singly = ids.iter().map(|id| self.transfer_position(id));
-            return singly.collect();
-        }
-        let (mut positions, mut older) = (Vec::with_capacity(ids.len()), Vec::new());
-        {
-            let live = self.read()?;
-            for (place, id) in ids.iter().enumerate() {
-                let hash = live.seed.hash(id.as_bytes());
-                positions.push(live.find_recent(hash, id));
-                if positions[place].is_none() && live.filter.may_contain(hash) {
-                    older.push((IdKey::new(id.as_bytes()), place));
-                }
+        let (mut positions, mut older) = (Vec::with_capacity(ids.len()), IdLookup::default());
+        let live = self.read()?;
+        for (place, id) in ids.iter().enumerate() {
+            let hash = live.seed.hash(id.as_bytes());
+            positions.push(live.find_recent(hash, id));
+            if positions[place].is_none() && live.filter.may_contain(hash, id) {
+                older.add(&live.filter, id, place);
             }
         }
-        if older.is_empty() {
-            return Ok(positions);
-        }
-        older.sort_unstable_by(|(a, _), (b, _)| a.as_bytes().cmp(b.as_bytes()));
-        let keys = older.iter().map(|(key, _)| key.as_bytes());
-        for ((key, place), row) in older.iter().zip(self.db.get_sorted(Table::Ids, keys)?) {
-            let at = row.map(|row| self.indexed_position(ids[*place], key, &row));
-            positions[*place] = at.transpose()?;
-        }
+        drop(live);
+        older.run(self, &mut positions)?;
         Ok(positions)
     }
 

@@ -135,7 +135,12 @@ const INDEX_FLUSH: [&str; 10] = [
 
 #[test]
 fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
-    let points = [&APPLY[..], &INDEX_FLUSH, &["seal:rows", "filters:part"]].concat();
+    let points = [
+        &APPLY[..],
+        &INDEX_FLUSH,
+        &["seal:rows", "filter:begun", "filter:built"],
+    ]
+    .concat();
     for crash in [Crash::Lose, Crash::Keep] {
         crash_everywhere(
             &Workload::new(11).entries(42),

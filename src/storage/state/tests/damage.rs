@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_machine::testing::put;
-use quorate_machine::{Position, Record};
+use quorate_machine::testing::{put, transfer};
+use quorate_machine::{AccountRef, Command, Position, Record};
 
 use super::workload::Workload;
 use super::{open, tuning};
@@ -78,8 +78,10 @@ fn flip(value: &[u8]) -> Option<Vec<u8>> {
 fn every_damaged_or_missing_row_is_found_by_verify() {
     for table in Table::ALL {
         for (pick, missing) in [(0, false), (0, true), (1, false), (1, true)] {
-            // There is one page of balances; what is wrong with meta is opening's to say.
-            if table == Table::Meta || (table == Table::Balances && pick == 1) {
+            // There is one page of balances; what is wrong with meta is opening's to say. Only older releases read the filter.
+            if matches!(table, Table::Meta | Table::Filter)
+                || (table == Table::Balances && pick == 1)
+            {
                 continue;
             }
             let (_dir, root) = made(50);
@@ -178,11 +180,22 @@ fn a_list_that_two_index_flushes_grouped_differently_is_counted_once() {
 }
 
 #[test]
-fn bytes_that_are_no_entry_stop_the_state_and_nothing_half_applied_is_read() {
+fn bytes_that_are_no_entry_stop_the_state_without_an_effect() {
     let dir = tempfile::tempdir().unwrap();
     let state = open(&dir.path().join("state"), tuning(false), None);
     let mut entry = commands(1, &[put("k", b"v"), put("k", b"v")]);
     entry.body.truncate(entry.body.len() - 1);
+    assert!(state.apply(&[entry]).is_err());
+    assert!(state.view().kv("k").unwrap().value.is_none());
+    assert!(state.apply(&[commands(2, &[put("k", b"v")])]).is_err());
+}
+
+#[test]
+fn an_entry_that_fails_midway_stops_the_state_and_nothing_half_applied_is_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let state = open(&dir.path().join("state"), tuning(false), None);
+    let unknown = transfer("t", AccountRef::Number(1), AccountRef::Number(2), 1);
+    let entry = commands(1, &[put("k", b"v"), Command::Transfers(vec![unknown])]);
     assert!(state.apply(&[entry]).is_err());
     assert!(state.view().kv("k").is_err(), "a fault, not half an entry");
     assert!(

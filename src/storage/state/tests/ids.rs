@@ -1,6 +1,10 @@
 //! A transfer id is known for ever, however its row was written and however it is looked up.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use quorate_machine::testing::{account, ledger, transfer};
 use quorate_machine::{AccountRef, Command, Limits, Memory, entry};
@@ -8,9 +12,12 @@ use tempfile::TempDir;
 
 use super::{open, tuning, unsynced_dir};
 use crate::LogEntry;
-use crate::state::db::Table;
+use crate::state::core::Hook;
+use crate::state::db::id_keys::is_digest;
+use crate::state::db::meta::{self, Indexed};
+use crate::state::db::{Range, Row, Table};
 use crate::state::options::Tuning;
-use crate::state::{State, StateOptions, StateSettings};
+use crate::state::{State, StateOptions, StateSettings, scaled};
 use crate::testing::commands;
 
 /// The machine's memory, which gets the same entries as a state, and the directory of that state.
@@ -21,11 +28,15 @@ struct Model {
 
 impl Model {
     fn new(tuning: Tuning) -> (Model, State) {
+        Model::with_hook(tuning, None)
+    }
+
+    fn with_hook(tuning: Tuning, hook: Option<Hook>) -> (Model, State) {
         let mut model = Model {
             memory: Memory::new(),
             dir: unsynced_dir(),
         };
-        let state = open(&model.root(), tuning, None);
+        let state = open(&model.root(), tuning, hook);
         let [a, b] = ["a", "b"].map(|id| account(id, "usd", Limits::default()));
         model.apply(&state, &[ledger("usd"), a, b]);
         (model, state)
@@ -109,28 +120,20 @@ fn the_ids_of_clients_that_count_go_to_the_last_level_at_once() {
 }
 
 #[test]
-fn no_id_is_posted_again_after_the_filter_is_given_up() {
-    let (mut model, mut state) = Model::new(by_hand());
-    let long = "l".repeat(50);
-    let cache_bytes = |state: &State| {
-        let core = state.core();
-        let bytes = core.db.property(Table::Ids, "rocksdb.block-cache-capacity");
-        bytes.unwrap()
-    };
-    model.post(&state, &counted("filtered", 0..1000));
-    state.seal().unwrap();
-    assert!(state.id_filter_bytes().unwrap() >= Some(2000));
-    assert_eq!(cache_bytes(&state), by_hand().cache_bytes);
-    model.post(&state, &counted("unfiltered", 0..1500));
-    model.post(&state, &counted(&long, 0..10));
-    for round in 0..2 {
-        state.seal().unwrap();
-        assert_eq!(state.id_filter_bytes().unwrap(), None);
-        assert!(cache_bytes(&state) > by_hand().cache_bytes);
-        assert!(state.core().read().unwrap().has_transfers());
+fn no_id_is_posted_again_with_a_crowded_filter() {
+    for slow_id_reads in [Duration::ZERO, Duration::MAX] {
+        let mut crowded = Tuning {
+            slow_id_reads,
+            ..by_hand()
+        };
+        crowded.filter.bytes_max = 64;
+        let (mut model, state) = Model::new(crowded);
+        let long = "l".repeat(50);
+        model.post(&state, &counted("old", 0..1500));
+        model.post(&state, &counted(&long, 0..10));
         // Each size has its own way to look up ids.
         for count in [3, 40, 300] {
-            let ids = |numbers| counted(&format!("x{round}-{count}-"), numbers);
+            let ids = |numbers| counted(&format!("x{count}-"), numbers);
             // The only old id in the range of a batch is its first, a middle or its last one.
             for (start, old) in [(0, 0), (1000, 1), (2000, count - 1)] {
                 model.post(&state, &ids(start + old..start + old + 1));
@@ -141,34 +144,20 @@ fn no_id_is_posted_again_after_the_filter_is_given_up() {
             let twice = [ids(3000..3000 + count), ids(3000..3000 + count)].concat();
             model.post(&state, &twice);
             model.post(&state, &twice);
-            for prefix in ["filtered", "unfiltered", long.as_str()] {
+            for prefix in ["old", long.as_str()] {
                 model.post(&state, &counted(prefix, 0..count));
             }
-            model.post(&state, &counted("unfiltered", 1499..1499 + count));
+            model.post(&state, &counted("old", 1499..1499 + count));
         }
+        assert_eq!(filter_bytes(&state), Some(64));
+        assert!(state.is_id_filter_full().unwrap());
         model.close(state);
-        // A higher limit must not bring back a filter that lacks ids.
-        let mut roomy = by_hand();
-        roomy.filter.bytes_max = 1 << 20;
-        state = open(&model.root(), roomy, None);
     }
 }
 
-/// Returns the number of files of ids whose Bloom filter has no partitions.
-fn whole_filters(state: &State) -> usize {
-    // RocksDB names the blocks of a file at its end.
-    const BLOCK_NAME: &[u8] = b"fullfilter.";
-    let core = state.core();
-    let files = core.db.live().unwrap().into_iter();
-    files
-        .filter(|file| file.table == Table::Ids)
-        .map(|file| std::fs::read(core.db.path().join(file.file)).unwrap())
-        .filter(|bytes| {
-            bytes
-                .windows(BLOCK_NAME.len())
-                .any(|part| part == BLOCK_NAME)
-        })
-        .count()
+fn filter_bytes(state: &State) -> Option<u64> {
+    state.settle().unwrap();
+    state.id_filter_bytes().unwrap()
 }
 
 /// Posts and flushes `count` ids, in an order like that of random ones. Ids with the same `prefix`
@@ -188,43 +177,29 @@ fn flush_scattered(model: &mut Model, state: &State, prefix: &str, count: u64) -
 }
 
 #[test]
-fn without_the_filter_in_memory_only_files_that_will_be_merged_get_whole_filters() {
+fn the_filter_doubles_up_to_its_limit_and_follows_a_new_limit() {
     let (mut model, state) = Model::new(by_hand());
-    model.upgrade(&state);
-    for count in [100, 100, 3000] {
-        flush_scattered(&mut model, &state, "a", count);
+    let mut ids = Vec::new();
+    for (count, bytes) in [(40, 64), (40, 128), (400, 1024), (5000, 4096)] {
+        ids.extend(flush_scattered(&mut model, &state, "a", count));
+        assert_eq!(filter_bytes(&state), Some(bytes));
     }
-    assert_eq!(state.id_filter_bytes().unwrap(), None);
-    assert_eq!(whole_filters(&state), 0, "the filter in memory was in use");
-    flush_scattered(&mut model, &state, "b", 300);
-    assert_eq!(whole_filters(&state), 0, "this file spans no older id");
-    let ids = flush_scattered(&mut model, &state, "a", 300);
-    assert_eq!(whole_filters(&state), 1);
+    assert_eq!(state.id_filter_max_bytes(), 4096);
     model.close(state);
-    let state = open(&model.root(), by_hand(), None);
-    for count in [3, 40, 300] {
-        model.post(&state, &ids[..count]);
+    for (bytes_max, bytes, passes) in [(1 << 20, 16 << 10, 0..30), (2048, 2048, 150..400)] {
+        let mut tuning = by_hand();
+        tuning.filter.bytes_max = bytes_max;
+        let state = open(&model.root(), tuning, None);
+        assert_eq!(filter_bytes(&state), Some(bytes));
+        model.post(&state, &counted(&format!("new-{bytes}-"), 0..1000));
+        assert!(passes.contains(&scaled::passed_ids(&state)));
+        model.post(&state, &ids);
+        model.close(state);
     }
-    state.core().db.compact(Table::Ids, b"z");
-    assert_eq!(whole_filters(&state), 0);
-    model.post(&state, &ids);
-    model.close(state);
 }
 
 #[test]
-fn no_file_gets_a_whole_filter_while_an_older_release_may_read_it() {
-    let (mut model, state) = Model::new(by_hand());
-    for count in [3000, 300] {
-        flush_scattered(&mut model, &state, "a", count);
-    }
-    assert_eq!(whole_filters(&state), 0);
-    model.upgrade(&state);
-    flush_scattered(&mut model, &state, "a", 300);
-    assert_eq!(whole_filters(&state), 1);
-}
-
-#[test]
-fn the_limit_of_the_filter_is_a_setting_that_leaves_room_for_one_segment() {
+fn the_limit_of_the_filter_is_a_setting() {
     let mut settings = StateSettings::from(StateOptions::default());
     assert_eq!(Tuning::new(settings).filter.bytes_max, 512 << 20);
     for (bytes, limit) in [(0, 8 << 20), (1 << 30, 1 << 30)] {
@@ -233,37 +208,188 @@ fn the_limit_of_the_filter_is_a_setting_that_leaves_room_for_one_segment() {
     }
 }
 
-/// The alert depends on this, also with a limit that lies between two steps.
+/// The stopped thread goes on when this is dropped.
+type Stopped = Sender<()>;
+
+/// Stops the next thread that reaches a crash point.
+#[derive(Clone, Default)]
+struct Stops(Arc<Mutex<BTreeMap<&'static str, Sender<Stopped>>>>);
+
+impl Stops {
+    fn hook(&self) -> Option<Hook> {
+        let stops = self.clone();
+        Some(Arc::new(move |name| {
+            let arrived = stops.0.lock().unwrap().remove(name)?;
+            let (hold, released) = channel();
+            arrived.send(hold).ok()?;
+            released.recv().ok().and(None)
+        }))
+    }
+
+    /// Returns a function that waits for the thread.
+    fn at(&self, point: &'static str) -> impl FnOnce() -> Stopped + use<> {
+        let (arrived, arrival) = channel();
+        self.0.lock().unwrap().insert(point, arrived);
+        move || arrival.recv_timeout(Duration::from_secs(60)).expect(point)
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Occasion {
+    Start,
+    Doubling,
+    Snapshot,
+}
+
 #[test]
-fn the_filter_reaches_its_announced_size_before_it_is_given_up() {
-    for bytes_max in [1000, 2500, 4096] {
-        let mut tuning = by_hand();
-        tuning.filter.bytes_max = bytes_max;
-        let (mut model, state) = Model::new(tuning);
-        let mut largest = 0;
-        while let Some(bytes) = state.id_filter_bytes().unwrap() {
-            assert!(bytes <= bytes_max as u64);
-            largest = bytes;
-            flush_scattered(&mut model, &state, "a", 50);
+fn no_id_is_posted_again_while_a_filter_is_built() {
+    for occasion in [Occasion::Start, Occasion::Doubling, Occasion::Snapshot] {
+        for point in [
+            "filter:allocated",
+            "filter:begun",
+            "filter:scanning",
+            "filter:built",
+        ] {
+            let stops = Stops::default();
+            let (mut model, mut state) = Model::with_hook(by_hand(), stops.hook());
+            let mut ids = flush_scattered(&mut model, &state, "a", 345);
+            ids.extend(flush_scattered(&mut model, &state, &"l".repeat(40), 5));
+            assert_eq!(filter_bytes(&state), Some(1024));
+            let arrival = stops.at(point);
+            let meanwhile = match occasion {
+                Occasion::Start => {
+                    model.close(state);
+                    state = open(&model.root(), by_hand(), stops.hook());
+                    None
+                }
+                Occasion::Doubling => {
+                    ids.extend(flush_scattered(&mut model, &state, "a", 350));
+                    Some(1024)
+                }
+                Occasion::Snapshot => {
+                    let copy = model.dir.path().join("checkpoint");
+                    state.checkpoint(&copy).unwrap();
+                    state.install(&copy).unwrap();
+                    None
+                }
+            };
+            let builder = arrival();
+            ids.extend(flush_scattered(&mut model, &state, "a", 100));
+            model.post(&state, &ids);
+            assert_eq!(state.id_filter_bytes().unwrap(), meanwhile);
+            drop(builder);
+            assert!(filter_bytes(&state) > meanwhile, "{occasion:?} at {point}");
+            model.post(&state, &ids);
         }
-        assert_eq!(largest, state.id_filter_max_bytes(), "limit {bytes_max}");
     }
 }
 
 #[test]
-fn a_limit_that_is_raised_in_time_keeps_the_filter() {
-    let (mut model, state) = Model::new(by_hand());
-    let old_max = state.id_filter_max_bytes();
-    let mut ids = Vec::new();
-    while state.id_filter_bytes().unwrap().unwrap() < old_max {
-        ids.extend(flush_scattered(&mut model, &state, "a", 50));
+fn a_filter_that_is_built_within_an_index_flush_gets_its_ids() {
+    for point in ["seal:noted", "seal:ids", "seal:filters"] {
+        let stops = Stops::default();
+        let (mut model, state) = Model::with_hook(by_hand(), stops.hook());
+        let ids = counted("a", 0..100);
+        model.post(&state, &ids);
+        let arrivals = ["filter:allocated", point].map(|point| stops.at(point));
+        std::thread::scope(|scope| {
+            scope.spawn(|| state.seal().unwrap());
+            let [builder, _flush] = arrivals.map(|arrival| arrival());
+            drop(builder);
+            assert_eq!(filter_bytes(&state), Some(256));
+        });
+        model.post(&state, &ids);
     }
+}
+
+#[test]
+fn an_index_flush_that_ends_between_a_look_up_and_its_entry_hides_no_id() {
+    let (stops, mut crowded) = (Stops::default(), by_hand());
+    crowded.filter.bytes_max = 64;
+    let (mut model, state) = Model::with_hook(crowded, stops.hook());
+    let old = flush_scattered(&mut model, &state, "a", 1000);
+    let recent = counted("b", 0..50);
+    model.post(&state, &recent);
+    let [flush, apply] = ["seal:noted", "apply:looked-up"].map(|point| stops.at(point));
+    std::thread::scope(|scope| {
+        let seal = scope.spawn(|| state.seal().unwrap());
+        let flush = flush();
+        scope.spawn(|| model.post(&state, &[&recent, &old[..1]].concat()));
+        let _apply = apply();
+        assert!(
+            state.view().transfer(&old[0]).unwrap().value.is_some(),
+            "readers go on"
+        );
+        drop(flush);
+        seal.join().unwrap();
+    });
     model.close(state);
-    let mut roomy = by_hand();
-    roomy.filter.bytes_max = 1 << 20;
-    let state = open(&model.root(), roomy, None);
-    ids.extend(flush_scattered(&mut model, &state, "a", 3000));
-    assert!(state.id_filter_bytes().unwrap() > Some(old_max));
+}
+
+#[test]
+fn a_stop_while_the_filter_is_built_is_no_fault() {
+    let (mut model, state) = Model::new(by_hand());
+    flush_scattered(&mut model, &state, "a", 100);
+    model.close(state);
+    let stops = Stops::default();
+    let arrival = stops.at("filter:begun");
+    let state = open(&model.root(), by_hand(), stops.hook());
+    let builder = arrival();
+    state.close().unwrap();
+    state.core().halt();
+    drop(builder);
+    assert_eq!(filter_bytes(&state), None);
+    assert!(state.fault().borrow().is_none());
+}
+
+#[test]
+fn long_ids_keep_their_order_from_cluster_version_6_on_and_older_ones_stay_known() {
+    let (mut model, state) = Model::new(by_hand());
+    let ids = counted(&"long-".repeat(24), 0..200);
+    model.post(&state, &ids[..50]);
+    state.seal().unwrap();
+    // One index flush has both forms of keys.
+    model.post(&state, &ids[50..100]);
+    model.upgrade(&state);
+    model.post(&state, &ids);
+    state.seal().unwrap();
+    let whole =
+        |(key, _): Row<'_>| (!is_digest(key)).then(|| String::from_utf8(key.to_vec()).unwrap());
+    let keys = state
+        .core()
+        .db
+        .first_rows(Table::Ids, Range::default(), 999, whole);
+    assert_eq!(keys.unwrap(), ids[100..]);
     model.post(&state, &ids);
     model.close(state);
+    let state = open(&model.root(), by_hand(), None);
+    assert!(filter_bytes(&state).is_some());
+    model.post(&state, &ids[99..101]);
+    model.post(&state, &ids);
+    model.close(state);
+}
+
+#[test]
+fn older_releases_find_a_segment_and_never_trust_a_filter_that_lacks_ids() {
+    let (mut model, state) = Model::new(by_hand());
+    let flush = |model: &mut Model, count| {
+        flush_scattered(model, &state, "a", count);
+        let db = &state.core().db;
+        let stamp: Indexed = meta::get(db).unwrap().unwrap();
+        let rows = db.first_rows(Table::Filter, Range::default(), 9, |(_, row)| {
+            Some(row.len())
+        });
+        (
+            stamp.segments_full,
+            stamp.segment_ids,
+            stamp.unfiltered,
+            rows.unwrap(),
+        )
+    };
+    assert_eq!(flush(&mut model, 3), (0, 3, 0, vec![24]));
+    assert_eq!(flush(&mut model, 4), (0, 7, 0, vec![56]));
+    assert_eq!(flush(&mut model, 10), (1, 0, 1, vec![32]));
+    assert_eq!(flush(&mut model, 10), (1, 0, 11, vec![32]));
+    model.upgrade(&state);
+    assert_eq!(flush(&mut model, 1), (0, 0, 12, vec![]));
 }

@@ -50,10 +50,10 @@ fn tuning(ingest: bool) -> Tuning {
         held_bytes_max: 1 << 10,
         list_row_max: 7,
         filter: Sizes {
-            first: 64,
-            largest: 256,
+            bytes_min: 64,
             bytes_max: 4 << 10,
         },
+        filter_part_rows: 100,
         names_max: 16,
         rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,

@@ -17,7 +17,7 @@ use super::workload::Workload;
 use super::{memory, open, steps, tuning, upto};
 use crate::LogEntry;
 use crate::state::db::Table;
-use crate::state::db::layout::{IdKey, position};
+use crate::state::db::layout::position;
 use crate::state::handle::State;
 use crate::state::{KvRow, Order, Query, StepRow, TransferRow, View, When};
 use crate::testing::commands;
@@ -483,8 +483,7 @@ fn an_id_that_was_indexed_after_the_index_that_is_read_at_is_not_found() {
     };
     let core = state.core();
     let mut batch = core.db.batch();
-    let key = IdKey::new(id.as_bytes());
-    batch.put(Table::Ids, key.as_bytes(), &position(later));
+    batch.put(Table::Ids, id.as_bytes(), &position(later));
     core.db.write(batch).unwrap();
     assert_eq!(view.transfer(id).unwrap().value, None);
 }

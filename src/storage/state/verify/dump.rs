@@ -202,15 +202,11 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
             before.is_none_or(|before| before == at),
             "transfer {id} is at two positions"
         );
-        let live = core.read()?;
-        let hash = live.seed.hash(id.as_bytes());
-        if live.find_recent(hash, &id).is_none() {
-            assert_eq!(
-                core.find_indexed(&live.filter, hash, &id)?,
-                Some(at),
-                "a sealed transfer is found"
-            );
-        }
+        assert_eq!(
+            core.transfer_position(&id)?,
+            Some(at),
+            "a sealed transfer is found"
+        );
     }
     Ok(transfers)
 }

@@ -13,7 +13,7 @@
 //! | keys, idempotency keys and auxiliary rows | with a short hash of each expected row |
 //! | pages of holds | as the auxiliary rows that they stand for; their timers and lists with the checksums that follow from the pages |
 //! | anchors of keys | with the checksum of all expected rows, for the entries that have anchors |
-//! | transfer lists of accounts, filters over transfer ids | with a hash over the expected content in its order |
+//! | transfer lists of accounts | with a hash over the expected content in its order |
 //! | transfer lists of metadata and steps | with the checksum of all expected positions, because there can be a transfer list for each transfer |
 //!
 //! Rows that follow from records which are gone are covered only by the table checksums. These are
@@ -50,11 +50,11 @@ use self::holds::{LastSteps, OpenHolds, each_hold, each_keyed_row};
 use super::archive::periods::{Folders, Period};
 use super::archive::rows::{StubRows, after, kept_reply};
 use super::core::Loaded;
+use super::db::id_keys::IdKeyRule;
 use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
-    AccountFixed, FIRST, IdKey, LedgerFixed, as_index, auxiliary_row_key, is_pair_list,
-    journal_key, parse_list, parse_list_key, parse_old_reply, parse_position, position,
-    reply_order_key,
+    AccountFixed, FIRST, LedgerFixed, as_index, auxiliary_row_key, is_pair_list, journal_key,
+    parse_list, parse_list_key, parse_old_reply, parse_position, position, reply_order_key,
 };
 use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
@@ -62,7 +62,6 @@ use super::db::{Db, Range, Table, anchors, hold_rows, table_checksum};
 use super::handle::State;
 use super::load::{Stamps, load};
 use super::memory::accounts::slot;
-use super::memory::filter::{FilterSegment, stored_filter, stored_hashes};
 use super::memory::live::{LedgerState, Live, Overlay, Reach};
 use super::options::{StateOptions, Tuning};
 use super::verify::journal_reader::{LedgerSummary, Summary};
@@ -178,19 +177,9 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let stamps = Stamps::read(db)?;
     let mut tuning = Tuning::new(StateOptions::default());
     tuning.accounts_bytes = u64::MAX;
-    // The verification does not add ids to the last filter segment, so this segment needs room only for the ids that it already
-    // contains.
-    let ids = usize::try_from(stamps.indexed.segment_ids).unwrap_or(usize::MAX);
-    tuning.filter.largest = tuning.filter.largest.min(ids.saturating_add(1));
     // This is the state in memory that a node would use after a start.
-    let loaded = load(db, &tuning).and_then(|(mut loaded, _)| {
-        // Older releases also load the segments of a filter that was given up.
-        if !loaded.live.filter.complete {
-            loaded.live.filter = stored_filter(db, &stamps.indexed, tuning.filter)?;
-        }
-        Ok(loaded)
-    });
-    let mut rebuilt = Rebuilt::new(db, &stamps, loaded.as_ref().ok());
+    let loaded = load(db, &tuning).map(|(loaded, _)| loaded);
+    let mut rebuilt = Rebuilt::new(db, &stamps, loaded.as_ref().ok(), IdKeyRule::read(db)?);
     if let Err(fault) = &loaded {
         let what = format!("the state cannot be opened: {}", fault.what);
         rebuilt.report.problem(what);
@@ -207,7 +196,6 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     rebuilt.compare_anchors()?;
     rebuilt.compare_kept_replies()?;
     rebuilt.compare_transfer_lists()?;
-    rebuilt.compare_filter()?;
     // Wrong rows were already reported above. This check, which a scrub makes too, also finds a stored table checksum that is
     // wrong.
     match table_checksum::check_all(db) {
@@ -219,7 +207,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     if is_sum_wrong {
         // The wrong rows are found by looking up each of them. Random reads are slow in a large table, so this is done only if a
         // checksum is wrong.
-        let mut again = Rebuilt::new(db, &stamps, None);
+        let mut again = Rebuilt::new(db, &stamps, None, IdKeyRule::read(db)?);
         again.expected.look_up = true;
         again.follow(folders)?;
         for problem in again.report.problems {
@@ -319,16 +307,18 @@ struct Rebuilt<'a> {
     newest: Position,
     /// Checksum of the anchors of keys.
     anchors: TableChecksum,
-    /// Expected filter segments over the ids of the transfers in the tables. Each segment has the same size as the stored one.
-    segments: Vec<FilterSegment>,
-    /// Hashes of the ids in the last filter segment.
-    segment_ids: Sequence,
+    id_keys: IdKeyRule,
     /// Periods whose file is missing or wrong.
     gaps: Vec<Period>,
 }
 
 impl<'a> Rebuilt<'a> {
-    fn new(db: &'a Db, stamps: &'a Stamps, loaded: Option<&'a Loaded>) -> Rebuilt<'a> {
+    fn new(
+        db: &'a Db,
+        stamps: &'a Stamps,
+        loaded: Option<&'a Loaded>,
+        id_keys: IdKeyRule,
+    ) -> Rebuilt<'a> {
         let seed = stamps.origin.seed;
         Rebuilt {
             db,
@@ -353,8 +343,7 @@ impl<'a> Rebuilt<'a> {
             pairs: TableChecksum::default(),
             last_steps: LastSteps::default(),
             anchors: TableChecksum::default(),
-            segments: Vec::new(),
-            segment_ids: Sequence::default(),
+            id_keys,
             gaps: Vec::new(),
             newest: FIRST,
         }
@@ -659,11 +648,10 @@ impl<'a> Rebuilt<'a> {
             }
             return;
         }
-        let (key, value) = (IdKey::new(id.as_bytes()), position(at));
+        let (key, value) = (self.id_keys.key(id.as_bytes(), || at), position(at));
         let (key, value) = (key.as_bytes(), Some(&value[..]));
         if !self.is_in_gap(at) {
             self.expected.set(Table::Ids, key, value, &mut self.report);
-            self.filter(hash, id.as_bytes());
         }
         if is_posted {
             let accounts = as_index(self.live.account_count());
@@ -680,32 +668,6 @@ impl<'a> Rebuilt<'a> {
                 }
             }
         }
-    }
-
-    /// Checks that the filter knows `id`, which could otherwise be posted again. Adds its `hash` to the expected filter segment that it
-    /// belongs to, if the database has such a segment.
-    fn filter(&mut self, hash: u64, id: &[u8]) {
-        let Some(filter) = self.loaded.map(|loaded| &loaded.live.filter) else {
-            return;
-        };
-        if !filter.may_contain(hash) {
-            let id = id.escape_ascii();
-            self.report
-                .problem(format!("the filter lacks transfer {id}"));
-        }
-        let stored = &filter.segments;
-        let ids = self.segment_ids.count;
-        let has_room = |last: &FilterSegment| ids < last.capacity() as u64;
-        if !self.segments.last().is_some_and(has_room) {
-            let Some(next) = stored.get(self.segments.len()) else {
-                return;
-            };
-            self.segments.push(FilterSegment::new(next.capacity()));
-            self.segment_ids = Sequence::default();
-        }
-        let last = self.segments.last().expect("there is one with room");
-        last.insert(hash);
-        self.segment_ids.push(self.live.seed, &hash.to_le_bytes());
     }
 
     /// Returns whether an unfinished index flush may have left a row for the entry at `index`.
@@ -731,13 +693,7 @@ impl<'a> Rebuilt<'a> {
                 let at = parse_position(value).filter(|_| table == Table::Ids);
                 match at {
                     Some(at) if at.index > indexed => beyond += u64::from(!self.may_be(at.index)),
-                    Some(at) if self.is_in_gap(at) => {
-                        in_gaps += 1;
-                        // The key of a long id has a zero byte, and does not show the id.
-                        if !key.contains(&0) {
-                            self.filter(self.live.seed.hash(key), key);
-                        }
-                    }
+                    Some(at) if self.is_in_gap(at) => in_gaps += 1,
                     _ => found.add(self.live.seed.row(key, value)),
                 }
             }
@@ -870,19 +826,6 @@ impl<'a> Rebuilt<'a> {
         Ok(())
     }
 
-    /// Compares the stored id hashes of the filter segment that is not yet full.
-    fn compare_filter(&mut self) -> Result<(), Fault> {
-        if self.stamps.indexed.segment_ids > 0 && self.gaps.is_empty() {
-            let mut found = Sequence::default();
-            for hash in stored_hashes(self.db, &self.stamps.indexed)?.chunks(8) {
-                found.push(self.live.seed, hash);
-            }
-            let what = "hashes of the filter";
-            self.report.compare(what, found, self.segment_ids);
-        }
-        Ok(())
-    }
-
     /// Compares the state in memory that was loaded from the database with the derived state. Adds up the trial balance of each
     /// ledger from the derived balances of its accounts.
     fn compare_memory(&mut self) {
@@ -935,20 +878,6 @@ impl<'a> Rebuilt<'a> {
             let what = format_args!("ledger {:?}", wanted.fixed.id);
             let both = |state: &LedgerState| (state.fixed.clone(), state.ledger);
             report.compare(what, both(opened), both(wanted));
-        }
-        // Without all ids in their order, the segments cannot be derived.
-        if !self.gaps.is_empty() {
-            return;
-        }
-        let count = opened.filter.segments.len();
-        report.compare("filter segments in memory", count, self.segments.len());
-        let segments = opened.filter.segments.iter().zip(&self.segments);
-        for (number, (opened, wanted)) in segments.enumerate() {
-            if opened.to_bytes() != wanted.to_bytes() {
-                report.problem(format!(
-                    "segment {number} of the filter does not match the sealed transfer ids"
-                ));
-            }
         }
     }
 }

@@ -29,8 +29,7 @@ impl Scratch {
             // An index flush that writes files also flushes the memtables.
             ingest_transfers_min: 0,
             filter: Sizes {
-                first: 1 << 20,
-                largest: 4 << 20,
+                bytes_min: 2 << 20,
                 bytes_max: 16 << 20,
             },
             ..Tuning::new(options)
@@ -72,7 +71,7 @@ impl Scratch {
                 }
                 store.append(&record)?;
             }
-            let mut rows = store.rows;
+            let mut rows = store.into_rows();
             rows.time_ns = entry.time_ns;
             live.end_entry(index, entry.time_ns);
             live.overlay.bytes += size_of::<EntryRows>() + rows.bytes();

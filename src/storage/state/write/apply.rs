@@ -23,15 +23,16 @@ use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use quorate_machine::store::{ByteKeyVisitor, parse_mark, text_keys};
 use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
-    Account, AuxiliaryRow, Balance, COUNTER_KEY, Fault, KeyRange, KeyRecord, KvMeta, Ledger, Left,
-    NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store, StoredReply, is_left_key,
-    left_key, timers,
+    Account, AuxiliaryRow, Balance, COUNTER_KEY, DecodedEntry, Fault, KeyRange, KeyRecord, KvMeta,
+    Ledger, Left, NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store,
+    StoredReply, is_left_key, left_key, timers,
 };
 
 use super::ahead::Ahead;
 use super::fetched_holds::FetchedHolds;
 use super::index_flush::Flusher;
 use super::key_scan::KeyScanner;
+use super::old_ids::OldIds;
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::anchors::Anchored;
 use crate::state::db::journal::{ChunkCopy, EntryRows};
@@ -208,7 +209,8 @@ impl Core {
                 self.index.store(index, Ordering::Release);
             }
             Kind::Commands => {
-                let rows = writer.spare.pop().unwrap_or_default().restart(index);
+                let mut rows = writer.spare.pop().unwrap_or_default().restart(index);
+                rows.reserve_for(entry.body.len());
                 let start = Instant::now();
                 let (outcome, rows) = self.decide(entry, rows, last_time_ns)?;
                 let decided = self.counters.decide_ns.since(start);
@@ -248,17 +250,15 @@ impl Core {
                 "log entry 0 has commands; it must be a membership",
             ));
         }
+        let decoded = DecodedEntry::new(&entry.body, index)?;
+        let old_ids = OldIds::look_up(self, &decoded)?;
         let mut live = self.write()?;
         let slots_before = live.transfer_index.next_slot();
         let mut applier = Applier::new(self, &mut live, rows);
-        let decided = quorate_machine::apply_in_term(
-            &entry.body,
-            entry.id.term,
-            index,
-            last_time_ns,
-            &mut applier,
-        );
-        let (mut rows, refused) = (applier.rows, applier.refused);
+        applier.old_ids = old_ids;
+        let decided =
+            quorate_machine::apply_decoded(&decoded, entry.id.term, last_time_ns, &mut applier);
+        let (refused, mut rows) = (applier.refused, applier.into_rows());
         match decided {
             Ok(outcome) => {
                 rows.time_ns = outcome.time_ns;
@@ -362,7 +362,7 @@ impl Core {
             let cells = Arc::unwrap_or_clone(std::mem::take(&mut overlay.kv));
             for ((key, cell), hash) in cells.into_iter().zip(hashes) {
                 match cell {
-                    Some(cell) => live.keys.set(&key, Held::new(cell, hash)),
+                    Some(cell) => live.keys.set(&key, Held::unread(cell, hash)),
                     None => live.keys.remove(&key),
                 }
             }
@@ -469,17 +469,18 @@ pub(in crate::state) struct Applier<'a> {
     core: &'a Core,
     live: &'a mut Live,
     /// Journal records of this entry so far.
-    pub(in crate::state) rows: EntryRows,
+    rows: EntryRows,
     /// Number of refused transfers in `rows`. This number never decreases, because refused transfers are never undone.
     refused: u64,
-    /// Set once the state machine has asked for a mark. Earlier records are never undone.
-    may_undo: Cell<bool>,
+    /// The latest mark of the state machine. Earlier records are never undone.
+    mark: Cell<Option<u32>>,
     /// The reversals of the later changes. Each has the number of its record.
     undos: Vec<(u32, Undo)>,
     fetched: FetchedHolds,
     /// The chunk with the earlier transfer that was read last.
     last_chunk: ChunkCopy,
     ahead: Ahead,
+    old_ids: OldIds<'a>,
     scanner: KeyScanner,
 }
 
@@ -494,13 +495,19 @@ impl<'a> Applier<'a> {
             live,
             rows,
             refused: 0,
-            may_undo: Cell::new(false),
+            mark: Cell::new(None),
             undos: Vec::new(),
             fetched: FetchedHolds::default(),
             last_chunk: ChunkCopy::default(),
             ahead: Ahead::default(),
+            old_ids: OldIds::default(),
             scanner: KeyScanner::default(),
         }
+    }
+
+    /// Returns the journal records of the entry.
+    pub(in crate::state) fn into_rows(self) -> EntryRows {
+        self.rows
     }
 
     /// Returns the record at `at` if it is not in the tables yet.
@@ -597,7 +604,10 @@ impl<'a> Applier<'a> {
 
     #[inline]
     fn note_undo(&mut self, at: Position, undo: Undo) {
-        if self.may_undo.get() {
+        if let Some(mark) = self.mark.get() {
+            if self.undos.last().is_some_and(|(record, _)| *record < mark) {
+                self.undos.clear();
+            }
             self.undos.push((at.record, undo));
         }
     }
@@ -709,7 +719,7 @@ impl Store for Applier<'_> {
 
     fn expect(&mut self, batch: &[NewTransfer<'_>]) -> Result<(), Fault> {
         self.fetch_remainders(batch)?;
-        self.ahead.expect(self.core, self.live, batch)?;
+        self.ahead.expect(self.live, batch);
         if self.live.accounts.is_complete() {
             return Ok(());
         }
@@ -726,9 +736,12 @@ impl Store for Applier<'_> {
             if let Some(at) = self.live.find_recent(hash, id) {
                 return Ok(Some(at));
             }
-            match self.ahead.indexed(hash, id) {
+            if !self.live.filter.may_contain(hash, id) {
+                return Ok(None);
+            }
+            match self.old_ids.get(hash, id) {
                 Some(at) => Ok(at),
-                None => self.core.find_indexed(&self.live.filter, hash, id),
+                None => self.core.find_indexed(id, self.live.filter.keys_of(id)),
             }
         })
     }
@@ -781,7 +794,8 @@ impl Store for Applier<'_> {
         if let Some(cell) = held.cell() {
             return Ok(Some(cell.value));
         }
-        let row = self.core.db.get(Table::Kv, key)?;
+        // The value is usually about to be replaced.
+        let row = self.core.db.get_uncached(Table::Kv, key)?;
         let row = row.as_deref().unwrap_or_default();
         Ok(Some(KvCell::read(&self.core.db, key, row)?.value))
     }
@@ -908,11 +922,12 @@ impl Store for Applier<'_> {
     }
 
     fn mark(&self) -> u32 {
-        self.may_undo.set(true);
+        self.mark.set(Some(self.rows.len()));
         self.rows.len()
     }
 
     fn undo_to(&mut self, mark: u32) -> Result<(), Fault> {
+        assert_eq!(Some(mark), self.mark.get(), "only the latest mark is valid");
         while self.rows.len() > mark {
             let newest = self.rows.len() - 1;
             let bytes = self

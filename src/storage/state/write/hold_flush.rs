@@ -22,7 +22,7 @@ use crate::state::db::hold_rows::{
 use crate::state::db::layout::{as_index, auxiliary_row_key};
 use crate::state::db::meta::{HoldsStamp, PendingTally};
 use crate::state::db::table_checksum::{Seed, TableChecksum};
-use crate::state::db::{BloomLayout, Cursor, Db, DbBatch, Range, Sst, Table, meta};
+use crate::state::db::{Cursor, Db, DbBatch, Range, Sst, Table, meta};
 use crate::state::memory::recent_holds::RecentHolds;
 
 /// Number of rows that are read from a table together.
@@ -119,10 +119,7 @@ struct Rows<'a> {
 impl Rows<'_> {
     fn begin_file(&mut self, name: &str) -> Result<(), Fault> {
         if let Target::Files(files) = &mut self.target {
-            files.push(
-                self.db
-                    .sst(Table::History, name, BloomLayout::Partitioned)?,
-            );
+            files.push(self.db.sst(Table::History, name)?);
         }
         Ok(())
     }

@@ -9,7 +9,7 @@
 
 use std::ops::Range;
 
-use crate::state::db::layout::IdKey;
+use crate::state::db::id_keys::IdKey;
 
 #[cfg(test)]
 mod tests;
@@ -48,7 +48,7 @@ pub struct SortedIds<'a, T, S, K> {
     pub key: K,
 }
 
-impl<T, S: Fn(&T) -> u32, K: Fn(&T) -> IdKey> SortedIds<'_, T, S, K> {
+impl<'k, T, S: Fn(&T) -> u32, K: Fn(&T) -> IdKey<'k>> SortedIds<'_, T, S, K> {
     /// Returns the places of the items that begin another file, in ascending order. `lasts` are
     /// the last keys of the files in the table. If more than `files_max` files would be needed,
     /// there is no cut, because files that overlap cost less if they are few.

@@ -26,13 +26,14 @@
 //!    record. An account with a record after the flush point therefore gets the correct balance,
 //!    even if its page contained a newer one. An account without such a record has not changed
 //!    since the flush point, so the balance in its page is correct.
-//! 6. Add the transfer ids to the filters.
+//! 6. Add the transfer ids to the filter. This must follow step 4: see `filter_builder.rs`.
 //! 7. After all other rows, write the row [`Indexed`], which says up to which entry the tables are
 //!    complete. Delete the row of step 2 in the same batch.
 //! 8. Drop the frozen index. From now on, readers find its transfers in the tables. A reader that began before this step has read
 //!    these transfers from memory, and ignores their rows in the tables.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -40,17 +41,18 @@ use parking_lot::Mutex;
 use quorate_machine::Fault;
 use quorate_machine::id::AccountNumber;
 
+use super::filter_builder::FilterBuilder;
 use super::hold_flush::{write_holds, write_pending};
-use super::ids::write_ids;
+use super::ids::{RecentKeys, write_ids};
 use super::lists::write_transfer_lists;
 use super::pacing::Backlog;
 use super::sort_space::SortSpace;
 use crate::state::core::{ApplierState, Core};
+use crate::state::db::id_keys::IdKeyRule;
 use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, push_page_row};
 use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
 use crate::state::db::table_checksum::TableChecksum;
-use crate::state::db::{DbBatch, Table, meta};
-use crate::state::memory::filter::Filter;
+use crate::state::db::{DbBatch, Table, meta, released_filter};
 use crate::state::memory::live::Live;
 use crate::state::memory::recent_holds::RecentHolds;
 use crate::state::memory::transfer_index::TransferIndex;
@@ -66,6 +68,7 @@ pub struct Flusher {
     /// Held while a caller waits for the thread. A second caller would otherwise find no thread, and
     /// go on while the index flush still runs.
     joining: Mutex<()>,
+    pub filter_builder: FilterBuilder,
 }
 
 impl Flusher {
@@ -76,6 +79,7 @@ impl Flusher {
             flush_state: Mutex::new(flush_state),
             thread: Mutex::new(None),
             joining: Mutex::new(()),
+            filter_builder: FilterBuilder::default(),
         }
     }
 
@@ -155,8 +159,9 @@ impl Flusher {
         self.join()
     }
 
-    /// If a crash has interrupted an index flush, repeats this index flush in the background.
+    /// Begins the background work after a start: the filter of ids, and an index flush that a crash has interrupted.
     pub fn resume(self: &Arc<Flusher>) -> Result<(), Fault> {
+        self.filter_builder.start_if_due(&self.core, 0)?;
         let again = self.flush_state.lock().again.take();
         again.map_or(Ok(()), |job| self.spawn(job))
     }
@@ -173,12 +178,13 @@ impl Flusher {
         self.core.check()
     }
 
-    /// Waits for the thread after [`Core::halt`], which stops it at its next crash point.
+    /// Waits for the threads after [`Core::halt`], which stops each at its next crash point.
     pub fn join_halted(&self) {
         let _joining = self.joining.lock();
         let thread = self.thread.lock().take();
         // A panic of the thread no longer matters, because nothing is written afterwards.
         let _ = thread.map(JoinHandle::join);
+        self.filter_builder.join();
     }
 
     fn start(self: &Arc<Flusher>, writer: &mut ApplierState) -> Result<(), Fault> {
@@ -229,6 +235,8 @@ impl Flusher {
         let flush_state = &mut *flush_state;
         let large = job.size() >= self.core.tuning.ingest_transfers_min;
         self.core.point("seal:begin")?;
+        self.filter_builder
+            .start_if_due(&self.core, job.transfer_index.len())?;
         let mut batch = self.core.db.batch();
         meta::put(
             &mut batch,
@@ -244,7 +252,11 @@ impl Flusher {
         }
         let mut ids = flush_state.ids;
         let space = &mut flush_state.sort_space;
-        ids.merge(write_ids(&self.core, &job.transfer_index, large, space)?);
+        let keys = RecentKeys {
+            transfers: &job.transfer_index,
+            rule: IdKeyRule::read(&self.core.db)?,
+        };
+        ids.merge(write_ids(&self.core, keys, large, space)?);
         self.core.point("seal:ids")?;
         write_transfer_lists(&self.core, &job.transfer_index, large, space)?;
         space.trim();
@@ -267,13 +279,7 @@ impl Flusher {
             self.core.point("seal:balances")?;
         }
         let mut batch = self.core.db.batch();
-        write_filter(
-            &self.core,
-            &job.transfer_index,
-            &mut flush_state.filter,
-            &mut indexed,
-            &mut batch,
-        )?;
+        add_to_filter(&self.core, keys, &mut indexed, &mut batch)?;
         self.core.point("seal:filters")?;
         meta::put(&mut batch, &indexed);
         meta::put(&mut batch, &IdsTally(ids));
@@ -283,7 +289,7 @@ impl Flusher {
         (flush_state.indexed, flush_state.ids) = (indexed, ids);
         {
             let mut live = self.core.write()?;
-            live.filter = flush_state.filter.clone();
+            live.indexed_ids = ids.rows();
             live.indexed = job.flush_point.index;
             live.frozen = None;
             live.holds.end_flush(job.flush_point.index);
@@ -310,8 +316,6 @@ pub struct FlushState {
     /// Pages of balances that changed before the last index flush began and are not written yet, as
     /// one bit for each page.
     dirty: Vec<u64>,
-    /// Filter over the ids of the transfers in the tables.
-    filter: Filter,
     /// Hashes of the pages in the table of balances, and the checksum of this table.
     pages: BalancePages,
     /// Checksum of the rows that finished index flushes have written to the table of transfer ids.
@@ -325,15 +329,9 @@ pub struct FlushState {
 
 impl FlushState {
     /// Continues after the index flush that has stored `indexed`.
-    pub fn new(
-        indexed: Indexed,
-        filter: Filter,
-        pages: BalancePages,
-        ids: TableChecksum,
-    ) -> FlushState {
+    pub fn new(indexed: Indexed, pages: BalancePages, ids: TableChecksum) -> FlushState {
         FlushState {
             indexed,
-            filter,
             pages,
             ids,
             ..FlushState::default()
@@ -427,31 +425,25 @@ impl BalancePages {
     }
 }
 
-/// Adds the ids in `transfer_index` to `filter`, and stores its new rows: see [`Filter::add`].
-fn write_filter(
+/// Adds `keys` to the filter in memory, and tells older releases that their stored filter lacks them.
+fn add_to_filter(
     core: &Core,
-    transfer_index: &TransferIndex,
-    filter: &mut Filter,
+    keys: RecentKeys<'_>,
     indexed: &mut Indexed,
     stamp: &mut DbBatch<'_>,
 ) -> Result<(), Fault> {
-    let seed = core.read()?.seed;
-    let count = u32::try_from(transfer_index.len()).expect("slot numbers have 32 bits");
-    let hashes = (0..count).map(|slot| seed.hash(transfer_index.id(slot)));
-    let was_complete = filter.complete;
-    filter.add(hashes, core.tuning.filter, indexed, stamp, |key, value| {
-        core.point("filters:part")?;
-        let mut batch = core.db.batch();
-        batch.put(Table::Filter, key, value);
-        core.db.write(batch)
-    })?;
-    if was_complete && !filter.complete {
-        tracing::info!(
-            "the filter of transfer ids has reached id_filter_bytes, so each new id is looked up in the database from now on"
-        );
-        core.db.resize_cache(core.tuning.unfiltered_cache_bytes());
+    let (seed, receivers) = {
+        let live = core.read()?;
+        (live.seed, live.filter.receivers())
+    };
+    let count = u32::try_from(keys.transfers.len()).expect("slot numbers have 32 bits");
+    for bloom in receivers {
+        let mut adder = bloom.adder();
+        (0..count).for_each(|slot| adder.add(keys.key(slot).as_bytes()));
     }
-    Ok(())
+    let hashes = (0..count).map(|slot| seed.hash(keys.transfers.id(slot)));
+    let cluster_version = core.cluster_version.load(Ordering::Acquire);
+    released_filter::leave_out(&core.db, hashes, cluster_version, indexed, stamp)
 }
 
 // Step of an index flush that writes the changed balances to their table, in pages of 32 accounts.

@@ -3,7 +3,9 @@
 //! | file | content |
 //! |---|---|
 //! | `apply.rs` | runs the state machine, and writes its results in batches |
-//! | `ahead.rs` | prefetches and looks up what the transfers of a batch need |
+//! | `ahead.rs` | prefetches what the transfers of a batch need |
+//! | `old_ids.rs` | looks up the ids of an entry before the state is locked |
+//! | `filter_builder.rs` | builds the filter of ids in the background |
 //! | `fetched_holds.rs` | reads the holds that the steps of a batch refer to |
 //! | `key_scan.rs` | scans ranges of keys for the state machine |
 //! | `index_flush.rs` | writes recent transfers and balances to the tables in the background |
@@ -17,12 +19,14 @@
 mod ahead;
 pub mod apply;
 mod fetched_holds;
+pub mod filter_builder;
 mod hold_flush;
 mod id_files;
 mod ids;
 pub mod index_flush;
 pub mod key_scan;
 mod lists;
+mod old_ids;
 mod pacing;
 pub mod sink;
 mod sort_space;

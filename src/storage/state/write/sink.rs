@@ -3,7 +3,7 @@
 use quorate_machine::Fault;
 
 use crate::state::core::Core;
-use crate::state::db::{BloomLayout, DbBatch, Sst, Table};
+use crate::state::db::{DbBatch, Sst, Table};
 
 /// Destination of rows that are written in key order: files that RocksDB ingests, or batches that are written to the memtables.
 pub struct Sink<'a> {
@@ -12,8 +12,8 @@ pub struct Sink<'a> {
     /// Name of the first file, if the rows go to files.
     name: Option<&'static str>,
     files: Vec<Sst<'a>>,
-    /// The layout of the file that the next row begins. No file is created before it has a row.
-    next_file: Option<BloomLayout>,
+    /// Set if the next row begins a file. No file is created before it has a row.
+    begins_file: bool,
     batch: DbBatch<'a>,
 }
 
@@ -25,26 +25,26 @@ impl<'a> Sink<'a> {
             table,
             name: many.then_some(name),
             files: Vec::new(),
-            next_file: Some(BloomLayout::Partitioned),
+            begins_file: true,
             batch: core.db.batch(),
         }
     }
 
     /// Lets the following rows go to another file. All files are ingested together.
-    pub fn begin_file(&mut self, layout: BloomLayout) {
-        self.next_file = Some(layout);
+    pub fn begin_file(&mut self) {
+        self.begins_file = true;
     }
 
     pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fault> {
         let db = &self.core.db;
-        if let Some(layout) = self.next_file.take()
+        if std::mem::take(&mut self.begins_file)
             && let Some(name) = self.name
         {
             let name = match self.files.len() {
                 0 => name.to_owned(),
                 number => format!("{name}-{number}"),
             };
-            self.files.push(db.sst(self.table, &name, layout)?);
+            self.files.push(db.sst(self.table, &name)?);
         }
         if let Some(file) = self.files.last_mut() {
             return file.put(key, value);

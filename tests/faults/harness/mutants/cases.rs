@@ -165,6 +165,11 @@ pub(super) const CASES: &[Case] = &[
         &["witness", "once", "bank"],
     ),
     case(
+        Mutant::FilterBitLost,
+        By::Run("ledger", "away", 16),
+        &["witness", "once", "crash"],
+    ),
+    case(
         Mutant::SealedForgotten,
         By::Run("ledger", "away", 16),
         &["witness", "once", "crash"],

@@ -4,16 +4,18 @@ use super::*;
 
 /// Returns the first id of each file but the first. `ids` are in the order of their arrival.
 fn firsts(ids: impl Iterator<Item = String>, lasts: &[&str]) -> Vec<String> {
-    let mut items: Vec<(String, u32)> = ids.zip(0..).collect();
-    items.sort_unstable();
+    let ids = Vec::from_iter(ids);
+    let id = |slot: &u32| &ids[*slot as usize];
+    let mut items = Vec::from_iter((0..).take(ids.len()));
+    items.sort_unstable_by_key(id);
     let ids = SortedIds {
         items: &items,
-        slot: |item: &(String, u32)| item.1,
-        key: |item: &(String, u32)| IdKey::new(item.0.as_bytes()),
+        slot: |slot: &u32| *slot,
+        key: |slot: &u32| IdKey::Whole(id(slot).as_bytes()),
     };
     let lasts = Vec::from_iter(lasts.iter().map(|last| last.as_bytes().to_vec()));
     let cuts = ids.cuts(&lasts, FILES_MAX).into_iter();
-    cuts.map(|place| items[place].0.clone()).collect()
+    cuts.map(|place| id(&items[place]).clone()).collect()
 }
 
 /// Returns 1,000 ids for each of several clients, which take turns with batches of 10.

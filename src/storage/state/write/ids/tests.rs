@@ -12,14 +12,27 @@ fn check(ids: &[String], space: &mut SortSpace) {
     let mut seen = BTreeSet::new();
     for (record, id) in (0..).zip(ids.iter().filter(|id| seen.insert(*id))) {
         let hash = u64::from(record) << 32;
-        transfer_index.push(hash, id, Position { index: 1, record }, None);
+        transfer_index.push(
+            hash,
+            id,
+            Position {
+                index: 1 + u64::from(record / 500),
+                record: record % 500,
+            },
+            None,
+        );
     }
-    let key = |id: &[u8]| IdKey::new(id).as_bytes().to_vec();
-    let mut wanted = Vec::from_iter(seen.iter().map(|id| key(id.as_bytes())));
-    wanted.sort_unstable();
-    let found = sorted(&transfer_index, space).iter();
-    let found = found.map(|item| with_key(transfer_index.id(slot_of(item)), <[u8]>::to_vec));
-    assert_eq!(Vec::from_iter(found), wanted);
+    for whole_from in [None, Some(1), Some(2)] {
+        let keys = RecentKeys {
+            transfers: &transfer_index,
+            rule: IdKeyRule { whole_from },
+        };
+        let key = |slot| keys.key(slot).as_bytes().to_vec();
+        let mut wanted = Vec::from_iter((0..).take(seen.len()).map(key));
+        wanted.sort_unstable();
+        let found = sorted(keys, space).iter().map(slot_of).map(key);
+        assert_eq!(Vec::from_iter(found), wanted);
+    }
 }
 
 #[test]
@@ -33,7 +46,15 @@ fn ids_are_sorted_by_their_keys_wherever_they_differ() {
         usize::try_from(random >> 33).unwrap() % end
     };
     // The ids have at most two other letters, so most pairs have a long common prefix.
-    for (shared, len_max) in [(0, 60), (0, 14), (5, 40), (8, 44), (20, 42), (38, 40)] {
+    for (shared, len_max) in [
+        (0, 133),
+        (0, 60),
+        (0, 14),
+        (5, 40),
+        (8, 44),
+        (20, 42),
+        (38, 40),
+    ] {
         let ids = (0..3000).map(|_| {
             let mut id = vec![b'm'; shared + 1 + below(len_max - shared)];
             for letter in [b'a', b'z'] {
