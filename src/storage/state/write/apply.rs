@@ -269,7 +269,8 @@ impl Core {
                 live.end_entry(index, outcome.time_ns);
                 live.begin_version(outcome.level, index, outcome.time_ns);
                 self.index.store(index, Ordering::Release);
-                live.overlay.bytes += ENTRY_BYTES + rows.bytes();
+                // A batch of repetitions has no records, but keeps the room that was reserved for them.
+                live.overlay.bytes += ENTRY_BYTES + rows.bytes().max(entry.body.len());
                 live.overlay.entries.insert(index, Arc::clone(&rows));
                 Ok((outcome, rows))
             }
