@@ -265,8 +265,8 @@ fn passes_max(point: &str) -> u64 {
     if point.starts_with("log:") {
         // Every write passes these points.
         200
-    } else if is_of_return(point) && point != "staging:file" {
-        // A returning node rarely installs a second snapshot, so the harness would wait in vain.
+    } else if point.starts_with("filter:") || (is_of_return(point) && point != "staging:file") {
+        // A returning node rarely builds a second filter or installs a second snapshot, so the harness would wait in vain.
         1
     } else {
         2
