@@ -138,7 +138,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} takes {{ $value }} bytes, over 1.5 times its budget: add memory, or lower state_cache_bytes."
           action: "Add memory, or lower state_cache_bytes. `quorate config show` prints the budget."
-      # A filter that was given up does not return, so the operator can act only before that.
       - alert: QuorateSyncsSlow
         expr: histogram_quantile(0.99, rate(quorate_log_fsync_seconds_bucket[5m])) > 0.5
         for: 10m

@@ -398,7 +398,7 @@ impl Inner {
 
     /// Returns the reason to refuse a command that would miss its deadline if the state became twice as slow.
     fn applied_too_late(&self, weight: usize, deadline: Instant, now: Instant) -> Option<String> {
-        let needed = self.apply_rate.time_for(self.bytes, weight)?;
+        let needed = self.apply_rate.time_for(self.bytes, weight, now)?;
         let left = deadline.saturating_duration_since(now);
         (needed > left / 2).then(|| {
             let (needed, left) = (needed.as_millis(), left.as_millis());

@@ -1,4 +1,4 @@
-//! Loads the state into memory when a database is opened: reads the stored balances and filters, then replays the later part of
+//! Loads the state into memory when a database is opened: reads the stored balances, then replays the later part of
 //! the journal.
 
 use std::panic::resume_unwind;

@@ -255,17 +255,16 @@ fn a_slow_state_gets_only_the_commands_that_it_can_apply_in_time() {
     };
     // All entries are committed at the start, and then applied one after the other.
     let mut end = start;
-    let mut apply = |bytes, seconds| {
+    let mut apply = |seconds| {
         end += Duration::from_secs(seconds);
-        queue.note_applied(bytes, start..end);
+        queue.note_applied(BATCH, start..end);
     };
-    apply(100, 50);
-    assert_eq!(accepted(), 20, "a small entry does not count");
-    apply(BATCH, 8);
+    assert_eq!(accepted(), 20);
+    apply(8);
     assert_eq!(accepted(), 3, "half of the 60 s suffices for three");
-    apply(BATCH, 0);
+    apply(0);
     assert_eq!(accepted(), 7, "the estimate falls slowly");
-    apply(BATCH, 100);
+    apply(100);
     let _first = queue.enter(vec![], BATCH, later()).unwrap();
     let limit = overloaded(queue.enter(vec![], 1, later()));
     assert!(limit.contains("needs about 100000 ms"), "{limit}");

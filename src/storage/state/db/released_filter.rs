@@ -8,7 +8,7 @@
 
 use quorate_machine::{Fault, since};
 
-use super::meta::Indexed;
+use super::meta::{self, Indexed, Origin};
 use super::{Db, DbBatch, Range, Table};
 
 /// Number of the ids in the smallest segment.
@@ -36,7 +36,6 @@ const END: &[u8] = b"t";
 pub fn leave_out(
     db: &Db,
     hashes: impl ExactSizeIterator<Item = u64>,
-    cluster_version: u8,
     indexed: &mut Indexed,
     stamp: &mut DbBatch<'_>,
 ) -> Result<(), Fault> {
@@ -45,7 +44,9 @@ pub fn leave_out(
     }
     let stored = std::mem::take(&mut indexed.segment_ids);
     let mut left_out = stored + hashes.len() as u64;
-    if cluster_version >= since::STEP_LISTS {
+    // The cluster version in memory can be ahead of the one that a crash leaves.
+    let format = meta::get(db)?.map(|origin: Origin| origin.format);
+    if format >= Some(meta::format(since::STEP_LISTS)) {
         if std::mem::take(&mut indexed.segments_full) > 0 || stored > 0 {
             stamp.delete_range(Table::Filter, &[], END);
         }

@@ -1,7 +1,7 @@
 //! Divides the sorted ids of an index flush into files.
 //!
 //! RocksDB puts a file into its last level if the range of its keys overlaps no other file. Such a
-//! file is never compacted. Clients often count their ids up, each behind a prefix of its own. One
+//! file causes no compaction. Clients often count their ids up, each behind a prefix of its own. One
 //! file for all of them would span the gaps into which their next ids fall, so each ascending
 //! *series* gets its own file. Random ids overlap all files in any case, and stay in one.
 //!

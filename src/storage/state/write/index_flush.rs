@@ -33,7 +33,6 @@
 //!    these transfers from memory, and ignores their rows in the tables.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -442,8 +441,7 @@ fn add_to_filter(
         (0..count).for_each(|slot| adder.add(keys.key(slot).as_bytes()));
     }
     let hashes = (0..count).map(|slot| seed.hash(keys.transfers.id(slot)));
-    let cluster_version = core.cluster_version.load(Ordering::Acquire);
-    released_filter::leave_out(&core.db, hashes, cluster_version, indexed, stamp)
+    released_filter::leave_out(&core.db, hashes, indexed, stamp)
 }
 
 // Step of an index flush that writes the changed balances to their table, in pages of 32 accounts.
