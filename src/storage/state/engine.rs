@@ -8,7 +8,7 @@
 //!    archiving step or scan of the tables. No thread holds two of them.
 //! 2. [`Core::writer`].
 //! 3. `Flusher::joining`, and then `Flusher::flush_state`. Joining the thread of an index flush counts
-//!    as taking the latter. `FilterBuilder::thread` follows them.
+//!    as taking the latter. `FilterBuilder::thread` and then `FilterFile::content` follow them.
 //! 4. `Core::live`. A reader must not take it twice: a waiting writer would block the second read.
 //! 5. [`Core::applied`] or [`Core::names`].
 //! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],
@@ -35,12 +35,14 @@ use super::archive::periods::Folders;
 use super::core::{Core, Hook};
 use super::db::table_checksum::Seed;
 use super::db::{Access, Db, meta};
-use super::load::load;
+use super::load::{Stamps, joined, load};
 use super::memory::cache::{BoundedCache, Held};
+use super::memory::filter::Filter;
 use super::memory::lease_rows::LeaseRows;
 use super::memory::old_values::OldValues;
 use super::memory::stored_rows::StoredRows;
 use super::options::Tuning;
+use super::write::filter_file::FilterFile;
 use super::write::index_flush::Flusher;
 
 /// A [`Core`] and the parts that maintain it. The core knows none of them.
@@ -98,13 +100,23 @@ impl Engine {
         folders: Arc<Folders>,
     ) -> Result<Engine, Fault> {
         let catalog = Catalog::load(&db, path, folders)?;
-        let (mut loaded, flush_state) = load(&db, &tuning)?;
+        let seed = Stamps::read(&db)?.origin.seed;
+        let meta::IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
+        // A large filter takes about as long to read as the journal.
+        let (loaded, (filter_file, bloom)) = std::thread::scope(|scope| {
+            let filter = scope.spawn(|| FilterFile::open(path, seed, ids, tuning.filter.bytes_max));
+            (load(&db, &tuning), joined(filter))
+        });
+        let (mut loaded, flush_state) = loaded?;
         let live = &mut loaded.live;
+        if let Some(bloom) = bloom {
+            live.filter = Filter::of(bloom);
+        }
         live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, Held::size);
         let leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
         live.stored_rows = StoredRows::new(live.seed, leases, tuning.amount_cache_bytes);
         let core = Arc::new(Core::new(db, path, tuning, loaded, catalog, hook));
-        let flusher = Arc::new(Flusher::new(Arc::clone(&core), flush_state));
+        let flusher = Arc::new(Flusher::new(Arc::clone(&core), flush_state, filter_file));
         let archiver = Archiver::new(Arc::clone(&core), Arc::clone(&flusher));
         Ok(Engine {
             core,

@@ -25,7 +25,7 @@ use super::db::meta::{
 use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, anchors, meta, table_checksum};
 use super::memory::accounts::slot;
-use super::memory::filter::Filter;
+use super::memory::filter::{Bloom, Filter};
 use super::memory::holds::Holds;
 use super::memory::live::{LedgerState, Live, Reach};
 use super::memory::old_values::OldValues;
@@ -109,7 +109,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
         .next()?
         .is_none()
     {
-        live.filter = Filter::empty(live.seed);
+        live.filter = Filter::of(Bloom::new(live.seed, 0));
     }
     live.indexed = stamps.indexed.transfers.index;
     let IdsTally(ids) = meta::get(db)?.unwrap_or_default();
@@ -265,7 +265,8 @@ fn load_balances(
     })
 }
 
-fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+/// Returns the result of `thread`, or continues its panic.
+pub fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
@@ -372,6 +373,7 @@ fn roll_forward(
         let sides = records.iter().filter_map(|(_, record)| record.sides());
         let numbers: Vec<u64> = sides.flatten().map(|side| side.account).collect();
         loaded.live.accounts.fetch(db, numbers.into_iter())?;
+        prefetch_ids(&loaded.live, &records);
         for (at, record) in &records {
             loaded.live.derive(db, record, *at, reach)?;
             replay_hold(&mut loaded.live, record, *at, transfers.index);
@@ -395,6 +397,16 @@ fn roll_forward(
         )));
     }
     Ok(())
+}
+
+/// Reads the places that the ids of `records` will take in the index of recent transfers, so that their cache misses overlap.
+fn prefetch_ids(live: &Live, records: &[(Position, Record<'_>)]) {
+    let transfers = records.iter().filter_map(|(_, record)| record.transfer());
+    let hashes = Vec::from_iter(transfers.map(|transfer| live.seed.hash(transfer.id.as_bytes())));
+    let known = hashes
+        .into_iter()
+        .filter(|hash| live.transfer_index.may_contain(*hash));
+    std::hint::black_box(known.count());
 }
 
 fn freeze_again(loaded: &mut Loaded, flush_state: &mut FlushState, trail: &Trail, to: u64) {

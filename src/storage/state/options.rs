@@ -83,6 +83,8 @@ pub struct Tuning {
     pub filter: Sizes,
     /// Number of rows that the builder of the filter reads with one cursor.
     pub filter_part_rows: usize,
+    /// With fewer ids, the filter is not kept in a file, because the builder reads them at once.
+    pub filter_file_ids_min: u64,
     /// If the first reads of a look-up of many ids take this long, several threads read the rest.
     pub slow_id_reads: Duration,
     /// Divides the sizes of RocksDB's files and levels.
@@ -154,6 +156,7 @@ impl Tuning {
                 bytes_max: as_index(settings.id_filter_bytes).max(FILTER_BYTES_MIN),
             },
             filter_part_rows: 4 << 20,
+            filter_file_ids_min: 100_000,
             slow_id_reads: Duration::from_millis(3),
             scale: Scale::FULL,
             names_max: as_index(name_cache_bytes / NAME_BYTES),

@@ -91,6 +91,18 @@ impl TableChecksum {
     }
 }
 
+impl From<TableChecksum> for [u64; 2] {
+    fn from(TableChecksum { rows, sum }: TableChecksum) -> [u64; 2] {
+        [rows, sum]
+    }
+}
+
+impl From<[u64; 2]> for TableChecksum {
+    fn from([rows, sum]: [u64; 2]) -> TableChecksum {
+        TableChecksum { rows, sum }
+    }
+}
+
 impl Tallies {
     /// Returns the checksum of `table`, or `None` if it does not change when an entry is applied.
     pub fn of(&mut self, table: Table) -> Option<&mut TableChecksum> {

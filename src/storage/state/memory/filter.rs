@@ -1,8 +1,9 @@
 //! The filter over the ids of the transfers in the tables. For most new ids, it shows without a read that the id is free.
 //!
-//! It is a Bloom filter over the keys of the table. A key sets three bits of one word, so a test reads one cache line. The filter
-//! is not stored: the [builder](crate::state::write::filter_builder) derives it from the table after a start, and again at twice
-//! the size when it becomes crowded. At its limit, it stays in use and lets more new ids pass.
+//! It is a Bloom filter over the keys of the table. A key sets three bits of one word, so a test reads one cache line. The
+//! [builder](crate::state::write::filter_builder) derives the filter from the table if a start finds no
+//! [copy](crate::state::write::filter_file), and again at twice the size when it becomes crowded. At its limit, it stays in use and
+//! lets more new ids pass.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -63,11 +64,37 @@ impl Bloom {
     /// Creates an empty filter of at least one word.
     pub fn new(seed: Seed, bytes: usize) -> Bloom {
         let words = (bytes / size_of::<u64>()).max(1);
+        Bloom::of_words(seed, (0..words).map(|_| AtomicU64::new(0)).collect())
+    }
+
+    /// Creates a filter from the [`Bloom::words`] of another.
+    pub fn of_words(seed: Seed, words: Vec<AtomicU64>) -> Bloom {
         Bloom {
             seed,
-            words: (0..words).map(|_| AtomicU64::new(0)).collect(),
+            words: words.into(),
             has_digests: AtomicBool::new(false),
         }
+    }
+
+    /// Returns the words. They have all keys that were added before this call.
+    pub fn words(&self) -> impl ExactSizeIterator<Item = u64> {
+        self.words.iter().map(|word| word.load(Relaxed))
+    }
+
+    #[inline]
+    pub fn has_digests(&self) -> bool {
+        self.has_digests.load(Relaxed)
+    }
+
+    /// Records that one of the keys is a digest key.
+    #[inline]
+    pub fn note_digest(&self) {
+        self.has_digests.store(true, Relaxed);
+    }
+
+    /// Returns whether a look-up of the id with this `key` would reach the table.
+    pub fn has_key(&self, key: &[u8]) -> bool {
+        self.has(self.seed.hash(key)) && (self.has_digests() || !is_digest(key))
     }
 
     pub fn bytes(&self) -> usize {
@@ -120,9 +147,15 @@ impl Adder<'_> {
     #[inline]
     pub fn add(&mut self, key: &[u8]) {
         if is_digest(key) {
-            self.bloom.has_digests.store(true, Relaxed);
+            self.bloom.note_digest();
         }
-        self.hashes.push(self.bloom.seed.hash(key));
+        self.add_hash(self.bloom.seed.hash(key));
+    }
+
+    /// Adds a key by its hash. For a digest key, the caller must also call [`Bloom::note_digest`].
+    #[inline]
+    pub fn add_hash(&mut self, hash: u64) {
+        self.hashes.push(hash);
         if self.hashes.len() == KEYS_AT_ONCE {
             self.set_bits();
         }
@@ -154,10 +187,10 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// Returns the filter of an empty table.
-    pub fn empty(seed: Seed) -> Filter {
+    /// Returns the filter of a table whose keys are all in `bloom`.
+    pub fn of(bloom: Bloom) -> Filter {
         Filter {
-            complete: Some(Arc::new(Bloom::new(seed, 0))),
+            complete: Some(Arc::new(bloom)),
             unfinished: None,
         }
     }
@@ -180,9 +213,13 @@ impl Filter {
     #[inline]
     fn digest_key<'a>(&self, id: &str) -> Option<IdKey<'a>> {
         match &self.complete {
-            Some(bloom) if !bloom.has_digests.load(Relaxed) => None,
+            Some(bloom) if !bloom.has_digests() => None,
             _ => IdKey::digest(id.as_bytes()),
         }
+    }
+
+    pub fn in_use(&self) -> Option<Arc<Bloom>> {
+        self.complete.clone()
     }
 
     /// Returns the size of the filter in use.

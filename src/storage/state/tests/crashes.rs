@@ -138,7 +138,13 @@ fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
     let points = [
         &APPLY[..],
         &INDEX_FLUSH,
-        &["seal:rows", "filter:begun", "filter:built"],
+        &[
+            "seal:rows",
+            "filter:begun",
+            "filter:built",
+            "filter:storing",
+            "filter:stored",
+        ],
     ]
     .concat();
     for crash in [Crash::Lose, Crash::Keep] {

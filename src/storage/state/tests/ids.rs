@@ -17,8 +17,11 @@ use crate::state::db::id_keys::is_digest;
 use crate::state::db::meta::{self, Indexed};
 use crate::state::db::{Range, Row, Table};
 use crate::state::options::Tuning;
+use crate::state::write::filter_file;
 use crate::state::{State, StateOptions, StateSettings, scaled};
 use crate::testing::commands;
+
+mod file;
 
 /// The machine's memory, which gets the same entries as a state, and the directory of that state.
 struct Model {
@@ -44,6 +47,10 @@ impl Model {
 
     fn root(&self) -> PathBuf {
         self.dir.path().join("state")
+    }
+
+    fn filter_file(&self) -> PathBuf {
+        State::first_dir(&self.root()).join(filter_file::NAME)
     }
 
     fn apply(&mut self, state: &State, all: &[Command<'_>]) {
@@ -259,6 +266,7 @@ fn no_id_is_posted_again_while_a_filter_is_built() {
             let meanwhile = match occasion {
                 Occasion::Start => {
                     model.close(state);
+                    std::fs::remove_file(model.filter_file()).unwrap();
                     state = open(&model.root(), by_hand(), stops.hook());
                     None
                 }
@@ -331,6 +339,7 @@ fn a_stop_while_the_filter_is_built_is_no_fault() {
     let (mut model, state) = Model::new(by_hand());
     flush_scattered(&mut model, &state, "a", 100);
     model.close(state);
+    std::fs::remove_file(model.filter_file()).unwrap();
     let stops = Stops::default();
     let arrival = stops.at("filter:begun");
     let state = open(&model.root(), by_hand(), stops.hook());

@@ -54,6 +54,7 @@ fn tuning(ingest: bool) -> Tuning {
             bytes_max: 4 << 10,
         },
         filter_part_rows: 100,
+        filter_file_ids_min: 0,
         names_max: 16,
         rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,

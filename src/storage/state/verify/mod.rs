@@ -24,12 +24,14 @@
 //! |---|---|
 //! | `mod.rs` | the verification of a stopped node |
 //! | `scrub.rs` | the checks of a running node |
+//! | `filter.rs` | the file with the filter of ids |
 //! | `holds.rs` | the auxiliary rows that the pages of holds stand for |
 //! | `dump.rs` | the whole state as text, for comparisons in tests |
 //! | `journal_reader.rs` | the journal and its summary, for exports and backups |
 //! | `scratch.rs` | a temporary state for tools |
 
 pub mod dump;
+mod filter;
 mod holds;
 pub mod journal_reader;
 pub mod scratch;
@@ -192,6 +194,9 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     match rebuilt.compare_auxiliary_rows() {
         Err(fault) if fault.kind() == FaultKind::Corrupt => rebuilt.report.problem(fault.what),
         compared => compared?,
+    }
+    if let Some(problem) = filter::check(db, &stamps)? {
+        rebuilt.report.problem(problem);
     }
     rebuilt.compare_anchors()?;
     rebuilt.compare_kept_replies()?;

@@ -32,6 +32,7 @@ impl Scratch {
                 bytes_min: 2 << 20,
                 bytes_max: 16 << 20,
             },
+            filter_file_ids_min: u64::MAX,
             ..Tuning::new(options)
         };
         Scratch::create_tuned(dir, tuning)

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
 
+use super::filter_file::FilterFile;
 use crate::state::core::Core;
 use crate::state::db::{Range, Table};
 use crate::state::memory::filter::Bloom;
@@ -23,12 +24,20 @@ use crate::state::memory::filter::Bloom;
 const CHECKED_ROWS: usize = 16 << 10;
 
 /// Builds one filter at a time.
-#[derive(Default)]
 pub struct FilterBuilder {
+    pub file: Arc<FilterFile>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl FilterBuilder {
+    /// Creates a builder that stores each new filter in `file`.
+    pub fn new(file: FilterFile) -> FilterBuilder {
+        FilterBuilder {
+            file: Arc::new(file),
+            thread: Mutex::default(),
+        }
+    }
+
     /// Begins a filter unless the present one suits the table with `coming` more ids, or another one is being built.
     pub fn start_if_due(&self, core: &Arc<Core>, coming: usize) -> Result<(), Fault> {
         let mut thread = self.thread.lock();
@@ -43,8 +52,8 @@ impl FilterBuilder {
         if present.is_some_and(|present| ids == 0 || present >= bytes) {
             return Ok(());
         }
-        let core = Arc::clone(core);
-        let run = move || match build(&core, bytes) {
+        let (core, file) = (Arc::clone(core), Arc::clone(&self.file));
+        let run = move || match build(&core, bytes).and_then(|()| file.replace(&core)) {
             // A clean shutdown does not wait for the filter.
             Err(fault) if !core.is_halted() => drop(core.fail(fault)),
             _ => {}

@@ -26,7 +26,7 @@
 //!    record. An account with a record after the flush point therefore gets the correct balance,
 //!    even if its page contained a newer one. An account without such a record has not changed
 //!    since the flush point, so the balance in its page is correct.
-//! 6. Add the transfer ids to the filter. This must follow step 4: see `filter_builder.rs`.
+//! 6. Add the transfer ids to the filter and to its file. This must follow step 4: see `filter_builder.rs`.
 //! 7. After all other rows, write the row [`Indexed`], which says up to which entry the tables are
 //!    complete. Delete the row of step 2 in the same batch.
 //! 8. Drop the frozen index. From now on, readers find its transfers in the tables. A reader that began before this step has read
@@ -41,6 +41,7 @@ use quorate_machine::Fault;
 use quorate_machine::id::AccountNumber;
 
 use super::filter_builder::FilterBuilder;
+use super::filter_file::FilterFile;
 use super::hold_flush::{write_holds, write_pending};
 use super::ids::{RecentKeys, write_ids};
 use super::lists::write_transfer_lists;
@@ -72,13 +73,13 @@ pub struct Flusher {
 
 impl Flusher {
     /// Creates the flusher of `core`. It starts no thread yet.
-    pub fn new(core: Arc<Core>, flush_state: FlushState) -> Flusher {
+    pub fn new(core: Arc<Core>, flush_state: FlushState, filter_file: FilterFile) -> Flusher {
         Flusher {
             core,
             flush_state: Mutex::new(flush_state),
             thread: Mutex::new(None),
             joining: Mutex::new(()),
-            filter_builder: FilterBuilder::default(),
+            filter_builder: FilterBuilder::new(filter_file),
         }
     }
 
@@ -278,7 +279,8 @@ impl Flusher {
             self.core.point("seal:balances")?;
         }
         let mut batch = self.core.db.batch();
-        add_to_filter(&self.core, keys, &mut indexed, &mut batch)?;
+        let file = &self.filter_builder.file;
+        add_to_filter(&self.core, keys, file, ids, &mut indexed, &mut batch)?;
         self.core.point("seal:filters")?;
         meta::put(&mut batch, &indexed);
         meta::put(&mut batch, &IdsTally(ids));
@@ -424,10 +426,13 @@ impl BalancePages {
     }
 }
 
-/// Adds `keys` to the filter in memory, and tells older releases that their stored filter lacks them.
+/// Adds `keys` to the filter in memory and to its `file`, and tells older releases that their stored filter lacks them. With these keys,
+/// the table has the checksum `ids`.
 fn add_to_filter(
     core: &Core,
     keys: RecentKeys<'_>,
+    file: &FilterFile,
+    ids: TableChecksum,
     indexed: &mut Indexed,
     stamp: &mut DbBatch<'_>,
 ) -> Result<(), Fault> {
@@ -440,6 +445,8 @@ fn add_to_filter(
         let mut adder = bloom.adder();
         (0..count).for_each(|slot| adder.add(keys.key(slot).as_bytes()));
     }
+    let of_keys = (0..count).map(|slot| seed.hash(keys.key(slot).as_bytes()));
+    file.extend(core, of_keys, ids)?;
     let hashes = (0..count).map(|slot| seed.hash(keys.transfers.id(slot)));
     released_filter::leave_out(&core.db, hashes, indexed, stamp)
 }

@@ -6,6 +6,7 @@
 //! | `ahead.rs` | prefetches what the transfers of a batch need |
 //! | `old_ids.rs` | looks up the ids of an entry before the state is locked |
 //! | `filter_builder.rs` | builds the filter of ids in the background |
+//! | `filter_file.rs`, `filter_sections.rs` | keep that filter in a file for the next start |
 //! | `fetched_holds.rs` | reads the holds that the steps of a batch refer to |
 //! | `key_scan.rs` | scans ranges of keys for the state machine |
 //! | `index_flush.rs` | writes recent transfers and balances to the tables in the background |
@@ -20,6 +21,8 @@ mod ahead;
 pub mod apply;
 mod fetched_holds;
 pub mod filter_builder;
+pub mod filter_file;
+mod filter_sections;
 mod hold_flush;
 mod id_files;
 mod ids;
