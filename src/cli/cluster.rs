@@ -284,7 +284,7 @@ data directory, and start the nodes again. The first leader then records the add
     Demote {
         /// Id of the member.
         id: u64,
-        /// Make the change even if too few of the other voters answer.
+        /// Make the change even if too few of the other voters are healthy.
         #[arg(long)]
         force: bool,
     },
@@ -293,7 +293,7 @@ data directory, and start the nodes again. The first leader then records the add
     Remove {
         /// Id of the member.
         id: u64,
-        /// Make the change even if too few of the other voters answer.
+        /// Make the change even if too few of the other voters are healthy.
         #[arg(long)]
         force: bool,
     },
@@ -321,7 +321,7 @@ pub struct VoteTerms {
     /// Maximum number of log entries that the member may lag behind the leader [default: 1024].
     #[arg(long, value_name = "ENTRIES")]
     max_lag: Option<u32>,
-    /// Make the change even if the member lags further behind, or too few of the new voters answer.
+    /// Make the change even if the member lags further behind, or too few of the new voters are healthy.
     #[arg(long)]
     force: bool,
 }

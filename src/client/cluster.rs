@@ -250,7 +250,7 @@ pub struct Terms {
     #[serde(rename = "max_lag_entries", skip_serializing_if = "Option::is_none")]
     pub lag_max: Option<u32>,
     /// If set, the member gets the vote even if it lacks more log entries than allowed, or if too few of the new voters
-    /// answer.
+    /// are healthy.
     pub force: bool,
 }
 

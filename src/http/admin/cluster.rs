@@ -421,7 +421,7 @@ fn member_routes() -> Routes {
             )
             .query(
                 "force",
-                "Remove the member even if too few of the remaining voters answer.",
+                "Remove the member even if too few of the remaining voters are healthy.",
                 schema::flag(),
             ),
         )
