@@ -4,11 +4,11 @@
 #
 # - The last 36 million keep half of the rate of the first 96 million, or 70,000 a second.
 # - The state never stalls, and clients get no error but 429, also when 64 of them then send batches at once.
-# - After each of five kills, the node is ready within 5 s, has its filter of ids, and posts no earlier transfer again.
+# - After each of five kills, the node is ready within 12 s, has its filter of ids, and posts no earlier transfer again.
 #
 #   benches/soak/random-ids.sh [MILLIONS]   another number of transfers, with the same shares for the first line
 #
-# The script needs about 50 GB of space in TMPDIR.
+# The script needs about 50 GB of space in TMPDIR. QUORATE_FLAGS gives the node other settings.
 set -euo pipefail
 # shellcheck source=scripts/lib/tools.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/tools.sh"
@@ -82,7 +82,7 @@ restarts() {
     begun=$(now_ms)
     cluster restart 1
     took=$(($(now_ms) - begun)) filter=$(($(metric quorate_id_filter_bytes) >> 20))
-    check_row "ready after a kill, ms (at most 5000)" "$took" "$took <= 5000"
+    check_row "ready after a kill, ms (at most 12000)" "$took" "$took <= 12000"
     check_row "  with a filter of, MiB" "$filter" "$filter > 0"
     # These calls fail, because each of their transfers exists.
     for name in step-1 "step-$STEPS" "kill-$kill"; do

@@ -261,7 +261,7 @@ settings! {
     STORAGE: witness_sync, Time(10, 10 * SEC), base.log.witness_sync;
         "Sync interval of the witness file, which records the end of the log; after a power failure it is at most this old"
     STORAGE: seal_journal_bytes, Bytes(16 * KIB, 64 * GIB), base.state.seal_journal_bytes;
-        "Journal size between two seals; a node applies at most this much again after a crash"
+        "Journal size between two seals; a start replays up to twice this much"
     STORAGE: state_cache_bytes, Bytes(MIB, 1024 * GIB), base.state.cache_bytes;
         "Memory for cached keys, leases, account ids and blocks of the state"
     STORAGE: accounts_cache_bytes, Bytes(KIB, 256 * GIB), base.state.accounts_bytes;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Changes one node between an older version and this one, with an index flush in each. Each version must know all earlier transfer ids,
-# although only the older one stores a filter of them. The older version must also find the files intact.
+# although neither adds them to the stored filter of the other. The older version must also find the files intact.
 #
 #   tests/cluster/upgrade-ids.sh OLD_BINARY
 set -euo pipefail
@@ -58,6 +58,9 @@ node "$OLD" up 1
 for account in bank shop; do "$OLD" account create "$account" --ledger usd --timeout 60s >/dev/null; done
 post_again "the older version" "$OLD"
 start_new
+# Only a large table of ids gets a file for its filter.
+"$BIN" bench transfer-batch --accounts 2 --clients 1 --batch 2000 --ops 60 --timeout 60s >/dev/null
+wait_until "$PATIENCE" test -f "$WORK/cluster/node1/state/state-0/id-filter" || die "the node has not stored its filter of ids"
 post_again "this version" "$BIN"
 node "$OLD" up 1
 post_again "the older version again" "$OLD"

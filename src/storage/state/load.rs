@@ -373,7 +373,6 @@ fn roll_forward(
         let sides = records.iter().filter_map(|(_, record)| record.sides());
         let numbers: Vec<u64> = sides.flatten().map(|side| side.account).collect();
         loaded.live.accounts.fetch(db, numbers.into_iter())?;
-        prefetch_ids(&loaded.live, &records);
         for (at, record) in &records {
             loaded.live.derive(db, record, *at, reach)?;
             replay_hold(&mut loaded.live, record, *at, transfers.index);
@@ -397,16 +396,6 @@ fn roll_forward(
         )));
     }
     Ok(())
-}
-
-/// Reads the places that the ids of `records` will take in the index of recent transfers, so that their cache misses overlap.
-fn prefetch_ids(live: &Live, records: &[(Position, Record<'_>)]) {
-    let transfers = records.iter().filter_map(|(_, record)| record.transfer());
-    let hashes = Vec::from_iter(transfers.map(|transfer| live.seed.hash(transfer.id.as_bytes())));
-    let known = hashes
-        .into_iter()
-        .filter(|hash| live.transfer_index.may_contain(*hash));
-    std::hint::black_box(known.count());
 }
 
 fn freeze_again(loaded: &mut Loaded, flush_state: &mut FlushState, trail: &Trail, to: u64) {

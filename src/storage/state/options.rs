@@ -25,8 +25,8 @@ pub struct StateOptions {
 }
 
 impl Default for StateOptions {
-    /// Returns 512 MiB for each setting. With this much journal between two index flushes,
-    /// replaying it after a crash takes about a second.
+    /// Returns 512 MiB for each setting. More journal between two index flushes would save
+    /// compactions, but a start must replay it.
     fn default() -> StateOptions {
         StateOptions {
             seal_journal_bytes: 512 << 20,

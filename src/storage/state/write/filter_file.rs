@@ -122,10 +122,8 @@ impl FilterFile {
             None => {
                 // A crash can still undo this index flush, so the file must also fit the table before it.
                 let mut end = self.write_whole(core, bloom, before)?;
-                end.writer
-                    .append(std::iter::empty(), Coverage::of(bloom, ids), || {
-                        goes_on(core)
-                    })?;
+                let coverage = Coverage::of(bloom, ids);
+                end.writer.append([].into_iter(), coverage, || Ok(()))?;
                 Ok(end)
             }
         })?;
