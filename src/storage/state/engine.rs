@@ -102,7 +102,7 @@ impl Engine {
         let catalog = Catalog::load(&db, path, folders)?;
         let seed = Stamps::read(&db)?.origin.seed;
         let meta::IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
-        // A large filter takes about as long to read as the journal.
+        // The filter does not depend on the journal, so a second thread reads it meanwhile.
         let (loaded, (filter_file, bloom)) = std::thread::scope(|scope| {
             let filter = scope.spawn(|| FilterFile::open(path, seed, ids, tuning.filter.bytes_max));
             (load(&db, &tuning), joined(filter))

@@ -17,7 +17,7 @@ const WRITTEN_AT_ONCE: usize = 1 << 20;
 /// Number of the values in one read. They fit into the caches of the processor.
 const READ_AT_ONCE: usize = 32 << 10;
 
-/// What a file contains up to the end of a section.
+/// The ids that a file contains up to the end of a section.
 #[derive(Clone, Copy, Debug)]
 pub struct Coverage {
     /// The file has each key of a table of ids with this checksum.
