@@ -468,12 +468,10 @@ fn known(old: &Posted, new: &Item) -> Fate {
     }
 }
 
-/// Returns true if the result and all details that the response gives match `fate`. The sums of a later state have
-/// their own check.
+/// Returns true if the result and the details that the response gives match `fate`, apart from the sums.
 pub(crate) fn tells(answered: &Fate, fate: &Fate) -> bool {
     answered.result == fate.result
         && (answered.fields.is_empty() || answered.fields == fate.fields)
-        && (answered.sums.is_empty() || answered.shown_at.is_some() || answered.sums == fate.sums)
         && (answered.made_at.is_none() || answered.made_at == fate.made_at)
 }
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::checkers::Fact;
 use crate::history::applied::{self, Entry};
-use crate::history::books::{Fate, Sums, What};
+use crate::history::books::{EXISTS, Fate, Sums, What};
 use crate::history::nemesis::Accounts;
 use crate::history::operation::DEAL;
 use crate::history::{Answer, Call, Happening, Operation};
@@ -38,7 +38,7 @@ pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
         reads.entry(seen).or_default().push(read);
     }
     look(oracle, &model, 0, &reads, &mut facts);
-    let later = LaterAccount::all(oracle);
+    let found = FoundAccount::all(oracle);
     let (mut fates, mut is_whole) = (Fates::new(), true);
     for (at, entry) in oracle.log.iter().enumerate() {
         model.books.pass(entry.time_ns);
@@ -56,46 +56,48 @@ pub(crate) fn check(oracle: &Oracle<'_>) -> Vec<Fact> {
             break;
         }
         look(oracle, &model, at + 1, &reads, &mut facts);
-        let shown = later.iter().filter(|account| account.seen == at + 1);
+        let shown = found.iter().filter(|account| account.seen == at + 1);
         facts.extend(shown.filter_map(|account| account.contradiction(&model)));
     }
     facts.extend(answers(oracle, &fates, is_whole));
     facts
 }
 
-/// An account that the response to a repeated opening shows at a later index: see [`Fate::shown_at`].
-struct LaterAccount<'a> {
+/// An account that an opening has found. The response shows it as a read would: after all commands of the log entry, or
+/// at a later index (see [`Fate::shown_at`]).
+struct FoundAccount<'a> {
     opening: &'a Operation,
     id: &'a str,
     sums: &'a [Sums],
-    /// The number of log entries up to that index.
+    /// The number of commands in the log up to that index.
     seen: usize,
 }
 
-impl<'a> LaterAccount<'a> {
-    fn all(oracle: &Oracle<'a>) -> Vec<LaterAccount<'a>> {
+impl<'a> FoundAccount<'a> {
+    fn all(oracle: &Oracle<'a>) -> Vec<FoundAccount<'a>> {
         let operations = oracle
             .history
             .operations
             .iter()
             .chain(&oracle.history.again);
-        let later = operations.filter_map(|opening| {
-            let (Call::Book(write), Answer::Fates(fates)) = (&opening.call, opening.answer()?)
-            else {
-                return None;
-            };
-            let (What::Account(new), [fate]) = (&write.what, &fates[..]) else {
-                return None;
-            };
-            let index = fate.shown_at?;
-            Some(LaterAccount {
-                opening,
-                id: &new.id,
-                sums: &fate.sums,
-                seen: oracle.log.partition_point(|entry| entry.index <= index),
-            })
-        });
-        later.collect()
+        let found = operations.filter_map(|opening| FoundAccount::of(oracle, opening));
+        found.collect()
+    }
+
+    fn of(oracle: &Oracle<'a>, opening: &'a Operation) -> Option<FoundAccount<'a>> {
+        let (Call::Book(write), Answer::Fates(fates)) = (&opening.call, opening.answer()?) else {
+            return None;
+        };
+        let (What::Account(new), [fate]) = (&write.what, &fates[..]) else {
+            return None;
+        };
+        let index = fate.shown_at.or(opening.log_index)?;
+        (fate.result == EXISTS && !fate.sums.is_empty()).then(|| FoundAccount {
+            opening,
+            id: &new.id,
+            sums: &fate.sums,
+            seen: oracle.log.partition_point(|entry| entry.index <= index),
+        })
     }
 
     fn contradiction(&self, model: &Model) -> Option<Fact> {
@@ -158,10 +160,14 @@ fn answers(oracle: &Oracle<'_>, fates: &Fates<'_>, is_whole: bool) -> Vec<Fact> 
             };
             return is_whole.then(|| Fact::new(what()).about([operation]));
         };
-        let is_told = |due: &Vec<Fate>| {
-            let parts = answered.iter().zip(due);
-            answered.len() == due.len() && parts.into_iter().all(|(a, b)| books::tells(a, b))
+        // The sums of a found account have their own check.
+        let is_found = FoundAccount::of(oracle, operation).is_some();
+        let tells = |(answered, due): (&Fate, &Fate)| {
+            books::tells(answered, due)
+                && (is_found || answered.sums.is_empty() || answered.sums == due.sums)
         };
+        let is_told =
+            |due: &Vec<Fate>| answered.len() == due.len() && answered.iter().zip(due).all(tells);
         (!due.iter().any(is_told)).then(|| {
             let (answered, due) = (json!(answered), json!(due[0]));
             let what = format!(

@@ -227,7 +227,7 @@ fn an_account_and_a_ledger_are_opened_once() {
     red(
         &then("open-account", &open(1), &exists.replace('5', "6")),
         &done,
-        "the model says",
+        "at that index the account has",
     );
     red(
         &then(
@@ -365,6 +365,22 @@ fn a_repeated_opening_shows_the_account_at_the_index_that_it_names() {
         log,
         "at that index the account has",
     );
-    red(&script(exists(5, "")), log, "the model says");
+    red(&script(exists(5, "")), log, "at that index the account has");
     assert_red("once", &of(&script(exists(5, "")), log), "sent again");
+}
+
+#[test]
+fn an_opening_shows_a_found_account_after_all_commands_of_its_entry() {
+    let opening = r#"{"account":{"id":"b","ledger":"l","code":2,"limits":0}}"#;
+    let payment = item("o7", "b", "a", "5");
+    let script = |debits: u8| {
+        format!(
+            "0 > open-account {opening}\n1 > post {{\"transfers\":[{payment}]}}\n\
+             0 ok =[{{\"result\":\"exists\",\"sums\":[[\"{debits}\",\"0\"]]}}] @7\n\
+             1 ok =[{{\"result\":\"created\"}}] @7\n"
+        )
+    };
+    let log = "7 o6 [\"done\"]\n7 o7 [\"created\"]\n";
+    green(&script(5), log);
+    red(&script(0), log, "at that index the account has");
 }
