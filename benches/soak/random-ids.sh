@@ -86,7 +86,9 @@ restarts() {
     check_row "  with a filter of, MiB" "$filter" "$filter > 0"
     # These calls fail, because each of their transfers exists.
     for name in step-1 "step-$STEPS" "kill-$kill"; do
-      ! post "$name" --clients 1 --ops 1 2>/dev/null || die "a batch of $name was posted again"
+      post "$name" --clients 1 --ops 1 2>"$WORK/repeat.log" || true
+      [[ $(errors '. == "200 exists"' "$WORK/$name.json") == 1 ]] ||
+        die "the node did not recognize a batch of $name: $(cat "$WORK/$name.json" "$WORK/repeat.log")"
     done
     after=$(debits)
     check_row "  debits that earlier transfers add" "$((after - before))" "$after == $before"
