@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(8);
 
 /// The leader is frozen for longer than its lease, while reads queue in its sockets.
 ///
-/// When it resumes, it handles these reads before it learns of the new leader.
+/// It is also cut off. Otherwise a message of the new leader often arrives before the reads, and the lease decides nothing.
 pub(super) const PAUSED_LEADER: Scenario = Scenario {
     name: "paused-leader",
     says: "the leader is frozen beyond its lease, others lead and write, and it wakes up to reads that waited for it",
@@ -30,6 +30,7 @@ fn paused_leader(stage: &mut Stage) -> anyhow::Result<Tried> {
     let reader = stage.target(leader);
     let writers: Vec<_> = others.iter().map(|id| stage.target(*id)).collect();
     let frozen = stage.part(200) + stage.chance(stage.part(100));
+    let after = |number: u32| frozen * number / WAITING;
     let probe_at = |level: Level, after: Duration| {
         let probe = &probe;
         move || {
@@ -38,7 +39,7 @@ fn paused_leader(stage: &mut Stage) -> anyhow::Result<Tried> {
             probe.read(reader, &mut connection, level, PATIENCE);
         }
     };
-    let woken = thread::scope(|scope| -> anyhow::Result<_> {
+    let last_read_at = thread::scope(|scope| -> anyhow::Result<_> {
         for _ in 0..2 {
             scope.spawn(|| probe.keep_reading(reader, Level::Lease));
         }
@@ -49,31 +50,33 @@ fn paused_leader(stage: &mut Stage) -> anyhow::Result<Tried> {
             thread::sleep(Duration::from_millis(50));
             let began = Instant::now();
             stage.nodes.pause(leader, true)?;
+            stage.partition(&[(leader, others[0]), (leader, others[1])]);
+            let last_read_at = probe.now() + after(WAITING - 1);
             for number in 0..WAITING {
-                let after = frozen * number / WAITING;
                 let level = if number % 4 == 0 {
                     Level::Leader
                 } else {
                     Level::Lease
                 };
-                scope.spawn(probe_at(level, after));
+                scope.spawn(probe_at(level, after(number)));
             }
             thread::sleep(frozen.saturating_sub(began.elapsed()));
-            let woken = probe.now();
             stage.nodes.pause(leader, false)?;
             thread::sleep(Duration::from_millis(400));
-            Ok(woken)
+            Ok(last_read_at)
         })();
         probe.stop();
+        // The scope ends with the last read, and a correct leader answers none while it is cut off.
+        stage.heal()?;
         played
     })?;
-    stage.heal()?;
     let seen = probe.seen();
     let led = seen.led_by_another(leader, Duration::ZERO);
     Ok(Tried {
         skipped: None,
         is_set: true,
-        is_reached: led.is_some_and(|led| led < woken),
+        // Only a read that began after a write of the new leader can be stale.
+        is_reached: led.is_some_and(|led| led < last_read_at),
         told: format!("frozen for {}, {} reads answered", ms(frozen), seen.reads),
         stale: seen.stale,
     })
