@@ -98,8 +98,6 @@ def main() -> None:
         with small.running("--require-tokens"), large.running("--require-tokens"):
             small.fill(FEW)
             large.fill(MANY)
-            # The node has closed the idle connection.
-            small.connection.close()
             verdicts = [compare(target, small, large) for target in TARGETS]
     if not all(verdicts):
         sys.exit(f"FAILED: a ratio is above {RATIO_MAX}")

@@ -3,6 +3,7 @@
 import ctypes
 import json
 import re
+import select
 import subprocess
 import sys
 import time
@@ -32,6 +33,9 @@ class SingleNode:
                 self.process.terminate()
 
     def ask(self, target: str, body: object = None, method: str = "POST") -> bytes:
+        # The node closes a connection that stays idle, as while another node is filled. Its end is then readable.
+        if self.connection.sock and select.select([self.connection.sock], [], [], 0)[0]:
+            self.connection.close()
         self.connection.request(method if body else "GET", target, json.dumps(body) if body else None, self.headers)
         answer = self.connection.getresponse()
         text = answer.read()
