@@ -72,7 +72,13 @@ impl Freshness {
                     return Ok(());
                 }
                 if self.proofs.find(is_enough).is_some() {
-                    applied.changed().await?;
+                    // Without writes, only a proof can end this wait: one that has arrived between the two look-ups above, or
+                    // a later one with a lower index.
+                    tokio::select! {
+                        biased;
+                        changed = applied.changed() => changed?,
+                        changed = answered.changed() => changed?,
+                    }
                 } else {
                     self.demand(Moment::now());
                     answered.changed().await?;
@@ -210,5 +216,40 @@ async fn replaced(mut server: WatchReceiverOf<Types, RaftServerMetrics<Types>>, 
         if server.changed().await.is_err() {
             return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_reader_that_waits_for_an_entry_is_released_by_a_proof_that_needs_none() {
+        let (_applying, applied) = watch::channel(None);
+        let (answering, answered) = watch::channel(0);
+        let freshness = Freshness {
+            proofs: Proofs::default(),
+            applied,
+            demand: watch::Sender::new(None),
+            answered,
+            is_busy: Arc::default(),
+        };
+        let prove = |index| {
+            freshness.proofs.add(Moment::now(), index);
+            answering.send_modify(|count| *count += 1);
+        };
+        let hour = Duration::from_secs(3600);
+        let mut reader = pin!(freshness.wait(hour, now() + hour));
+        let mut context = Context::from_waker(Waker::noop());
+
+        prove(1);
+        assert_eq!(reader.as_mut().poll(&mut context), Poll::Pending);
+        prove(2);
+        assert_eq!(reader.as_mut().poll(&mut context), Poll::Pending);
+        prove(0);
+        assert_eq!(reader.as_mut().poll(&mut context), Poll::Ready(true));
     }
 }
