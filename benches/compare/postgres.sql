@@ -26,7 +26,10 @@ begin
   return n;
 end $$;
 
-create function transfer_batch(ds bigint[], cs bigint[], am bigint[]) returns void language plpgsql as $$
+-- After five calls on a connection, the planner can choose a generic plan. A full batch that has waited for the locks of another one then
+-- needs many seconds to check its accounts again. The smaller batches of payments are faster without this setting.
+create function transfer_batch(ds bigint[], cs bigint[], am bigint[]) returns void language plpgsql
+set plan_cache_mode = force_custom_plan as $$
 begin
   perform 1 from accounts where id = any(ds || cs) order by id for update;
   insert into transfers(debit_id, credit_id, amount) select * from unnest(ds, cs, am);
