@@ -25,6 +25,8 @@ use crate::zookeeper::Zookeeper;
 const PAUSE: Duration = Duration::from_millis(20);
 /// Time after which a turn counts as stuck, beyond its planned length.
 const PATIENCE: Duration = Duration::from_secs(300);
+/// The error that a turn counts if it ends early.
+const CLOSED: &str = "the server closed a connection";
 
 /// When the clients stop sending. A turn ends with the last answer.
 #[derive(Clone, Copy, Debug)]
@@ -107,7 +109,8 @@ impl<'a> Clients<'a> {
         Ok(())
     }
 
-    /// Runs a turn, and adds its outcome to `tally`.
+    /// Runs a turn, and adds its outcome to `tally`. The turn ends early if a server closes a
+    /// connection.
     pub(crate) async fn turn(&mut self, limit: Limit, tally: &mut Tally) -> Result<()> {
         let turn = Turn {
             limit,
@@ -121,14 +124,27 @@ impl<'a> Clients<'a> {
             Limit::Time(length) => PATIENCE + length,
         };
         let name = &self.side.name;
-        timeout(patience, self.target.run(&turn))
+        let outcome = timeout(patience, self.target.run(&turn))
             .await
-            .with_context(|| format!("{name} does not answer"))?
-            .with_context(|| format!("asking {name}"))?;
+            .with_context(|| format!("{name} does not answer"))?;
         self.sent += turn.sent.get();
-        turn.tally.into_inner().elapsed += turn.begun.elapsed();
-        Ok(())
+        let tally = turn.tally.into_inner();
+        tally.elapsed += turn.begun.elapsed();
+        match outcome {
+            // A real client would connect again, so one closed connection does not end a long
+            // comparison. A server that has ended refuses the new connection, which fails the run.
+            Err(error) if is_closed(&error) => {
+                *tally.errors.entry(CLOSED.to_owned()).or_default() += 1;
+                self.reconnect().await
+            }
+            other => other.with_context(|| format!("asking {name}")),
+        }
     }
+}
+
+fn is_closed(error: &io::Error) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof)
 }
 
 async fn open(side: &Side, options: &Options) -> Result<Target> {
@@ -261,5 +277,60 @@ impl Connection {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use futures_util::future::try_join;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    /// Accepts a connection, and closes it after this many answers.
+    async fn answer(listener: &TcpListener, count: usize) -> Result<()> {
+        let (mut stream, _) = listener.accept().await?;
+        let answer = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(256));
+        for _ in 0..count {
+            stream.read_buf(&mut Vec::with_capacity(1024)).await?;
+            stream.write_all(answer.as_bytes()).await?;
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_closed_connection_is_an_error_of_its_turn_and_an_ended_server_fails_the_run() -> Result<()>
+    {
+        let options = Line::parse_from(["peers", "get-follower", "--clients", "1"]).options;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        runtime.block_on(async {
+            let listener = TcpListener::bind("127.0.0.1:0").await?;
+            let side: Side = format!("bare;bare;;0;{}", listener.local_addr()?).parse()?;
+            // The first answer of a connection is its greeting.
+            let server = async move {
+                answer(&listener, 1 + 2).await?;
+                answer(&listener, 1 + 5).await
+            };
+            let load = async {
+                let mut clients = Clients::connect(&side, &options).await?;
+                let mut tally = Tally::default();
+                clients.turn(Limit::Requests(5), &mut tally).await?;
+                clients.turn(Limit::Requests(5), &mut tally).await?;
+                assert_eq!(tally.latencies.len(), 2 + 5);
+                assert_eq!(tally.errors, [(CLOSED.to_owned(), 1)].into());
+                assert!(clients.turn(Limit::Requests(5), &mut tally).await.is_err());
+                anyhow::Ok(())
+            };
+            try_join(server, load).await.map(drop)
+        })
     }
 }
