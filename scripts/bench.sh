@@ -166,7 +166,7 @@ if [[ -n $DIR ]]; then
 else
   DIR=$(mktemp --directory --tmpdir quorate-bench.XXXXXX)
 fi
-RUNS=$DIR/runs
+RUNS=$DIR/runs IS_MEASURED=no
 QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 # The clusters of Quorate, each with the port before those of its nodes.
 declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)))
@@ -186,6 +186,8 @@ family() {
 clean_up() {
   local name pid pids signal
   trap - EXIT
+  # A workload that fails, or an interrupt, must not cost the results of the earlier ones.
+  [[ $IS_MEASURED == yes || ! -s $RUNS ]] || "$PEERS" table "$RUNS" >&2 || true
   # A cluster whose start has failed has no process ids here.
   for name in "${!PORTS[@]}"; do
     [[ -n ${PIDS[$name]:-} || ! -d $DIR/$name ]] || QUORATE_DIR=$DIR/$name "$ROOT/scripts/cluster.sh" down >&2 || true
@@ -287,6 +289,7 @@ done
 ((${#small[@]} == 0)) || measure_all "$SMALL_KEYS" 256 "${small[@]}"
 ((${#large[@]} == 0)) || measure_all "$LARGE_KEYS" 8192 "${large[@]}"
 ((${#updates[@]} == 0)) || measure_all "$OBJECTS" 3072 "${updates[@]}"
+IS_MEASURED=yes
 
 if [[ $JSON != - ]]; then
   conditions
