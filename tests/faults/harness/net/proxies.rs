@@ -395,7 +395,13 @@ pub(super) async fn run(
                     || (quality.blocks_client_port && port == Some(Port::Clients))
             };
             while is_held(quality(&table)) && quality(&table).generation == born {
-                let _ = tokio::time::timeout(LOOK, table.changed()).await;
+                // A partition holds hundreds of connections after a minute. If all of them polled,
+                // the proxy would also delay the healthy directions.
+                if quality(&table).flaps.is_some() {
+                    let _ = tokio::time::timeout(LOOK, table.changed()).await;
+                } else if table.changed().await.is_err() {
+                    return Ok(());
+                }
             }
             if quality(&table).generation != born {
                 return Ok(());
