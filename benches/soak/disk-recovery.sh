@@ -23,7 +23,8 @@ measure() {
   check_row "$1" "$longest ms" "$longest <= $2"
 }
 
-measure "another node leads after the leader's disk hangs" 6000 'led after ([0-9.]+) ms' scenario hung-disk --tries 9
+# Each further hand-over in one cluster waits twice as long, so a long series would measure that wait. Three clusters share the tries.
+measure "another node leads after the leader's disk hangs" 6000 'led after ([0-9.]+) ms' scenario hung-disk --tries 9 --side-by-side 3
 measure "the leader ends after a failed sync" 3000 'ended after ([0-9.]+) ms' scenario failed-sync --tries 9
 measure "a write is acknowledged after full disks have room" 10000 'median; ([0-9]+) at most' full --hits 10 --transfers 5000
 all_hold
