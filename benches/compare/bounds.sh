@@ -6,10 +6,12 @@ check_ratio() { "$PEERS" check "$RUNS" "$@" || FAILED_ROWS=$((FAILED_ROWS + 1));
 
 # check_errors NAME [PREFIX]: checks that no request has failed, except for a reason that begins with the prefix.
 check_errors() {
-  local count
-  count=$(jq --slurp --arg allowed "${2:-}" \
-    '[.[].errors | to_entries[] | select($allowed == "" or (.key | startswith($allowed) | not)) | .value] | add // 0' "$RUNS")
+  local errors count
+  errors=$(jq --slurp --compact-output --arg allowed "${2:-}" \
+    '[.[] | {system} + (.errors | to_entries[]) | select($allowed == "" or (.key | startswith($allowed) | not))]' "$RUNS")
+  count=$(jq 'map(.value) | add // 0' <<<"$errors")
   check_row "$1" "$count" "$count == 0"
+  jq --raw-output '.[] | "    \(.system): \(.value) times \(.key)"' <<<"$errors"
 }
 
 # check_flushes NAME FILE: checks the lowest number in a file of benches/compare/holds.sh.
