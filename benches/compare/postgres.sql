@@ -8,6 +8,14 @@ create table accounts(
   debits_pending bigint not null default 0, credits_pending bigint not null default 0
 ) with (fillfactor = 40);
 
+-- After it has waited for a lock, PostgreSQL tests the condition of the row again. With `id = any(ids)`, that goes through the whole array
+-- for each such row, and a batch can need many seconds. A join keeps the one id that matched. The settings undo those of
+-- capture_batch.
+create function lock_accounts(ids bigint[]) returns void language plpgsql set enable_nestloop = on set enable_seqscan = on as $$
+begin
+  perform from accounts a join (select distinct unnest(ids) id) u using (id) order by id for no key update of a;
+end $$;
+
 -- Plain transfers.
 
 create table transfers(id bigserial primary key, debit_id bigint not null, credit_id bigint not null, amount bigint not null, at timestamptz not null default now());
@@ -26,12 +34,9 @@ begin
   return n;
 end $$;
 
--- After five calls on a connection, the planner can choose a generic plan. A full batch that has waited for the locks of another one then
--- needs many seconds to check its accounts again. The smaller batches of payments are faster without this setting.
-create function transfer_batch(ds bigint[], cs bigint[], am bigint[]) returns void language plpgsql
-set plan_cache_mode = force_custom_plan as $$
+create function transfer_batch(ds bigint[], cs bigint[], am bigint[]) returns void language plpgsql as $$
 begin
-  perform 1 from accounts where id = any(ds || cs) order by id for update;
+  perform lock_accounts(ds || cs);
   insert into transfers(debit_id, credit_id, amount) select * from unnest(ds, cs, am);
   update accounts a set debits = debits + t.d, credits = credits + t.c
     from (select id, sum(d)::bigint d, sum(c)::bigint c from (
@@ -111,7 +116,7 @@ begin
     insert into holds(id, debit_id, credit_id, amount) select * from unnest(hs, ds, cs, am) on conflict (id) do nothing
     returning debit_id, credit_id, amount)
   select array_agg(debit_id), array_agg(credit_id), array_agg(amount) into ds, cs, am from placed;
-  perform from accounts where id = any(ds || cs) order by id for no key update;
+  perform lock_accounts(ds || cs);
   update accounts a set debits_pending = debits_pending + t.d, credits_pending = credits_pending + t.c
     from (select id, sum(d)::bigint d, sum(c)::bigint c from (
             select id, a d, 0 c from unnest(ds, am) u(id, a) union all select id, 0, a from unnest(cs, am) u(id, a)) y group by id) t
@@ -131,7 +136,7 @@ begin
   ), posted as (
     insert into captures(id, hold_id, amount, fee) select k, id, amount, fee_of(amount) from ended join unnest(ks, hs) u(k, h) on id = h)
   select array_agg(debit_id), array_agg(credit_id), array_agg(amount), coalesce(sum(fee_of(amount)), 0) into ds, cs, am, fees from ended;
-  perform from accounts where id = any(ds || cs) order by id for no key update;
+  perform lock_accounts(ds || cs);
   update accounts a
     set debits_pending = debits_pending - t.d, credits_pending = credits_pending - t.c, debits = debits + t.d + t.f, credits = credits + t.c
     from (select id, sum(d)::bigint d, sum(c)::bigint c, sum(f)::bigint f from (
