@@ -15,7 +15,8 @@
 #
 # The nodes write a few hundred megabytes per second: five minutes need 70 GB in TMPDIR.
 #
-# The load generator runs on the same machine as the nodes, and needs a tenth of a processor.
+# The load generator shares the processors with the nodes, and can leave answers unread for seconds. Its times are therefore only shown.
+# The bound on time applies to curl, which sends one request at a time meanwhile.
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
@@ -82,13 +83,13 @@ watch_memory() {
   done
 }
 
-# watch_answers NODE: sends requests as an ordinary client during the overload. Prints the status of each answer and its
-# Retry-After header, which a refusal must have.
+# watch_answers NODE: sends requests as an ordinary client during the overload. Prints the status of each answer, its
+# seconds, and its Retry-After header, which a refusal must have.
 watch_answers() {
   head --bytes=20000 /dev/zero >"$WORK/value"
   while sleep 0.5; do
     curl --silent --max-time 10 --request PUT --data-binary "@$WORK/value" --output /dev/null \
-      --write-out '%{http_code} %header{retry-after}\n' "$(url "$1" /v1/kv/overload)" || printf 'none\n'
+      --write-out '%{http_code} %{time_total} %header{retry-after}\n' "$(url "$1" /v1/kv/overload)" || printf 'none\n'
   done
 }
 
@@ -136,8 +137,9 @@ grep --only-matching '"errors":{[^}]*}' "$WORK/overload" | grep --only-matching 
 refused=$(awk -F: '/"(429|503) / { sum += $NF } END { print sum + 0 }' "$WORK/errors")
 others=$(awk -F: '!/"(429|503) / { sum += $NF } END { print sum + 0 }' "$WORK/errors")
 leaderless=$(awk -F: '/"503 no_leader/ { sum += $NF } END { print sum + 0 }' "$WORK/errors")
-bare=$(awk '($1 == 429 || $1 == 503) && $2 == "" { bare++ } END { print bare + 0 }' "$WORK/answers")
+bare=$(awk '($1 == 429 || $1 == 503) && $3 == "" { bare++ } END { print bare + 0 }' "$WORK/answers")
 told=$(awk '$1 == 429 || $1 == 503 { told++ } END { print told + 0 }' "$WORK/answers")
+slowest=$(awk '$2 > most { most = $2 } END { printf "%.0f", 1000 * most }' "$WORK/answers")
 odd=$(awk '$1 !~ /^(200|201|429|503)$/ { odd++ } END { print odd + 0 }' "$WORK/answers")
 
 printf '\n  %-34s %26s\n' "ten times too much, $SECONDS_LONG s" ""
@@ -146,7 +148,8 @@ check_row "asked for, requests/s" "$rate" "$rate > 0"
 check_row "refused, requests" "$refused" "$refused > 0"
 check_row "not sent: its client still waited" "$(number skipped "$WORK/overload")" 1
 check_row "done, requests/s (of the mean peak)" "$(awk "BEGIN { printf \"%.1f\", $goodput }") ($share %)" "$share >= 80"
-check_row "done, p50 / p99 / max, ms" "$(micros p50 "$WORK/overload") / $(micros p99 "$WORK/overload") / $(micros max "$WORK/overload")" "$(micros max "$WORK/overload") < 7000"
+check_row "done, p50 / p99 / max, ms" "$(micros p50 "$WORK/overload") / $(micros p99 "$WORK/overload") / $(micros max "$WORK/overload")" 1
+check_row "slowest answer to curl, ms" "$slowest" "$slowest > 0 && $slowest < 7000"
 check_row "refused for lack of a leader" "$leaderless" "$leaderless == 0"
 check_row "other failures, requests" "$others" "$others == 0"
 check_row "refusals asked by curl, without Retry-After" "$bare of $told" "$bare == 0"
