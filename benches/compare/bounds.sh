@@ -43,7 +43,8 @@ check_payments() {
 }
 
 check_holds() {
-  check_errors errors
+  # A slow entry makes the leader refuse the batches that it might not apply in time, even if only four clients send them.
+  check_errors "errors other than 429" 429
   check_ratio rate holds quorate --at-least 0.45
   check_ratio rate captures quorate --at-least 0.2
   check_ratio rate scattered quorate --at-least 0.12

@@ -39,7 +39,6 @@ measure_holds() {
     for set in b c; do
       post_batches "$round" holds '' --run "$run$set" --hold
       if [[ $(jq '.errors | length' "$DIR/last-run") != 0 ]]; then
-        # The errors fail the benchmark at its end.
         say "bench: some holds were not placed, so round $round has no captures" >&2
         continue 2
       fi
