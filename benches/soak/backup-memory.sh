@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures the memory for encrypted backups of a state of 1 GB and of 10 GB: for the upload of a full backup, for its restore, and for
-# a restore of the same state from the log. Ends with 0 only if the larger state needs at most a quarter more. Takes about 10 minutes and
+# a restore of the same state from the log. Ends with 0 only if the larger state needs at most a quarter more. Takes about 20 minutes and
 # 35 GB in TMPDIR.
 #
 #   benches/soak/backup-memory.sh
