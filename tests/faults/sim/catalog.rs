@@ -96,6 +96,11 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         succession::closed_ports,
     ),
     (
+        "failed-trial",
+        "the leader dies while the client port of a follower closes, and the other follower wins",
+        succession::failed_trial,
+    ),
+    (
         "preferred-voter",
         "the preferred voter leads, unless an operator has chosen another",
         succession::preferred_voter,

@@ -157,6 +157,17 @@ pub(super) fn closed_ports(seed: u64) -> Played {
     })
 }
 
+pub(super) fn failed_trial(seed: u64) -> Played {
+    played(seed, |stage, [leader, second, third]| {
+        // Both faults begin together, so only a trial can find the closed port before the election.
+        set(stage, &[Fault::Kill(leader), Fault::ClosedPort(third)])?;
+        expect(stage, 2_000, "the cluster has a leader again", |stage| {
+            stage.leader().is_some()
+        })?;
+        expect_leader(stage, 0, second)
+    })
+}
+
 pub(super) fn preferred_voter(seed: u64) -> Played {
     let setup = Setup {
         priorities: vec![0, 1],

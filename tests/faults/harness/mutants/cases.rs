@@ -390,10 +390,11 @@ pub(super) const CASES: &[Case] = &[
         By::Half("low-disk"),
         &["available"],
     ),
+    // In a run, such a leader resigns anyway, because the requests that its followers forward fail.
     case(
         Mutant::ContactIsProgress,
-        By::Half("large-packets"),
-        &["truthful"],
+        By::Sim(Some("lossy-leader"), 5),
+        &[INVARIANT],
     ),
     case(
         Mutant::IdleDiskTrusted,
@@ -415,7 +416,11 @@ pub(super) const CASES: &[Case] = &[
         By::Sim(Some("disk-recovery"), 1000),
         &["available"],
     ),
-    case(Mutant::NoTrial, RECOVERY, &["available"]),
+    case(
+        Mutant::NoTrial,
+        By::Sim(Some("failed-trial"), 20),
+        &[INVARIANT],
+    ),
     case(
         Mutant::NoBackoff,
         By::Sim(Some("every-leader-fails"), 5),
