@@ -250,7 +250,7 @@ settings! {
     WRITES: queue_bytes_max, Bytes(MIB, 16 * GIB), base.raft.queue_bytes_max;
         "Maximum total bytes of the writes that wait or are in flight; above a sixteenth of it, large requests wait for their turn"
     WRITES: queue_wait_max, Time(1, 600 * SEC), base.raft.queue_wait_max;
-        "Maximum age of the oldest unanswered write; beyond it, writes are refused as overloaded if over four full entries wait"
+        "Maximum age of the oldest unanswered write; beyond it, writes are refused as overloaded if over four full entries wait; large requests wait while the queue needs a quarter of it"
     WRITES: unflushed_bytes_max, Bytes(64 * KIB, GIB), base.raft.unflushed_bytes_max;
         "Maximum bytes of log entries that are not yet on the disk; beyond it, no new entries are proposed"
 

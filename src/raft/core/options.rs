@@ -47,7 +47,8 @@ pub struct Options {
     /// Maximum total size, in bytes, of the commands that wait to be proposed or are in flight.
     pub queue_bytes_max: usize,
     /// Maximum time that the oldest command may wait for its answer. If it has waited longer, and the unanswered commands are
-    /// larger than a few full log entries, new writes are refused because of overload.
+    /// larger than a few full log entries, new writes are refused because of overload. Large commands wait for their turn while the
+    /// state would need more than a quarter of this time for the queue.
     pub queue_wait_max: Duration,
     /// Maximum number of bytes that may wait in the log to be written to the disk. Above this limit, no more entries are
     /// proposed.

@@ -62,9 +62,12 @@ impl From<&Options> for Limits {
     }
 }
 
-/// The queue is short while it uses at most one part in this many of its limit on bytes. With the default limit, that is enough
-/// for sixteen full entries, which keep disks and network busy.
-const SHORT_PART: usize = 16;
+/// A short queue uses at most one part in this many of its limit on bytes. With the default limit, that is enough for sixteen full
+/// entries, which keep disks and network busy.
+const SHORT_BYTES_PART: usize = 16;
+/// The state applies a short queue within one part in this many of [`Limits::wait`]. The rest of that time is for the large commands
+/// that have had their turn and are still being parsed.
+const SHORT_WAIT_PART: u32 = 4;
 
 fn permits(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX)
@@ -88,7 +91,7 @@ pub struct Queue {
     turns: tokio::sync::Mutex<()>,
     /// One permit for each byte that may wait for a turn.
     turn_room: tokio::sync::Semaphore,
-    /// Notified when the queue becomes short.
+    /// Notified when a command leaves the queue.
     shortened: Notify,
 }
 
@@ -208,7 +211,8 @@ impl Queue {
     /// CPU time on a large command of about `weight` bytes.
     ///
     /// Without turns, a burst of large requests would be parsed all at once. Heartbeats would wait for a thread meanwhile, and the
-    /// last commands of the burst would reach their deadline after they were proposed, so their outcome would be unknown.
+    /// last commands of the burst would reach their deadline after they were proposed, so their outcome would be unknown. Small
+    /// commands need no turn, so they pass the callers that wait here.
     ///
     /// # Errors
     /// The errors of [`Queue::check`], and [`WriteError::Overloaded`] if the callers that wait would exceed the limits of the queue by
@@ -216,19 +220,19 @@ impl Queue {
     pub async fn wait_for_turn(&self, weight: usize, deadline: Instant) -> Result<(), WriteError> {
         self.check(weight, deadline)?;
         let _room = self.count_waiting(weight)?;
-        let short = self.limits.bytes / SHORT_PART;
         let patience = deadline.saturating_duration_since(now()) / 2;
+        let why_long = || self.inner.lock().why_long(self.limits, now());
         let turn = async {
             let _turn = self.turns.lock().await;
-            while self.inner.lock().bytes > short {
+            while why_long().is_some() {
                 self.shortened.notified().await;
             }
         };
-        if tokio::time::timeout(patience, turn).await.is_err() {
-            let (waited, max) = (patience.as_millis(), self.limits.bytes);
-            let limit = format!(
-                "large writes wait until at most {short} bytes of commands are unanswered, and this one has waited {waited} ms, queue_bytes_max is {max}"
-            );
+        if tokio::time::timeout(patience, turn).await.is_err()
+            && let Some(why) = why_long()
+        {
+            let waited = patience.as_millis();
+            let limit = format!("this large write has waited {waited} ms for its turn: {why}");
             return Err(WriteError::Overloaded { limit });
         }
         self.check(weight, deadline)
@@ -351,17 +355,29 @@ impl Queue {
 
     /// Stops counting a command of `weight` bytes against the limits.
     fn release(&self, inner: &mut Inner, weight: usize) {
-        let short = self.limits.bytes / SHORT_PART;
-        let was_long = inner.bytes > short;
         inner.commands -= 1;
         inner.bytes -= weight;
-        if was_long && inner.bytes <= short {
-            self.shortened.notify_one();
-        }
+        self.shortened.notify_one();
     }
 }
 
 impl Inner {
+    /// Returns the reason why large commands must wait for their turn, or `None` if the queue is short.
+    fn why_long(&self, limits: Limits, now: Instant) -> Option<String> {
+        let (bytes, max) = (self.bytes, limits.bytes);
+        if bytes > max / SHORT_BYTES_PART {
+            return Some(format!(
+                "{bytes} bytes of commands are unanswered, queue_bytes_max is {max}"
+            ));
+        }
+        // Some commands cost the state many times more than others of the same size.
+        let needed = self.apply_rate.time_for(bytes, 0, now)?;
+        (needed > limits.wait / SHORT_WAIT_PART).then(|| {
+            let (needed, max) = (needed.as_millis(), limits.wait.as_millis());
+            format!("the leader needs about {needed} ms to apply the writes before it, queue_wait_max is {max} ms")
+        })
+    }
+
     fn check(
         &self,
         limits: Limits,

@@ -203,6 +203,28 @@ async fn large_commands_take_turns_while_the_queue_is_long() {
 }
 
 #[tokio::test]
+async fn a_queue_of_few_bytes_is_long_if_the_state_needs_long_for_them() {
+    use futures_util::FutureExt;
+    const BATCH: usize = 1 << 20;
+    let queue = queue(100, 100 * BATCH);
+    let turn = || Box::pin(queue.wait_for_turn(BATCH, later()));
+    // The estimate is from the future, so that it cannot expire on a slow machine.
+    let start = later();
+    queue.note_applied(BATCH, start..start + Duration::from_millis(200));
+    let _first = queue.enter(vec![], BATCH, later()).unwrap();
+    assert!(matches!(turn().now_or_never(), Some(Ok(()))));
+    let second = queue.enter(vec![], BATCH, later()).unwrap();
+    let mut third = turn();
+    assert!((&mut third).now_or_never().is_none());
+    let why = queue.inner.lock().why_long(queue.limits, start).unwrap();
+    assert!(why.contains("about 400 ms"), "{why}");
+    assert!(why.contains("queue_wait_max is 1000 ms"), "{why}");
+    assert!(queue.enter(vec![], 1, later()).is_ok(), "it needs no turn");
+    drop(second);
+    assert!(matches!(third.now_or_never(), Some(Ok(()))));
+}
+
+#[tokio::test]
 async fn a_large_command_whose_turn_does_not_come_is_refused() {
     let queue = queue(10, 1600);
     let taken = queue.enter(vec![], 101, later()).unwrap();
