@@ -8,7 +8,7 @@
 #   benches/soak/snapshot-catch-up.sh
 #
 #   QUORATE_AWAY_LOG_GIB    GiB to write while the node is away (default 10); the journal of the state keeps all of it
-#   QUORATE_AWAY_STATE_GIB  GiB of values that are not overwritten (default 0.5)
+#   QUORATE_AWAY_STATE_GIB  GiB of values in the table of keys (default 0.5)
 #   QUORATE_AWAY_PORT       first of the ports (default 18200)
 #
 # The script needs free space in TMPDIR for about five times the sum of both. As root on a system with cgroups, the kernel limits
@@ -33,6 +33,8 @@ FLAGS="--state-cache-bytes ${STATE_CACHE}MiB --seal-journal-bytes ${SEAL_JOURNAL
 # Values are this long: large enough that the log grows fast, small enough that a state of them has many rows.
 VALUE=32768
 KEYS=$(awk "BEGIN { printf \"%d\", $STATE_GIB * 1024 * $MIB / $VALUE }")
+# The journal gets a copy of each replaced value that is older than some seconds. Puts to all keys would thus need twice the space.
+AWAY_KEYS=100
 # Puts a second while the node is coming back: what is written during the transfer stays in the log until it is over.
 BACK_RATE=100
 # How much longer a log may be than when the next snapshot is due: one that is being made keeps what came meanwhile.
@@ -90,8 +92,7 @@ log_mib() { echo $(($(metric "$1" quorate_log_bytes) / MIB)); }
 peak_mib() { awk '/^VmHWM:/ { print int($2 / 1024) }' "/proc/$(cat "$WORK/cluster/node3.pid")/status"; }
 
 # Puts of the two nodes that stay; a report as JSON. In an array, so that one in the background is the program itself.
-WRITE=("$REAL" bench kv-put --endpoint "$(url 1)" --endpoint "$(url 2)" --leader-only --json --keys "$KEYS" --value-bytes "$VALUE"
-  --clients 16)
+WRITE=("$REAL" bench kv-put --endpoint "$(url 1)" --endpoint "$(url 2)" --leader-only --json --value-bytes "$VALUE" --clients 16)
 
 # watch_logs: samples the logs of the two nodes that keep running, and stores the size of the largest one.
 watch_logs() {
@@ -124,21 +125,21 @@ LEADER=1
 # The journal keeps every value, so that the state grows larger than the memory.
 "$REAL" history set --age forever --endpoint "$(url 1)" >/dev/null
 say "snapshot-catch-up: filling $STATE_GIB GiB"
-"${WRITE[@]}" --ops "$KEYS" >"$WORK/fill"
+"${WRITE[@]}" --keys "$KEYS" --ops "$KEYS" >"$WORK/fill"
 cluster kill 3
 say "snapshot-catch-up: node 3 is gone; writing $LOG_GIB GiB"
 watch_logs &
 WATCHING=$!
 OPS=$(awk "BEGIN { printf \"%d\", $LOG_GIB * 1024 * $MIB / $VALUE }")
 BEGUN=$SECONDS
-"${WRITE[@]}" --ops "$OPS" >"$WORK/away"
+"${WRITE[@]}" --keys "$AWAY_KEYS" --ops "$OPS" >"$WORK/away"
 AWAY=$((SECONDS - BEGUN))
 PURGED=$(metric "$LEADER" quorate_raft_purged_index)
 
 make_group
 [[ -z $GROUP ]] || echo "$GROUP" >"$WORK/group"
 say "snapshot-catch-up: node 3 is back with ${GROUP:+no more than }$BUDGET MiB${GROUP:+, held by the kernel}; writing on"
-"${WRITE[@]}" --seconds 36000 --rate "$BACK_RATE" >"$WORK/back" &
+"${WRITE[@]}" --keys "$KEYS" --seconds 36000 --rate "$BACK_RATE" >"$WORK/back" &
 WRITING=$!
 BEGUN=$SECONDS
 cluster restart 3 >"$WORK/restart" 2>&1 || true
