@@ -27,6 +27,7 @@ BATCH=8000 REPEATS=60
 export QUORATE_ENDPOINTS="http://127.0.0.1:$PORT"
 NODE=''
 
+has jq || install_packages jq
 build_binary
 BIN=$(realpath "$(binary)")
 
@@ -68,8 +69,8 @@ fill() {
 # verify_us MILLIONS: processor time of `quorate verify` per transfer, in microseconds.
 verify_us() {
   local TIMEFORMAT='%U %S'
-  { time "$BIN" verify "$DATA/$1/node1" >"$WORK/verified"; } 2>"$WORK/time" || die "verify: $(cat "$WORK/verified" "$WORK/time")"
-  awk -v count="$(grep --only-matching '[0-9]* transfers' "$WORK/verified")" '{ printf "%.2f", ($1 + $2) * 1000000 / count }' "$WORK/time"
+  { time "$BIN" verify "$DATA/$1/node1" --output json >"$WORK/verified"; } 2>"$WORK/time" || die "verify: $(cat "$WORK/verified" "$WORK/time")"
+  awk -v count="$(jq --raw-output .state.transfers "$WORK/verified")" '{ printf "%.2f", ($1 + $2) * 1000000 / count }' "$WORK/time"
 }
 
 # page_ms QUERY: shortest time of the request, in milliseconds. Prints nothing if the page has no transfer.
@@ -89,7 +90,7 @@ fill 1
 fill 10
 few=$(verify_us 1) many=$(verify_us 10)
 say "Growth from 1 to 10 million transfers:"
-check_row "verify, processor time per transfer with 1 million, us" "$few" 1
+check_row "verify, processor time per transfer with 1 million, us" "$few" "$few > 0"
 check_row "  with 10 million" "$many" "$many <= 1.2 * $few"
 start 10
 newest=$(page_ms sort=-created_at)

@@ -388,8 +388,9 @@ now_ms() {
 # condition is true. all_hold tells whether every condition was true.
 FAILED_ROWS=0
 check_row() {
-  local verdict=ok
-  if ! awk "BEGIN { exit !($3) }"; then
+  # Awk would read a word such as inf or null as a variable that is 0, so a figure that was not measured could pass.
+  local verdict=ok without_words='^([^"[:alpha:]]|[0-9]e|"[^"]*")*$'
+  if [[ ! $3 =~ $without_words ]] || ! awk "BEGIN { exit !($3) }"; then
     verdict=FAILED
     FAILED_ROWS=$((FAILED_ROWS + 1))
   fi

@@ -3,6 +3,7 @@
 //! Each rule is a function from sources to complaints. It runs over the project, and over a small sample that breaks it:
 //! a rule that cannot fail is no rule.
 
+mod rows;
 mod source;
 
 mod commit;
