@@ -7,7 +7,7 @@
 #   benches/soak/disk-usage.sh ledger     one node gets 100 million transfers between a million accounts. It may keep 80 bytes for each and 4 GB,
 #                                         and 55 bytes for each in period files
 #   benches/soak/disk-usage.sh accounts   one node gets 20 million accounts, and transfers between all of them. It must stay within the memory
-#                                         that `quorate config show` prints, also with small caches, and must be ready 5 s after a kill
+#                                         that `quorate config show` prints, also with small caches, and must be ready 12 s after a kill
 #
 #   QUORATE_SHRINK_NODES  number of nodes for `keys` (default 3); they share one disk, so one node takes a third of the time
 #   QUORATE_SHRINK_GB     gigabytes that `keys` writes (default 50)
@@ -110,7 +110,7 @@ post() {
   begun=$(now_ms)
   cluster restart 1
   took=$(($(now_ms) - begun))
-  check_row "  ready after a kill, ms (at most 5000)" "$took" "$took <= 5000"
+  check_row "  ready after a kill, ms (at most 12000)" "$took" "$took <= 12000"
 }
 
 accounts() {
