@@ -4,16 +4,15 @@ use std::process::Command;
 
 use super::source::root;
 
-fn holds(condition: &str) -> bool {
-    let script = r#"source scripts/lib/lib.sh; check_row name value "$1"; all_hold"#;
-    let mut bash = Command::new("bash");
-    bash.current_dir(root())
-        .args(["-c", script, "bash", condition]);
-    bash.output().unwrap().status.success()
-}
-
 #[test]
 fn a_figure_that_is_no_number_holds_no_bound() {
+    let holds = |condition| {
+        let script = r#"source scripts/lib/lib.sh; check_row name value "$1"; all_hold"#;
+        let mut bash = Command::new("bash");
+        bash.current_dir(root())
+            .args(["-c", script, "bash", condition]);
+        bash.output().unwrap().status.success()
+    };
     for condition in ["1", "2 * 1e6 <= 1e+09", r#""a b" == "a b""#] {
         assert!(holds(condition), "{condition}");
     }
