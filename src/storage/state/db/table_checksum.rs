@@ -190,6 +190,20 @@ pub fn check<'a>(
     table: Table,
     pace: &mut Pace<'_>,
 ) -> Result<bool, Fault> {
+    check_and_visit(db, at, table, pace, |_| ())
+}
+
+/// Does the same as [`check`], and passes the key of each row that the checksum covers to `visit`.
+///
+/// # Errors
+/// The same as for [`check`].
+pub fn check_and_visit<'a>(
+    db: &'a Db,
+    at: Option<&'a Snapshot<'a>>,
+    table: Table,
+    pace: &mut Pace<'_>,
+    mut visit: impl FnMut(&[u8]),
+) -> Result<bool, Fault> {
     let Some(wanted) = stored(db, at, table)? else {
         return Ok(true);
     };
@@ -216,6 +230,7 @@ pub fn check<'a>(
             let is_indexed = |at: Position| at.index <= indexed.transfers.index;
             if table != Table::Ids || parse_position(value).is_none_or(is_indexed) {
                 found.add(seed.row(key, counted(table, key, value)));
+                visit(key);
             }
             bytes += (key.len() + value.len()) as u64;
             if bytes >= PIECE_BYTES {
@@ -243,6 +258,11 @@ pub fn check_all(db: &Db) -> Result<(), Fault> {
     tables.try_for_each(|table| check(db, None, table, &mut |_| true).map(drop))
 }
 
+/// Returns whether one of the injected bugs in [`UNSEEN`] is active.
+pub fn is_left_to_other_checks() -> bool {
+    UNSEEN.into_iter().any(mutants::on)
+}
+
 /// Checks that `found`, the checksum computed from the rows of `table`, equals `wanted`, the stored checksum.
 ///
 /// # Errors
@@ -253,7 +273,7 @@ pub fn compare(
     found: TableChecksum,
     wanted: TableChecksum,
 ) -> Result<(), Fault> {
-    if found == wanted || UNSEEN.into_iter().any(mutants::on) {
+    if found == wanted || is_left_to_other_checks() {
         return Ok(());
     }
     let (found, wanted) = (found.rows, wanted.rows);

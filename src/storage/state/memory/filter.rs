@@ -76,6 +76,10 @@ impl Bloom {
         }
     }
 
+    pub fn seed(&self) -> Seed {
+        self.seed
+    }
+
     /// Returns the words. They have all keys that were added before this call.
     pub fn words(&self) -> impl ExactSizeIterator<Item = u64> {
         self.words.iter().map(|word| word.load(Relaxed))

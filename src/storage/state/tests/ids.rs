@@ -184,6 +184,29 @@ fn flush_scattered(model: &mut Model, state: &State, prefix: &str, count: u64) -
 }
 
 #[test]
+fn a_scrub_finds_an_id_that_the_filter_lacks() {
+    let (mut model, state) = Model::new(by_hand());
+    let ids = flush_scattered(&mut model, &state, "a", 20);
+    flush_scattered(&mut model, &state, &"l".repeat(40), 5);
+    state.settle().unwrap();
+    // The ids of recent transfers are in no filter yet, and each index flush during the scrub can replace the filter.
+    model.post(&state, &counted("recent", 0..10));
+    let mut flush = |_| {
+        flush_scattered(&mut model, &state, "b", 10);
+        true
+    };
+    assert_eq!(state.scrub(None, &mut flush).unwrap(), [""; 0]);
+
+    state.settle().unwrap();
+    let filter = state.core().read().unwrap().filter.in_use().unwrap();
+    filter.lose_bit(ids[0].as_bytes());
+    let fault = state.scrub(None, &mut |_| true).unwrap_err();
+    assert!(fault.is_damage, "{fault}");
+    assert!(fault.what.contains("the filter in memory lacks"), "{fault}");
+    assert!(state.fault().borrow().is_some(), "the node goes on");
+}
+
+#[test]
 fn the_filter_doubles_up_to_its_limit_and_follows_a_new_limit() {
     let (mut model, state) = Model::new(by_hand());
     let mut ids = Vec::new();

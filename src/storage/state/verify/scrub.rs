@@ -7,7 +7,8 @@
 //! not changed since it was first hashed, but not that the file was correct at that time. After each start of the node, the first
 //! scrub of a table file therefore also reads the file row by row. This verifies the checksums of all blocks that are not in
 //! memory. The scrub then checks RocksDB's list of files. Finally, it compares the rows of each table with the table checksum
-//! ([`table_checksum`]), because rows can be missing or outdated although all files are intact.
+//! ([`table_checksum`]), because rows can be missing or outdated although all files are intact. It also tests each transfer id against
+//! the filter in use, because an id that the filter lacks can be posted again.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -107,10 +108,7 @@ impl State {
         }
         core.db.check_list()?;
         for table in Table::ALL {
-            // The node applies entries during the scrub. Rows and checksum therefore match only if both are read from the same
-            // RocksDB snapshot.
-            let at = core.db.snapshot();
-            if !table_checksum::check(&core.db, Some(&at), table, pace)? {
+            if !core.check_rows(table, pace)? {
                 break;
             }
         }
@@ -119,6 +117,27 @@ impl State {
 }
 
 impl Core {
+    /// Compares the rows of `table` with its checksum, and transfer ids also with the filter. Returns false if `pace` has ended the scrub.
+    fn check_rows(&self, table: Table, pace: &mut Pace<'_>) -> Result<bool, Fault> {
+        // The node applies entries during the scrub. Rows and checksum therefore match only if both are read from the same
+        // RocksDB snapshot.
+        let at = self.db.snapshot();
+        // The filter must be taken after the snapshot. An earlier one could be replaced meanwhile, and would then get no more ids.
+        let filter = self.read()?.filter.in_use();
+        let Some(filter) = filter.filter(|_| table == Table::Ids) else {
+            return table_checksum::check(&self.db, Some(&at), table, pace);
+        };
+        let mut missing = 0u64;
+        let test = |key: &[u8]| missing += u64::from(!filter.has_key(key));
+        let is_complete = table_checksum::check_and_visit(&self.db, Some(&at), table, pace, test)?;
+        if missing > 0 && !table_checksum::is_left_to_other_checks() {
+            // A new filter would not be enough, because the state may already have one of these transfers twice.
+            let what = format_args!("the filter in memory lacks {missing} of its ids");
+            return Err(self.db.damaged(table, what));
+        }
+        Ok(is_complete)
+    }
+
     /// Reads every row of the table within the key range of one of its files. Returns false if `pace` has ended the scrub.
     fn scan(&self, table: &TableFile, pace: &mut Pace<'_>) -> Result<bool, Fault> {
         let mut end = table.last.clone();

@@ -1,6 +1,6 @@
 //! Keeps a copy of the [filter of ids](crate::state::memory::filter) in a file, so that a node has it right after its start.
 //!
-//! The file is only a cache. Snapshots and backups lack it, and older releases leave it as it is. Each of its
+//! The file is only a cache. Snapshots and backups lack it, and older releases leave it as it is or replace it. Each of its
 //! [sections](super::filter_sections) therefore names the checksum of a table of ids, all of whose keys are in the file up to there.
 //! The node uses the file only if an intact section names the checksum of its own table. Otherwise it scans that table.
 //!
@@ -157,7 +157,7 @@ impl FilterFile {
     /// Replaces the file with `bloom`, which has the keys of a table with the checksum `ids`.
     fn write_whole(&self, core: &Core, bloom: &Bloom, ids: TableChecksum) -> io::Result<End> {
         let new = self.dir.join(NEW_NAME);
-        let mut writer = SectionWriter::create(&new)?;
+        let mut writer = SectionWriter::create(&new, bloom.seed())?;
         writer.append(bloom.words(), Coverage::of(bloom, ids), || goes_on(core))?;
         fs::rename(new, self.dir.join(NAME))?;
         directory::sync(&self.dir)?;
@@ -179,7 +179,7 @@ fn read(
     ids: TableChecksum,
     bytes_max: usize,
 ) -> io::Result<(Bloom, SectionReader, usize)> {
-    let mut reader = SectionReader::open(path)?;
+    let mut reader = SectionReader::open(path, seed)?;
     let count = reader.begin()?;
     if !(1..=bytes_max / size_of::<u64>()).contains(&count) {
         return Err(io::Error::other("its size does not suit id_filter_bytes"));

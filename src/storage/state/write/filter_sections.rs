@@ -1,17 +1,20 @@
 //! The bytes of the [file with the filter of ids](super::filter_file).
 //!
 //! The file consists of little-endian 64-bit numbers: [`MAGIC`], and then sections. A section has the count of its values, the values,
-//! the three numbers of its [`Coverage`], and the CRC-32C of the whole file up to there.
+//! the three numbers of its [`Coverage`], and a CRC-32C of the file up to there. A section is therefore intact only behind the sections
+//! that were written before it.
+//!
+//! The CRC leaves out the stored CRCs. The CRC of any data with its own CRC is a constant, so each of them would break the chain.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
-use crate::state::db::table_checksum::TableChecksum;
+use crate::state::db::table_checksum::{Seed, TableChecksum};
 use crate::state::memory::filter::Bloom;
 
 /// A change of the layout, or of the bits that a hash sets in the filter, needs another version here.
-const MAGIC: u64 = u64::from_le_bytes(*b"QUORIDS1");
+const MAGIC: u64 = u64::from_le_bytes(*b"QUORIDS2");
 /// Number of the values in one write. Each write is synced, because a large sync would delay those of the log.
 const WRITTEN_AT_ONCE: usize = 1 << 20;
 /// Number of the values in one read. They fit into the caches of the processor.
@@ -34,6 +37,11 @@ impl Coverage {
     }
 }
 
+/// Returns the CRC before the first byte. It ties the file to the `seed`, without which its values mean nothing.
+fn first_crc(seed: Seed) -> u32 {
+    crc32c::crc32c(&seed.hash(&MAGIC.to_le_bytes()).to_le_bytes())
+}
+
 /// Appends sections to a file. It must not be used after an error.
 pub struct SectionWriter {
     file: File,
@@ -42,9 +50,9 @@ pub struct SectionWriter {
 
 impl SectionWriter {
     /// Creates a file without sections, or empties the one at `path`.
-    pub fn create(path: &Path) -> io::Result<SectionWriter> {
-        let file = File::create(path)?;
-        let mut writer = SectionWriter { file, crc: 0 };
+    pub fn create(path: &Path, seed: Seed) -> io::Result<SectionWriter> {
+        let (file, crc) = (File::create(path)?, first_crc(seed));
+        let mut writer = SectionWriter { file, crc };
         writer.write([MAGIC].into_iter())?;
         Ok(writer)
     }
@@ -64,7 +72,7 @@ impl SectionWriter {
         }
         let [rows, sum] = coverage.ids.into();
         self.write([rows, sum, coverage.has_digests.into()].into_iter())?;
-        self.write([self.crc.into()].into_iter())?;
+        self.file.write_all(&u64::from(self.crc).to_le_bytes())?;
         self.file.sync_data()
     }
 
@@ -84,12 +92,12 @@ pub struct SectionReader {
 }
 
 impl SectionReader {
-    pub fn open(path: &Path) -> io::Result<SectionReader> {
+    pub fn open(path: &Path, seed: Seed) -> io::Result<SectionReader> {
         let file = File::open(path)?;
         let mut reader = SectionReader {
             len: file.metadata()?.len(),
             file,
-            crc: 0,
+            crc: first_crc(seed),
             offset: 0,
         };
         if reader.numbers()? != [MAGIC] {
@@ -120,10 +128,12 @@ impl SectionReader {
             }
         }
         let [rows, sum, digests] = self.numbers()?;
-        let wanted = u64::from(self.crc);
-        if self.numbers()? != [wanted] {
+        let crc = self.crc;
+        if self.numbers()? != [u64::from(crc)] {
             return Err(io::Error::other("its checksum does not match"));
         }
+        // The stored CRC is no part of the next one.
+        self.crc = crc;
         Ok(Coverage {
             ids: [rows, sum].into(),
             has_digests: digests != 0,

@@ -22,7 +22,7 @@ pub mod apply;
 mod fetched_holds;
 pub mod filter_builder;
 pub mod filter_file;
-mod filter_sections;
+pub mod filter_sections;
 mod hold_flush;
 mod id_files;
 mod ids;

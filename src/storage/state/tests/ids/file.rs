@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::*;
 use crate::state::core::Crash;
+use crate::state::db::table_checksum::{Seed, TableChecksum};
+use crate::state::write::filter_sections::{Coverage, SectionReader, SectionWriter};
 
 /// Returns settings with a filter that never doubles, and whose file has room for 256 hashes.
 fn fixed() -> Tuning {
@@ -101,14 +103,94 @@ fn a_damaged_or_outdated_file_is_replaced() {
     let foreign = fs::read(other.filter_file()).unwrap();
     let wrong = flipped.into_iter().chain(cut).chain([outdated, foreign]);
     for (case, bytes) in wrong.enumerate() {
-        fs::write(model.filter_file(), bytes).unwrap();
-        for must_scan in [true, false] {
-            let (state, has_scanned) = start(&model, fixed());
-            assert_eq!(has_scanned, must_scan, "case {case}");
-            model.post(&state, &ids);
-            model.close(state);
-        }
+        assert_replaced(&mut model, &bytes, &ids, &format!("case {case}"));
     }
+}
+
+/// Gives the file these `bytes`. The next start must scan the table, and the one after it must not. Both must know the `ids`.
+fn assert_replaced(model: &mut Model, bytes: &[u8], ids: &[String], case: &str) {
+    fs::write(model.filter_file(), bytes).unwrap();
+    for must_scan in [true, false] {
+        let (state, has_scanned) = start(model, fixed());
+        assert_eq!(has_scanned, must_scan, "{case}");
+        model.post(&state, ids);
+        model.close(state);
+    }
+}
+
+/// Returns a closed state and its ids, with the first number of its file and the five sections after it.
+fn with_sections() -> (Model, Vec<String>, [Vec<u8>; 6]) {
+    /// A section has a count before its values, and four numbers after them.
+    const OTHER_NUMBERS: usize = 5;
+    let (mut model, state, mut ids) = filled(None);
+    let (engine, core) = (state.engine(), state.core());
+    engine.flusher.filter_builder.file.replace(&core).unwrap();
+    drop((engine, core));
+    for _ in 0..4 {
+        ids.extend(flush_scattered(&mut model, &state, "a", 10));
+    }
+    model.close(state);
+    let bytes = fs::read(model.filter_file()).unwrap();
+    let (magic, mut rest) = bytes.split_at(size_of::<u64>());
+    let mut parts = vec![magic.to_vec()];
+    while let Some(count) = rest.first_chunk() {
+        let count = usize::try_from(u64::from_le_bytes(*count)).unwrap();
+        let section;
+        (section, rest) = rest.split_at((count + OTHER_NUMBERS) * size_of::<u64>());
+        parts.push(section.to_vec());
+    }
+    (model, ids, parts.try_into().unwrap())
+}
+
+#[test]
+fn a_file_with_a_missing_moved_or_foreign_section_is_replaced() {
+    let (mut model, ids, [magic, words, a, b, c, last]) = with_sections();
+    let (_, _, [_, other_words, _, other_b, ..]) = with_sections();
+    let cases: [(&str, &[&[u8]]); 6] = [
+        ("a missing section", &[&words, &a, &c, &last]),
+        ("missing words", &[&a, &b, &c, &last]),
+        ("exchanged sections", &[&words, &b, &a, &c, &last]),
+        ("an early last section", &[&words, &a, &last, &b, &c]),
+        ("a foreign section", &[&words, &a, &other_b, &c, &last]),
+        ("foreign words", &[&other_words, &a, &b, &c, &last]),
+    ];
+    for (case, sections) in cases {
+        let bytes = [&magic[..], &sections.concat()].concat();
+        assert_replaced(&mut model, &bytes, &ids, case);
+    }
+    fs::write(model.filter_file(), [magic, words, a, b, c, last].concat()).unwrap();
+    let (_, has_scanned) = start(&model, fixed());
+    assert!(!has_scanned, "the sections are intact in their order");
+}
+
+/// The checksums of that release do not show whether a section is missing.
+#[test]
+fn a_file_of_release_0_1_6_is_replaced() {
+    let (mut model, ids, [_, sections @ ..]) = with_sections();
+    let mut bytes = b"QUORIDS1".to_vec();
+    for section in sections {
+        bytes.extend(&section[..section.len() - size_of::<u64>()]);
+        bytes.extend(u64::from(crc32c::crc32c(&bytes)).to_le_bytes());
+    }
+    assert_replaced(&mut model, &bytes, &ids, "the earlier format");
+}
+
+#[test]
+fn a_section_is_intact_only_for_its_seed() {
+    let (dir, seed) = (unsynced_dir(), Seed::random());
+    let path = dir.path().join(filter_file::NAME);
+    let coverage = Coverage {
+        ids: TableChecksum::default(),
+        has_digests: false,
+    };
+    let mut writer = SectionWriter::create(&path, seed).unwrap();
+    writer.append([7].into_iter(), coverage, || Ok(())).unwrap();
+    let is_intact = |seed| {
+        let mut reader = SectionReader::open(&path, seed).unwrap();
+        let count = reader.begin().unwrap();
+        reader.finish(count, |_| ()).is_ok()
+    };
+    assert_eq!([seed, Seed::random()].map(is_intact), [true, false]);
 }
 
 #[test]
