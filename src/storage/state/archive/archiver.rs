@@ -267,7 +267,13 @@ impl Archiver {
         // Some files have both archived and retained entries. While the journal is large, a later
         // truncation drops them whole. A small journal is rewritten instead, so that deleted values
         // leave the disk even if no truncation follows.
-        if core.journal_bytes(floor, u64::MAX) <= TRUNCATION_BYTES && is_left()? {
+        if core.journal_bytes(floor, u64::MAX) > TRUNCATION_BYTES {
+            swept.rewritten = floor;
+            return Ok(());
+        }
+        // A rewrite keeps the rows that a reader's snapshot can see, so it is repeated after that read.
+        let is_stored = || core.db.stores_key_below(Table::Journal, &end);
+        if is_left()? || (!core.db.has_snapshots()? && is_stored()?) {
             let mut batch = core.db.batch();
             batch.delete_range(Table::Journal, &[], &end);
             core.db.write(batch)?;
@@ -275,7 +281,9 @@ impl Archiver {
             core.db.compact(Table::Journal, &end);
             swept.rewritten_at = Some(Instant::now());
         }
-        swept.rewritten = floor;
+        if !is_stored()? {
+            swept.rewritten = floor;
+        }
         Ok(())
     }
 }

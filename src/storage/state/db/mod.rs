@@ -400,6 +400,11 @@ impl Db {
         self.db.snapshot()
     }
 
+    /// Returns whether any snapshot is in use. A compaction keeps the deleted rows that it can see.
+    pub fn has_snapshots(&self) -> Result<bool, Fault> {
+        Ok(self.database_property("rocksdb.num-snapshots")? > 0)
+    }
+
     /// Returns the value of a key as of the snapshot `at`. Waits for the disk as [`Db::get`] does.
     pub fn get_at<'a>(
         &'a self,
@@ -748,6 +753,12 @@ impl Db {
             })
         });
         Ok(live.collect())
+    }
+
+    /// Returns whether a file of `table` has a key below `to`, even if its row is deleted.
+    pub fn stores_key_below(&self, table: Table, to: &[u8]) -> Result<bool, Fault> {
+        let is_below = |file: &TableFile| file.table == table && file.first.as_slice() < to;
+        Ok(self.live()?.iter().any(is_below))
     }
 
     /// Checks that RocksDB's list of files can be read. Repeats a failed check, because RocksDB may replace the list at the same

@@ -152,6 +152,11 @@ const IDS_COMPACTION: &str = "compaction_style=kCompactionStyleUniversal;level0_
     ttl=0;periodic_compaction_seconds=0;compaction_options_universal={\
     size_ratio=20;min_merge_width=3;allow_trivial_move=true;max_size_amplification_percent=1000000}";
 
+/// The compaction of [`Table::Journal`]. After the release of any snapshot, RocksDB would rewrite each file of the last level once, to
+/// drop the rows that only snapshots have needed. The journal rarely has such rows, so the longest delay turns this off. The
+/// [archiver](crate::state::archive::archiver) removes them instead.
+const JOURNAL_COMPACTION: &str = "bottommost_file_compaction_delay=4294967295";
+
 /// Size of the files that a compaction writes.
 const FILE_BYTES: usize = 64 << 20;
 /// Each file takes a fixed part of the cache, so a scaled cache has no room for thousands of tiny files.
@@ -227,6 +232,7 @@ fn block_options(table: Table, cache: &Cache) -> BlockBasedOptions {
 pub fn table_options(table: Table, cache: &Cache, scale: Scale) -> Result<Options, rocksdb::Error> {
     let mut options = Options::default().get_options_from_string(TABLE_OPTIONS)?;
     match table {
+        Table::Journal => options = options.get_options_from_string(JOURNAL_COMPACTION)?,
         Table::Ids => options = options.get_options_from_string(IDS_COMPACTION)?,
         Table::History => options.set_level_zero_file_num_compaction_trigger(INGESTED_FILES_MERGED),
         _ => {}

@@ -590,10 +590,9 @@ fn archiving_waits_for_the_index_flush() {
     assert_eq!((is_archived, state.core().floor()), (false, 1));
 }
 
-#[test]
-fn old_values_leave_the_disk() {
-    let dir = unsynced_dir();
-    let state = open(&dir.path().join("state"), small(true), None);
+/// Returns a state whose journal has large values of a deleted key, and a truncation after them.
+fn with_old_values(dir: &Path) -> State {
+    let state = open(&dir.join("state"), small(true), None);
     let value = vec![7; 100_000];
     for index in 1..=40 {
         state
@@ -606,11 +605,66 @@ fn old_values_leave_the_disk() {
         at(42, 42, &[Command::Cut { last: 41 }]),
     ];
     state.apply(&last).unwrap();
+    state
+}
+
+/// Returns the files of the journal with their sizes, once all compactions have ended.
+fn journal_files(state: &State) -> BTreeMap<String, usize> {
+    state.settle().unwrap();
+    let files = state.core().db.live().unwrap().into_iter();
+    let files = files.filter(|file| file.table == Table::Journal);
+    files.map(|file| (file.file, file.bytes)).collect()
+}
+
+#[test]
+fn old_values_leave_the_disk() {
+    let dir = unsynced_dir();
+    let state = with_old_values(dir.path());
     archive_all(&state).unwrap();
     state.settle().unwrap();
     let tables = state.table_bytes().unwrap();
     assert!(matches!(tables[0], ("journal", 1..10_000)), "{tables:?}");
     assert!(!dir.path().join("periods").exists(), "keys need no file");
+}
+
+#[test]
+fn old_values_that_a_reader_has_kept_leave_the_disk_after_its_end() {
+    let dir = unsynced_dir();
+    let state = with_old_values(dir.path());
+    let core = state.core();
+    // These deletions span all files, so that the compaction merges them. The result has retained entries, and cannot be dropped whole.
+    state.flush().unwrap();
+    let mut batch = core.db.batch();
+    batch.delete(Table::Journal, &journal_key(0, 0));
+    batch.delete(Table::Journal, &journal_key(u64::MAX, 0));
+    core.db.write(batch).unwrap();
+    core.db.flush().unwrap();
+    core.db.compact(Table::Journal, &journal_key(u64::MAX, 1));
+    let sweep = || {
+        state.engine().archiver.end_rewrite_pause();
+        state.archive_next(&|| true).unwrap();
+        journal_files(&state)
+    };
+
+    let reader = core.db.snapshot();
+    archive_all(&state).unwrap();
+    let kept = journal_files(&state);
+    assert!(kept.values().sum::<usize>() > 1_000_000, "{kept:?}");
+    assert_eq!(sweep(), kept, "a rewrite beside the reader frees nothing");
+    drop(reader);
+    let left = sweep();
+    assert!(left.values().sum::<usize>() < 10_000, "{left:?}");
+    assert_eq!(sweep(), left);
+}
+
+#[test]
+fn a_read_for_the_metrics_rewrites_no_file_of_the_journal() {
+    let dir = unsynced_dir();
+    let state = with_old_values(dir.path());
+    let before = journal_files(&state);
+    assert!(before.len() > 10, "{before:?}");
+    state.view().lease_count().unwrap();
+    assert_eq!(journal_files(&state), before);
 }
 
 #[test]
