@@ -246,6 +246,7 @@ impl Node {
         let (access, profile) = (config.access_rules(), config.profile());
         config.backup.check_variables()?;
         let state = config.state_settings();
+        let memory_budget_bytes = config.memory_budget_bytes();
         let (backup, config) = (config.backup, config.base);
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
         // recovery may take long.
@@ -273,7 +274,6 @@ impl Node {
         });
         let encryption = |side| tls.clone().map(|tls| Encryption { tls, side });
         let (stage, staged) = watch::channel("it opens its data directory");
-        let memory_budget_bytes = config.memory_budget_bytes();
         let requests = Arc::new(config.requests);
         let front = Arc::new(Starting::new(config.node_id, staged, requests.clone()));
         let (client_phase, client_follow) = watch::channel(Phase::Serving);

@@ -103,6 +103,8 @@ post() {
   count=$(($(done_in "$WORK/report") * BATCH))
   check_row "transfers in $((SECONDS - begun)) s" "$count" "$count == $1 * 1000000"
   read -r -a flags <<<"$FLAGS"
+  # The filter of ids counts with its present size, and not with its limit.
+  flags+=(--id-filter-bytes "$(metric 1 quorate_id_filter_bytes)B")
   budget=$("$BIN" config show --node-id 1 --data-dir "$WORK/node1" "${flags[@]}" | awk '/^memory:/ { print $3 }')
   peak=$(awk '/^VmHWM:/ { print int($2 / 1024) }' "/proc/$(<"$WORK/node1.pid")/status")
   check_row "  memory, MiB (at most $budget)" "$peak" "$peak <= $budget"

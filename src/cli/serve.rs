@@ -188,7 +188,8 @@ fn rows(given: &Given) -> String {
     let mib = given.memory_budget_bytes() >> 20;
     let beside = BESIDE_BYTES >> 20;
     format!(
-        "{table}memory: about {mib} MiB, which is state_cache_bytes, accounts_cache_bytes, seal_journal_bytes, log_cache_bytes and {beside} MiB\n"
+        "{table}memory: about {mib} MiB, which is state_cache_bytes, accounts_cache_bytes, seal_journal_bytes, log_cache_bytes, \
+         1.5 times id_filter_bytes and {beside} MiB\n"
     )
 }
 
@@ -407,10 +408,11 @@ mod tests {
         assert_eq!(line("node_id"), "node_id (must be set) default");
         assert_eq!(line("queue_bytes_max"), "queue_bytes_max 64MiB default");
         assert_eq!(shown.lines().count(), SETTINGS.len() + 2);
-        let last = "memory: about 1856 MiB, which is state_cache_bytes, accounts_cache_bytes, seal_journal_bytes, log_cache_bytes and 256 MiB";
+        let last = "memory: about 2624 MiB, which is state_cache_bytes, accounts_cache_bytes, seal_journal_bytes, log_cache_bytes, \
+                    1.5 times id_filter_bytes and 256 MiB";
         assert_eq!(shown.lines().last(), Some(last));
         let json = json!(report(&given));
-        assert_eq!(json["memory_budget_bytes"], (1856_u64 << 20).to_string());
+        assert_eq!(json["memory_budget_bytes"], (2624_u64 << 20).to_string());
         assert_eq!(json["settings"].as_array().unwrap().len(), SETTINGS.len());
     }
 }

@@ -41,7 +41,7 @@ pub struct NodeConfig {
     pub zone: String,
     /// The leader hands over to a healthy voter with a higher priority.
     pub leader_priority: u64,
-    /// Maximum memory for the filter of transfer ids, in bytes.
+    /// Maximum memory for the filter of transfer ids, in bytes. While the filter grows to this size, the node needs half as much again.
     pub id_filter_bytes: u64,
 }
 
@@ -116,6 +116,15 @@ impl NodeConfig {
         let mut rules = self.base.access_rules();
         rules.requires_tokens |= self.has_etcd_tls();
         rules
+    }
+
+    /// Returns the memory that a node with these settings may need, in bytes.
+    pub(crate) fn memory_budget_bytes(&self) -> u64 {
+        // While the node builds the largest filter of ids, it also keeps the one of half that size.
+        let filters = self
+            .id_filter_bytes
+            .saturating_add(self.id_filter_bytes / 2);
+        self.base.memory_budget_bytes().saturating_add(filters)
     }
 
     /// Returns all settings of the state database.
@@ -519,7 +528,8 @@ pub const BESIDE_BYTES: u64 = 256 << 20;
 
 impl Config {
     /// Returns the memory that a node with these settings may need, in bytes. It is the sum of `state_cache_bytes`,
-    /// `accounts_cache_bytes`, `seal_journal_bytes`, `log_cache_bytes` and [`BESIDE_BYTES`].
+    /// `accounts_cache_bytes`, `seal_journal_bytes`, `log_cache_bytes` and [`BESIDE_BYTES`]. The filter of ids comes on top:
+    /// see [`NodeConfig::id_filter_bytes`].
     pub fn memory_budget_bytes(&self) -> u64 {
         [
             self.state.cache_bytes,

@@ -226,7 +226,7 @@ impl Given {
 
     /// Returns the memory that a node with these settings may need, in bytes.
     pub fn memory_budget_bytes(&self) -> u64 {
-        self.derived().base.memory_budget_bytes()
+        self.derived().memory_budget_bytes()
     }
 
     /// Checks each value and the combination of all values, and returns the complete settings of this node.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks scripts/package/kubernetes.yaml without a cluster: the fields against the schemas of Kubernetes, the settings in the
-# environment of the nodes against the binary, and that no update stops a node while another one is down.
+# environment of the nodes against the binary, their memory against its budget, and that no update stops a node while another one is down.
 #
 #   tests/install/kubernetes-check.sh
 #
@@ -30,6 +30,17 @@ for resource in yaml.safe_load_all(open(sys.argv[1])):
 PYTHON
 }
 
+# memory_mib requests|limits: that memory of a node.
+memory_mib() {
+  "$PYTHON_TOOLS/python" - "$FILE" "$1" <<'PYTHON'
+import sys, yaml
+
+(nodes,) = (resource for resource in yaml.safe_load_all(open(sys.argv[1])) if resource["kind"] == "StatefulSet")
+memory = nodes["spec"]["template"]["spec"]["containers"][0]["resources"][sys.argv[2]]["memory"]
+print(int(memory[:-2]) * {"Mi": 1, "Gi": 1024}[memory[-2:]])
+PYTHON
+}
+
 build_binary
 need_python_tools
 "$PYTHON_TOOLS/kubernetes-validate" --strict --quiet "$FILE"
@@ -40,4 +51,10 @@ shown=$(env --ignore-environment "${environment[@]}" "$(binary)" config show) ||
 for variable in "${environment[@]}"; do
   grep --quiet --word-regexp "${variable%%=*}" <<<"$shown" || die "${variable%%=*} is no setting"
 done
-say "$(basename "$FILE") is valid, with ${#environment[@]} settings"
+budget=$(awk '/^memory:/ { print $3 }' <<<"$shown")
+request=$(memory_mib requests)
+limit=$(memory_mib limits)
+((budget > 0)) || die "the program prints no memory budget"
+((request >= budget)) || die "a pod requests $request MiB, but its node may need $budget MiB"
+((2 * limit > 3 * budget)) || die "a pod is killed at $limit MiB, before the alert at 1.5 times $budget MiB can fire"
+say "$(basename "$FILE") is valid, with ${#environment[@]} settings and $request MiB for a budget of $budget MiB"
