@@ -12,6 +12,7 @@ mod encrypted;
 mod fixture;
 mod marketplace;
 mod responses;
+mod reversals;
 mod writer;
 
 use std::thread;
@@ -70,9 +71,15 @@ fn check_directory(fixture: &Fixture, expected: &Value) {
             check_open_promises(&cluster, expected);
             check_repetitions(&cluster);
         }
+        6 => {
+            check_open_promises(&cluster, expected);
+            // Only the first refund comes before the end of the upgrade.
+            marketplace::check_effects(&cluster, [0, 7, 7]);
+        }
         _ => {
             check_open_promises(&cluster, expected);
-            marketplace::check_effects(&cluster);
+            marketplace::check_effects(&cluster, [7, 7, 7]);
+            reversals::check_effects(&cluster);
         }
     }
     assert!(cluster.terminate(1).success());

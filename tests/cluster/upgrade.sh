@@ -20,7 +20,7 @@ source "$ROOT/tests/cluster/posting.sh"
 watch_itself 400 "$@"
 
 # The oldest comes first.
-RELEASES=(6e6f76c 70e2d65 2746b46 503b143 e77d8a3)
+RELEASES=(6e6f76c 70e2d65 2746b46 503b143 e77d8a3 fd962f7)
 ACTION=upgrade
 if [[ ${1:-} == build ]]; then
   ACTION=build

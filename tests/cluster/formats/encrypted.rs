@@ -1,5 +1,5 @@
 //! The encrypted target that release 0.1.5 has written. Its key was rotated, and its first full
-//! backup is older than all data.
+//! backup is older than all data. The same holds for the targets of later releases.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -107,9 +107,7 @@ fn each_key_protects_an_object_of_several_chunks_to_its_end() {
 
 /// The rules of a released cluster version never change, or old and new nodes would differ. This
 /// restore executes every command of the release again, so it notices such a change.
-#[test]
-fn the_log_of_cluster_version_5_gives_the_same_digest_and_period_files() {
-    let fixture = Fixture::named(FORMAT);
+fn check_log(fixture: &Fixture) {
     let (target, expected) = (fixture.target(), fixture.expected());
     let first = full_backups(&target.path)[0];
     assert!(first < 10, "the log begins only after the index {first}");
@@ -132,4 +130,14 @@ fn the_log_of_cluster_version_5_gives_the_same_digest_and_period_files() {
     let own = cluster.data_dir(1);
     assert!(contents(&own) == released, "the period files differ");
     verified(&own);
+}
+
+#[test]
+fn the_log_of_cluster_version_5_gives_the_same_digest_and_period_files() {
+    check_log(&Fixture::named(FORMAT));
+}
+
+#[test]
+fn the_log_of_cluster_version_6_gives_the_same_digest_and_period_files() {
+    check_log(&Fixture::named("7"));
 }

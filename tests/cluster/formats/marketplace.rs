@@ -28,10 +28,10 @@ pub(super) enum Age {
 }
 
 impl Age {
-    const ALL: [Age; 3] = [Age::Archived, Age::Flushed, Age::Recent];
+    pub(super) const ALL: [Age; 3] = [Age::Archived, Age::Flushed, Age::Recent];
 
     /// The id of a step of the order.
-    fn id(self, step: &str) -> String {
+    pub(super) fn id(self, step: &str) -> String {
         match self {
             Age::Archived => format!("first-{step}"),
             Age::Flushed => format!("second-{step}"),
@@ -53,7 +53,7 @@ fn long_key() -> String {
     format!("/v1/kv/long/{}", "k".repeat(1024))
 }
 
-fn post(cluster: &Cluster, list: &str, body: &Value) -> Response {
+pub(super) fn post(cluster: &Cluster, list: &str, body: &Value) -> Response {
     let response = cluster.ask(1, "POST", &format!("/v1/{list}"), &body.to_string());
     response.expect("a response")
 }
@@ -206,8 +206,8 @@ fn check_restrictions(cluster: &Cluster, name: &str) {
 }
 
 /// The requests of the release are recognized, and its names, holds, fees and restrictions decide
-/// about new ones.
-pub(super) fn check_effects(cluster: &Cluster) {
+/// about new ones. `split_codes` are the codes that the refund of the split must get in each order.
+pub(super) fn check_effects(cluster: &Cluster, split_codes: [u16; 3]) {
     check_restrictions(cluster, "late");
     let amounts = |age: Age, kind: &str, of: &str| -> Vec<Value> {
         let postings = json!([{ "kind": kind, "of": age.id(of) }]);
@@ -229,13 +229,12 @@ pub(super) fn check_effects(cluster: &Cluster) {
         write_until_done(cluster, "POST", "/v1/cluster/upgrade", "{}");
     }
     check_restrictions(cluster, "upgraded");
-    // Only the first refund came before the end of the upgrade.
     let code_of_split = |age: Age| {
         response(cluster, &format!("/v1/transactions/{}", age.id("refund")))["body"]["postings"][2]
             ["code"]
             .take()
     };
-    assert_eq!(Age::ALL.map(code_of_split), [0, 7, 7]);
+    assert_eq!(Age::ALL.map(code_of_split), split_codes);
     let held = response(cluster, "/v1/transfers?account=ann&status=held");
     assert_eq!(held["body"]["data"], json!([]));
     let authored = response(cluster, &format!("/v1/transfers?author={AUTHOR}&limit=1"));

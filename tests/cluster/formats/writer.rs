@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::fixture::{Fixture, copy, quorate, run, verified};
 use super::marketplace::{self, Age};
 use super::responses::response;
-use super::{basics, encrypted};
+use super::{basics, encrypted, reversals};
 use crate::write_until_done;
 
 /// Small and few files, and a truncation soon.
@@ -104,7 +104,10 @@ pub(super) fn write(fixture: &Fixture) {
     restart(&mut cluster, &with(&[("QUORATE_REQUIRE_TOKENS", "true")]));
     marketplace::add_order(&cluster, &token, Age::Archived);
     restart(&mut cluster, &settings);
+    reversals::open(&cluster);
+    reversals::add_sale(&cluster, Age::Archived);
     archive(&cluster);
+    reversals::add_sale(&cluster, Age::Flushed);
     marketplace::add_order(&cluster, &token, Age::Flushed);
     marketplace::add_restrictions(&cluster);
     let eager = [
@@ -124,9 +127,11 @@ pub(super) fn write(fixture: &Fixture) {
     });
     basics::add_recent(&cluster);
     marketplace::add_order(&cluster, &token, Age::Recent);
+    reversals::add_sale(&cluster, Age::Recent);
     wait_backed_up(&cluster);
     let paths = basics::QUESTIONS.iter().map(|path| (*path).to_owned());
     let paths = paths.chain([lease]).chain(marketplace::questions());
+    let paths = paths.chain(reversals::questions());
     let answers: Vec<Value> = paths.map(|path| response(&cluster, &path)).collect();
     cluster.kill(1);
     copy(&cluster.data_dir(1), &fixture.node());

@@ -39,5 +39,6 @@ mod node;
 mod raft;
 mod release_0_1_4;
 mod release_0_1_5;
+mod release_0_1_6;
 mod storage;
 mod tls;

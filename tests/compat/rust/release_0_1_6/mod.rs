@@ -1,0 +1,3 @@
+//! Written by generate.py.
+
+mod client;
