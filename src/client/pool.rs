@@ -98,6 +98,8 @@ pub struct Pool {
     needs_encryption: bool,
     /// Set if the connections go through the laboratory of `quorate dev`.
     laboratory: Option<Laboratory>,
+    /// The time that a connection may take, if that is longer than [`CONNECT_TIMEOUT`] allows.
+    connect_timeout: Duration,
     /// The last fault for which the pool has refused the certificate of a server.
     certificate_fault: Mutex<Option<CertificateFault>>,
 }
@@ -129,6 +131,16 @@ impl Pool {
             needs_encryption,
             laboratory,
             ..Pool::new(connector)
+        }
+    }
+
+    /// Lets a connection take at least `limit`, for nodes whose settings expect a slow network.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn connecting_within(self, limit: Duration) -> Pool {
+        Pool {
+            connect_timeout: limit,
+            ..self
         }
     }
 
@@ -247,7 +259,7 @@ impl Pool {
         let round_trips = 1 + u32::from(address.starts_with(ENCRYPTED));
         let left = deadline
             .saturating_duration_since(Instant::now())
-            .min(CONNECT_TIMEOUT * round_trips);
+            .min(self.connect_timeout.max(CONNECT_TIMEOUT * round_trips));
         let opening = open(self.connector(), self.laboratory.as_ref(), address);
         let opened = timeout(left, opening).await;
         let stream = opened

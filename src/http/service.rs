@@ -89,10 +89,11 @@ impl ClientService {
         let description = LazyLock::new(Box::new(describe) as Box<dyn FnOnce() -> _ + Send>);
         let connector = app.tls.as_ref().map(|tls| tls.connector().clone());
         let needs_encryption = app.tls.as_ref().is_some_and(|tls| !tls.accepts_plain());
-        let laboratory = app.laboratory.clone();
+        let (laboratory, silence_max) = (app.laboratory.clone(), app.silence_max);
         let new_peers = move || {
             let (connector, laboratory) = (connector.clone(), laboratory.clone());
-            Peers::new(Pool::between_nodes(connector, needs_encryption, laboratory))
+            let pool = Pool::between_nodes(connector, needs_encryption, laboratory);
+            Peers::new(pool.connecting_within(silence_max))
         };
         let peers = new_peers();
         let app = Arc::new(Served {

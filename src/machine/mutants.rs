@@ -132,6 +132,8 @@ mutants! {
     DeadFollowersCount "dead-followers-count" "A leader counts as reachable unless a majority of all voters says otherwise."
     FixedDiskLimit "fixed-disk-limit" "A voter is slow above a fixed limit, however long its leader has stalled."
     NoTrial "no-trial" "A voter stands for election although it has failed its trial."
+    LateAnswerDropped "late-answer-dropped" "An answer counts as none if it takes longer than three quarters of a heartbeat interval."
+    HastyTrial "hasty-trial" "The probe of a trial has less time than the regular one."
     NoBackoff "no-backoff" "A leader hands over at once, however many leaders have failed before it."
     LaterValueShown "later-value-shown" "A read shows the present holds and metadata under an earlier log index."
     LaterSelection "later-selection" "A list of an earlier state lacks the rows that no longer meet its conditions."

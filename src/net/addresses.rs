@@ -10,8 +10,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-/// Time after which the next address is tried too. It is much shorter than usual, because a link
-/// between nodes waits less than a heartbeat interval for its connection.
+/// Time after which the next address is tried too. It is much shorter than usual, because the usual
+/// quarter of a second would be a large part of a lease.
 const HEAD_START: Duration = Duration::from_millis(20);
 
 /// Returns the first connection that `connect` makes to one of the `addresses`.

@@ -25,6 +25,7 @@ use crate::core::{
     blocking, epoch, next_id, times,
 };
 use crate::health::forwarding::{ClientProbe, Delivery};
+use crate::health::vacancy::Vacancy;
 use crate::health::{
     LastContact, PeerContext, PeerHealth, contact, leader, overview, quorum_ack_age, role,
 };
@@ -358,6 +359,19 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     #[doc(hidden)]
     pub fn set_client_probe(&self, probe: ClientProbe) {
         self.node.health.forwarding.set(probe);
+    }
+
+    /// Waits until a request that has found no leader, or has not reached the leader `unreached`, is worth another attempt. Returns
+    /// false at `deadline`, or as soon as no leader is to be expected.
+    #[doc(hidden)]
+    pub async fn wait_for_leader(&self, unreached: Option<u64>, deadline: Instant) -> bool {
+        let vacancy = Vacancy {
+            context: &self.node.context,
+            raft: &self.node.raft,
+            contact: &self.node.contact,
+            unreached,
+        };
+        vacancy.ends_by(deadline).await
     }
 
     /// Records what has become of a request that this node has forwarded to its leader.

@@ -25,6 +25,7 @@ pub mod bootstrap;
 pub mod early_election;
 pub mod formats;
 pub mod leadership_transfer;
+pub mod link_test;
 pub mod plan;
 pub mod reports;
 pub mod succession;
@@ -185,7 +186,7 @@ impl Members {
     /// it may work only later, or only for the other nodes.
     async fn check_client_url(&self, id: u64, member: &Member) -> Result<(), MemberError> {
         let forwarding = &self.context.health.forwarding;
-        let limit = times::stall(&self.context.options) / 2;
+        let limit = times::probe(&self.context.options);
         match forwarding.check(id, member, limit).await {
             Err(ProbeError::WrongNode(why)) => Err(MemberError::PeerUnreachable(why)),
             Ok(()) | Err(ProbeError::NoMember(_)) => Ok(()),

@@ -45,12 +45,13 @@ use crate::maintenance::watchdog;
 use crate::members::Members;
 use crate::members::early_election::EarlyElection;
 use crate::members::leadership_transfer::HandOver;
+use crate::members::link_test;
 use crate::members::reports::Reporter;
 use crate::members::succession::Succession;
 use crate::members::trial::Trial;
+use crate::network::Network;
 use crate::network::connect::Tcp;
 use crate::network::unary::UnaryCall;
-use crate::network::{Network, call_limit, unary_calls};
 use crate::peer::Peer;
 use crate::read;
 use crate::recovery::recover;
@@ -99,9 +100,8 @@ pub async fn start_with(
     wait_for_start(&health.space).await;
     stage.send_replace("it reads its log");
     let connect = Tcp::new(tls).through(options.laboratory.clone());
-    let net = Network::with_connect(dir.clone(), &options, health.clone(), connect.clone());
-    let limits = options.clone();
-    let call = unary_calls(connect, move |call| call_limit(&limits, call));
+    let net = Network::with_connect(dir.clone(), &options, health.clone(), connect);
+    let call = net.calls();
     let opening = Opening {
         log: open_log(&dir, log).await?,
         dir: dir.clone(),
@@ -355,6 +355,8 @@ where
     let trial = Trial::new(context.clone(), call.clone());
     health.trial.get_or_init(|| trial.on_request());
     faults.supervise("trials", trial.run(raft.clone()));
+    let testing = link_test::watch(context.clone(), raft.clone(), call.clone());
+    faults.supervise("link tests", testing);
     let succession = Succession::new(context.clone(), raft.clone(), hand_over.clone());
     faults.supervise("succession", succession.run());
 

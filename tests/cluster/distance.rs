@@ -180,6 +180,26 @@ fn a_replica_may_be_farther_away_than_the_election_timeouts_of_the_voters_allow(
 }
 
 #[test]
+fn a_write_waits_for_the_election_of_voters_that_are_six_heartbeats_apart() {
+    let runtime = Runtime::new().expect("threads");
+    let handle = runtime.handle().clone();
+    let way = Box::new(move |node| delay(&handle, node, &watch::Sender::default()));
+    let times = [
+        "--heartbeat=100ms",
+        "--election-min=3s",
+        "--election-max=4s",
+    ];
+    let mut cluster = Cluster::formed_by_way(3, &times, way);
+    let leader = cluster.wait_leader(&cluster.ids());
+    cluster.kill(leader);
+    // The follower has forwarded nothing, so it has no connection on which the write could be lost.
+    let follower = cluster.running().into_iter().max().expect("a voter");
+    let answer = cluster.ask(follower, "PUT", "/v1/kv/after?timeout=50s", "2");
+    let answer = answer.expect("an answer");
+    assert_eq!(answer.status, 201, "{}", answer.text());
+}
+
+#[test]
 fn a_client_of_etcd_reads_its_write_from_a_distant_follower() {
     let (runtime, breaks) = (Runtime::new().expect("threads"), watch::Sender::default());
     let (handle, broken) = (runtime.handle().clone(), breaks.clone());

@@ -31,7 +31,7 @@ pub use read_terms::{
 pub use reading::{Download, EarlierState, Permitted};
 pub use request::{
     BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
-    TIME_ZONE, choose_media, deadline, parse_duration, values,
+    TIME_ZONE, choose_media, deadline, halfway_to, parse_duration, values,
 };
 pub use response::{Response, created_status, location};
 pub use shown::Shown;

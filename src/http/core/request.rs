@@ -630,6 +630,11 @@ pub fn deadline(call: &ClientRequest) -> Instant {
     call.deadline(&mut call.params(&["timeout"]))
 }
 
+/// Returns the time at which half of the time until `deadline` has passed.
+pub fn halfway_to(deadline: Instant) -> Instant {
+    deadline - deadline.saturating_duration_since(Instant::now()) / 2
+}
+
 /// The credential of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Credential<'a> {

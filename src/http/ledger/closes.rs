@@ -23,7 +23,9 @@ use tokio::time::timeout_at;
 
 use crate::access::{Access, Need, READ_LEDGER, Scope};
 use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Place, Repeat, Response, Result, Rules};
+use crate::core::{
+    ApiError, ClientRequest, Code, Place, Repeat, Response, Result, Rules, halfway_to,
+};
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
@@ -208,10 +210,6 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
         .status(status)
         .index(index)
         .warn(warning))
-}
-
-fn halfway_to(deadline: Instant) -> Instant {
-    deadline - deadline.saturating_duration_since(Instant::now()) / 2
 }
 
 /// Refuses a new close that could not be completed, as far as this is known at the time `until`.

@@ -43,7 +43,8 @@ hold! {
     a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stops
     behind_the_vote_gate_only_appends_pass
     a_peer_that_is_away_is_unreachable_and_found_again
-    a_distant_peer_is_reached_although_connecting_takes_most_of_the_time
+    a_distant_peer_is_reached_although_each_step_takes_many_heartbeats
+    a_late_response_confirms_the_leader_only_as_of_its_own_heartbeat
     a_node_says_who_it_is_and_joins_a_cluster_once
     a_snapshot_that_cannot_be_of_its_sender_is_refused_with_the_reason
     a_snapshot_of_a_leader_that_was_replaced_is_answered_with_the_vote_of_now

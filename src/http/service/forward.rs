@@ -10,20 +10,20 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use quorate_client::answer::parsed;
 use quorate_client::{Content, SendError};
-use quorate_raft::{Delivery, Member, Role};
+use quorate_raft::{Delivery, Member};
 use serde_json::Value;
 
 use crate::core::peers::Undelivered;
 use crate::core::{
     ApiError, CONSISTENCY_HEADER, ClientRequest, Code, INDEX, LENGTH_HEADER, Problem, READ_PARAMS,
-    ReadTerms, Result, add_forward, deadline,
+    ReadTerms, Result, add_forward, deadline, halfway_to,
 };
 use crate::kv::keys::plain_tag;
 use crate::service::ClientService;
 
 /// Maximum number of attempts to serve a request. Three attempts are enough if the leader stops and another node takes over.
 const ATTEMPTS: u32 = 3;
-/// Pause before the second attempt. The pause before the third attempt is twice as long.
+/// Shortest pause before the second attempt. The pause before the third attempt is twice as long.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Headers that are not forwarded, because they apply only to one connection, or because this node sets them again.
 const HOP_HEADERS: [HeaderName; 10] = [
@@ -80,17 +80,14 @@ impl ClientService {
         body: impl Fn() -> Bytes,
         of_leader: impl FnOnce(Response) -> T,
     ) -> Result<T> {
-        let mut why = String::new();
-        for attempt in 0..ATTEMPTS {
-            if attempt > 0 {
-                tokio::time::sleep(PAUSE * attempt).await;
-            }
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
             let (leader, check) = match here().await {
                 Err(ApiError::NotLeader { leader, check }) => (leader, check),
                 answered => return answered,
             };
-            if leader.is_none() && !call.is_safe() && Box::pin(self.regains_lease(call)).await {
-                why = "a majority answers it too late".to_owned();
+            if leader.is_none() && Box::pin(self.may_repeat(call, attempts, None)).await {
                 continue;
             }
             if call.is_forwarded() {
@@ -102,7 +99,7 @@ impl ClientService {
                 let detail = "this node knows no leader with a majority";
                 return Err(ApiError::new(Code::NoLeader, detail));
             };
-            match Box::pin(self.forward(call, body(), &leader)).await {
+            let why = match Box::pin(self.forward(call, body(), &leader)).await {
                 Ok(Err(too_old)) => return Err(too_old.into()),
                 Ok(Ok(mut response)) => {
                     if call.is_safe() {
@@ -129,37 +126,36 @@ impl ClientService {
                         None => unknown.into(),
                     });
                 }
-                Err(SendError::NotSent(refused) | SendError::NoAnswer(refused)) => why = refused,
-            }
-            if deadline(call) <= Instant::now() + PAUSE * (attempt + 1) {
-                break;
+                Err(SendError::NotSent(why) | SendError::NoAnswer(why)) => why,
+            };
+            if !Box::pin(self.may_repeat(call, attempts, Some(leader.0))).await {
+                let detail = format!("the leader cannot be reached: {why}");
+                return Err(ApiError::new(Code::NoLeader, detail));
             }
         }
-        let detail = format!("the leader cannot be reached: {why}");
-        Err(ApiError::new(Code::NoLeader, detail))
     }
 
-    /// Waits while this node leads without a lease, and returns whether it has one again. Under overload, a majority can answer
-    /// late for a moment, and no other node could serve the write. The wait ends as soon as `/readyz` would fail.
-    async fn regains_lease(&self, call: &ClientRequest) -> bool {
-        let silence_max = self.app.silence_max;
-        loop {
-            let (status, health) = self.app.raft.status_and_health();
-            let is_ready =
-                status.leader_missing(silence_max).is_none() && health.obstacle.is_none();
-            let has_time = Instant::now() + PAUSE * ATTEMPTS < deadline(call);
-            if status.role != Role::Leader || !is_ready || !has_time {
-                return false;
-            }
-            // The longest silence is two leases.
-            if status
-                .quorum_ack_age
-                .is_some_and(|age| age < silence_max / 2)
-            {
-                return true;
-            }
-            tokio::time::sleep(PAUSE).await;
+    /// Waits until a further attempt is worthwhile, and returns false if none is. The last attempt has found no leader, or has not
+    /// reached the leader `unreached`.
+    ///
+    /// The wait takes at most half of the remaining time. A write that is sent at the last moment would end with an unknown outcome,
+    /// while the client now learns that it was not applied, and has the time to ask another node.
+    async fn may_repeat(
+        &self,
+        call: &ClientRequest,
+        attempts: u32,
+        unreached: Option<u64>,
+    ) -> bool {
+        let (pause, until) = (PAUSE * attempts, halfway_to(deadline(call)));
+        if attempts >= ATTEMPTS || until < Instant::now() + pause {
+            return false;
         }
+        let paused = tokio::time::sleep(pause);
+        let is_led = self.app.raft.wait_for_leader(unreached, until).await;
+        if is_led {
+            paused.await;
+        }
+        is_led
     }
 
     /// Sends the request to the leader. Returns the leader's answer, or an error for the client if the leader is too old for the

@@ -85,7 +85,7 @@ impl Options {
         self.raft_config().map(drop)
     }
 
-    /// Returns openraft's configuration for these self.
+    /// Returns openraft's configuration for these options.
     ///
     /// # Errors
     /// If the times contradict each other. The error message names these times.
@@ -99,9 +99,6 @@ impl Options {
             heartbeat_min_interval: Some(heartbeat / 2),
             election_timeout_min: millis(self.election_min),
             election_timeout_max: millis(self.election_max),
-            // Openraft uses this timeout only to open the connection for a snapshot transfer. The default is too short for a distant
-            // node.
-            install_snapshot_timeout: millis(self.election_min),
             // Openraft's own mechanism is disabled. [`crate::health::contact`] replaces it.
             quorum_loss_probe_interval: None,
             enable_pre_vote: Some(true),
@@ -248,8 +245,6 @@ mod tests {
             quorum_loss_probe: Duration::from_secs(40),
             ..Options::default()
         };
-        let config = far.raft_config().unwrap();
-        assert_eq!(config.install_snapshot_timeout(), far.election_min);
         let limit = |call| crate::network::call_limit(&far, call);
         assert_eq!(limit(Call::Hello), far.election_max);
         assert_eq!(limit(Call::Fetch), far.snapshots.stall);

@@ -4,6 +4,9 @@
 //! therefore answer reads without asking a majority. If a leader fails, a new one is elected once the lease and an election
 //! timeout have passed. If the leader refuses connections, only the lease must pass.
 //!
+//! Only the lease decides whether a peer is too slow. No exchange with a peer is given up sooner, so the cluster works as long
+//! as the responses of a majority arrive well within a lease.
+//!
 //! | time | length | use |
 //! |---|---|---|
 //! | [`lease`] | `election_max` | wait for a leader or a majority before an answer |
@@ -12,7 +15,10 @@
 //! | [`vote_gate`] | 1.3 leases, or lease reads of the first release | refusal of votes after a restart |
 //! | [`silence_max`] | 2 leases | a node counts as unreachable |
 //! | [`forming_max`] | 10 leases and 1 s | the first election of a cluster |
-//! | [`trial`] | 0.5 leases | a voter tests its connections to the others |
+//! | [`probe`] | 2 leases, and at least a [`stall`] | a node tests the client URL of another one |
+//! | [`trial`] | a probe and 1 lease | a voter tests its connections to the others |
+//! | [`quick_trial`] | 0.5 leases | a trial counts as overdue, but goes on |
+//! | [`vacancy_max`] | 5 leases | requests wait for an election |
 //! | [`abstention`] | 3 leases | a node with a problem lets the others stand first |
 //! | [`resignation`] | 5 leases | a leader that cannot hand over lets the others elect |
 //!
@@ -58,6 +64,9 @@ pub const WRITES_PER_ENTRY: u32 = 4;
 
 /// With default settings, the longest [`backoff`] is three days.
 const BACKOFF_DOUBLINGS_MAX: u32 = 20;
+
+/// Minimum time limit for an attempt to connect, and for a call that is no heartbeat. No later request replaces such a call.
+pub const CALL_LIMIT_MIN: Duration = Duration::from_secs(5);
 
 /// Minimum time limit for each step of an exchange with a permanent replica. The cluster does not depend on replicas, so this
 /// limit does not follow the election timeouts.
@@ -159,9 +168,25 @@ pub fn election(disk_delay: Duration) -> Duration {
     disk_delay * 6
 }
 
-/// Returns the time limit of a [trial](crate::members::trial). A voter that has lost its leader knows the result before the lease ends.
+/// Returns the time limit for a probe of a client URL. With TLS, a probe takes three round trips.
+pub fn probe(options: &Options) -> Duration {
+    stall(options).max(lease(options) * 2)
+}
+
+/// Returns the time limit of a [trial](crate::members::trial), in which each other voter gets a message and makes a [`probe`].
 pub fn trial(options: &Options) -> Duration {
+    probe(options) + lease(options)
+}
+
+/// Returns the time in which a trial ends on a fast network. A voter that has lost its leader then knows the result before the
+/// lease ends.
+pub fn quick_trial(options: &Options) -> Duration {
     lease(options) / 2
+}
+
+/// Returns how long after the last leader a request waits for the next one. The voters may abstain before they elect it.
+pub fn vacancy_max(options: &Options) -> Duration {
+    abstention(options) + silence_max(options)
 }
 
 /// Returns how far a voter may be behind to take over. The core gives it only `election_min` for the missing entries, and the old

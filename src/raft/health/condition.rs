@@ -43,7 +43,7 @@ pub struct Facts {
 
     /// Until then, this node leaves the leadership to others, because it has failed as the leader.
     pub rests_until: Option<Instant>,
-    /// Set if this node has no leader, and has just failed a [trial](crate::members::trial).
+    /// Set if this node has no leader, and has just failed a [trial](crate::members::trial), or its first one is overdue.
     pub has_failed_trial: bool,
     /// When this node last knew a leader with a majority.
     pub led_at: Option<Instant>,
@@ -62,12 +62,16 @@ pub struct Facts {
 
     /// On the leader: the last response of each member.
     pub of_members: BTreeMap<u64, FromMember>,
-    /// On the leader: when each member last answered within half a lease, even if it did not understand the request.
+    /// On the leader: when each member last answered within a lease, even if it did not understand the request.
     pub answered_promptly: BTreeMap<u64, Instant>,
     /// On the leader: the members that acknowledge no entries.
     pub lacking: BTreeSet<u64>,
     /// On the leader: how long it has been unable to commit new entries.
     pub uncommitted: Duration,
+    /// On the leader: the age of its oldest entry that is not committed.
+    pub commit_wait: Duration,
+    /// On the leader: set while commits are late, and no majority passes the [test of the links](crate::members::link_test).
+    pub has_narrow_links: bool,
 }
 
 pub struct FromLeader {

@@ -1,14 +1,18 @@
 //! Tests the way of forwarded requests. They go to the client listener of the leader, which a
 //! firewall or a wrong URL can block while the peer listener works.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_storage::{now, pulse};
+use quorate_storage::{next_pulse, now};
+use tokio::time::sleep_until;
 
 use crate::core::{Member, Options, RaftMetrics, times};
 use crate::health::condition::{Condition, Facts};
@@ -78,7 +82,8 @@ impl Forwarding {
         }
     }
 
-    /// Probes other nodes for as long as this one runs, and records the failures in `condition`.
+    /// Probes other nodes for as long as this one runs, and records the failures in `condition`. The probes overlap, so that a
+    /// slow one has its whole time, and a lost one does not hide that the next has passed.
     pub async fn watch(
         self,
         raft: Raft,
@@ -87,36 +92,70 @@ impl Forwarding {
         options: Options,
     ) {
         let interval = times::stall(&options) / 2;
+        let (mut running, mut due) = (FuturesUnordered::new(), next_pulse(interval));
+        // For each node, when the newest probe began that has ended.
+        let mut newest = BTreeMap::<u64, Instant>::new();
         loop {
-            // A failure must be confirmed soon, and its end noticed soon.
-            let pause = if condition.lock().client_failures.is_empty() {
-                interval
-            } else {
-                options.heartbeat * 2
+            let ended = tokio::select! {
+                biased;
+                Some(ended) = running.next() => Some(ended),
+                () = sleep_until(due.into()) => None,
             };
-            pulse(pause).await;
             let seen = raft.metrics().borrow_watched().clone();
             let targets = targets(&seen, &contact, &options);
-            let own = seen.membership_config.get_node(&seen.id);
-            let limit = times::for_member(interval, own.is_some_and(|own| own.replica));
-            let began = now();
-            let probes = targets
-                .iter()
-                .map(|(id, member)| self.check(*id, member, limit));
-            let results = join_all(probes).await;
-            let has_request_failed = self.0.has_request_failed.swap(false, Ordering::Relaxed);
             let mut facts = condition.lock();
-            for ((id, _), mut result) in targets.iter().zip(results) {
-                if has_request_failed && seen.current_leader == Some(*id) {
-                    let why = "forwarded requests fail".to_owned();
-                    result = result.and(Err(ProbeError::NoMember(why)));
+            match ended {
+                Some((id, began, result)) => {
+                    let is_newest = newest.get(&id).is_none_or(|other| *other < began);
+                    if is_newest && targets.contains_key(&id) {
+                        newest.insert(id, began);
+                        let result = self.with_requests(result, id, &seen);
+                        record(&mut facts, (id, began), result, &options);
+                    }
                 }
-                record(&mut facts, (*id, began), result, &options);
+                None => {
+                    let own = seen.membership_config.get_node(&seen.id);
+                    let is_replica = own.is_some_and(|own| own.replica);
+                    let limit = times::for_member(times::probe(&options), is_replica);
+                    // The failures of a candidate are kept for a while, because it may become the leader.
+                    facts.client_failures.retain(|id, span| {
+                        targets.contains_key(id) || now() - span.end < times::stall(&options)
+                    });
+                    let probes = targets.into_iter();
+                    running.extend(probes.map(|(id, member)| self.probe(id, member, limit)));
+                    due = next_pulse(interval);
+                }
             }
-            // The failures of a candidate are kept for a while, because it may become the leader.
-            let failures = &mut facts.client_failures;
-            failures.retain(|_, span| now() - span.end < times::stall(&options));
+            // A failure must be confirmed soon, and its end noticed soon.
+            if running.is_empty() && !facts.client_failures.is_empty() {
+                due = due.min(next_pulse(options.heartbeat * 2));
+            }
         }
+    }
+
+    /// Probes node `id`. Returns its id and the beginning of the probe with the result.
+    async fn probe(
+        &self,
+        id: u64,
+        member: Member,
+        limit: Duration,
+    ) -> (u64, Instant, Result<(), ProbeError>) {
+        (id, now(), self.check(id, &member, limit).await)
+    }
+
+    /// Returns the result of a probe of node `id`, or a failure if that node leads and the last request to it has failed.
+    fn with_requests(
+        &self,
+        probed: Result<(), ProbeError>,
+        id: u64,
+        seen: &RaftMetrics,
+    ) -> Result<(), ProbeError> {
+        let has_request_failed = self.0.has_request_failed.swap(false, Ordering::Relaxed);
+        if has_request_failed && seen.current_leader == Some(id) {
+            let why = "forwarded requests fail".to_owned();
+            return probed.and(Err(ProbeError::NoMember(why)));
+        }
+        probed
     }
 }
 
@@ -140,7 +179,7 @@ pub fn record(
 
 /// Returns the nodes to probe: for a leader the voters that could succeed it, and for any other node the leader. A node
 /// without contact is left out, because other checks report it.
-fn targets(seen: &RaftMetrics, contact: &LastContact, options: &Options) -> Vec<(u64, Member)> {
+fn targets(seen: &RaftMetrics, contact: &LastContact, options: &Options) -> BTreeMap<u64, Member> {
     let is_recent = |age: Option<Duration>| age.is_some_and(|age| age < times::lease(options));
     if seen.state != ServerState::Leader {
         let leader = contact::leader(seen).filter(|_| is_recent(contact.get()));

@@ -11,6 +11,7 @@ pub mod forwarding;
 pub mod gauges;
 pub mod overview;
 pub mod promise;
+pub mod vacancy;
 pub mod vote_gate;
 
 pub use boot_history::BootHistory;

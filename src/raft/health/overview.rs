@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::ServerState;
 use quorate_storage::now;
 
-use crate::core::{Cause, Health, Problem, Profile, RaftMetrics, is_quorum};
+use crate::core::{Cause, Health, Problem, Profile, RaftMetrics, is_quorum, times};
 use crate::health::contact;
 use crate::health::context::PeerContext;
 use crate::health::fitness::{Delays, Fitness, Observation, is_clearly_faster};
@@ -53,10 +53,20 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
     let matched = contact::matched(seen, id);
     let report = facts.report_of(id, &context.options);
     let member = seen.membership_config.get_node(&id);
+    // The request to take over travels as long as the entries do, so the distance of a member is no lag.
+    let round_trip = context.health.counters.peers.round_trip(id);
+    let round_trip = round_trip
+        .unwrap_or_default()
+        .min(times::lease(&context.options) / 2);
     Observation {
         silence: contact::last_response(seen, id),
         causes,
-        log_lag: matched.map(|_| facts.appended.lag(matched, now())),
+        log_lag: matched.map(|_| {
+            facts
+                .appended
+                .lag(matched, now())
+                .saturating_sub(round_trip)
+        }),
         commit_lag: matched.map_or(Duration::ZERO, |_| facts.committed.lag(matched, now())),
         apply_lag: Duration::from_millis(report.map_or(0, |report| report.apply_lag_ms)),
         receives_snapshot: sending.iter().any(|transfer| transfer.peer == id),

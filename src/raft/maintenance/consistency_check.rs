@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use quorate_storage::now;
 
 use crate::core::{
-    Agreement, Consistency, Dispute, Member, NodeDigest, RaftStoredMembership, is_quorum,
+    Agreement, Consistency, Dispute, Member, NodeDigest, RaftStoredMembership, is_quorum, times,
 };
 use crate::health::PeerContext;
 use crate::network::ask_member;
@@ -83,7 +83,8 @@ impl Comparer {
                 *self.compared.lock() = Consistency::default();
                 continue;
             }
-            self.round(&members, every).await;
+            let lease = times::lease(&self.context.options);
+            self.round(&members, every.max(lease)).await;
         }
     }
 

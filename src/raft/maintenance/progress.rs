@@ -126,7 +126,6 @@ impl ProgressWatch {
         let uncommitted = self.measure_commit(stalls, seen);
         let last_write = self.context.log.last_write_duration();
         let (mut facts, now) = (health.condition.lock(), now());
-        facts.uncommitted = uncommitted;
         // A pause between two writes does not show that the disk has become faster. The last write raises no delay, because it
         // may include a suspension of the process.
         let unrefuted = last_write.min(facts.disk_delay.get());
@@ -135,16 +134,30 @@ impl ProgressWatch {
         facts.appended.note(seen.last_log_index, now, stall);
         facts.committed.note(committed, now, stall);
         facts.apply_lag = facts.committed.lag(applied, now);
+        facts.commit_wait = if self.is_leading(seen) {
+            facts.appended.lag(committed, now)
+        } else {
+            Duration::ZERO
+        };
+        // Behind narrow links, a commit is no progress: it only comes later than the one before.
+        facts.uncommitted = if facts.has_narrow_links {
+            uncommitted.max(facts.commit_wait)
+        } else {
+            uncommitted
+        };
         causes
+    }
+
+    /// Returns whether this node leads. The silence of a leader that has resigned is no reason to resign again.
+    fn is_leading(&self, seen: &RaftMetrics) -> bool {
+        let silence = &self.context.health.silence;
+        seen.state == ServerState::Leader && !silence.has_resigned(seen.current_term)
     }
 
     /// Returns how long this leader has committed no entry, or has had no lease for new ones. Behind a congested link, old
     /// entries are still committed while their acknowledgements come too late for a lease.
     fn measure_commit(&self, stalls: &mut Stalls, seen: &RaftMetrics) -> Duration {
-        let (health, options) = (&self.context.health, &self.context.options);
-        // The silence of a leader that has resigned is no reason to resign again.
-        let leads =
-            seen.state == ServerState::Leader && !health.silence.has_resigned(seen.current_term);
+        let (leads, options) = (self.is_leading(seen), &self.context.options);
         let committed = seen.local_committed.map(|id| id.index);
         let is_committing = leads && seen.last_log_index > committed;
         let lacks_lease =
@@ -217,16 +230,19 @@ impl ProgressWatch {
         let configs = seen.membership_config.get_joint_config();
         // Without any contact, the majority is missing, which has its own checks.
         let has_contact = |id| id == seen.id || condition.lock().of_member(id, options).is_some();
+        let (uncommitted, has_narrow_links) = {
+            let facts = condition.lock();
+            (facts.uncommitted, facts.has_narrow_links)
+        };
         // A commit can wait long for a voter that receives a snapshot. Another leader would begin that snapshot again.
         let advances = |id| {
             let fitness = overview::fitness(&self.context, seen, id);
             if fitness.counts() {
                 // A heartbeat that gets through now and then is no progress.
-                return contact::matched(seen, id).is_some();
+                return contact::matched(seen, id).is_some() && !has_narrow_links;
             }
             fitness.advances() && !mutants::on(Mutant::SnapshotIsStall)
         };
-        let uncommitted = condition.lock().uncommitted;
         uncommitted >= times::stall(options)
             && is_quorum(configs, has_contact)
             && !is_quorum(configs, |id| id == seen.id || advances(id))

@@ -144,7 +144,7 @@ impl EarlyElection {
         let (id, member) = (lease.leader, &lease.member);
         let asking = ask_member::<Readiness>(dir, &self.call, Call::CanLead, id, member, &[]);
         matches!(
-            timeout(options.heartbeat, asking).await,
+            timeout(times::lease(options), asking).await,
             Ok(Err(CallError::Connect(_)
                 | CallError::Certificate(_)
                 | CallError::Lost(_)))
@@ -166,7 +166,7 @@ impl EarlyElection {
 /// The highest id is first, because the core prefers it among the candidates of one term. If an
 /// election takes longer than a turn, the next voter therefore does not overrule it.
 fn turns(options: &Options, successors: &[u64], me: u64) -> Vec<Duration> {
-    // A heartbeat interval is at least two round trips.
+    // On a fast network, an election ends within this time.
     let step = options.heartbeat / 2;
     // The lease does not end at exactly the same moment on all voters.
     let first = times::lease(options) + step / 2;

@@ -7,12 +7,13 @@
 //! Nodes of the first release do not support that request, so this node estimates their response. If it learned of a node's latest
 //! process start only recently, it assumes that the node must still refuse votes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use quorate_storage::now;
@@ -29,6 +30,7 @@ pub use crate::members::successor::Reason;
 use crate::members::successor::{
     Ability, Candidate, Leader, Poll, Voter, Waits, check_target, judge,
 };
+use crate::members::trial::last_call;
 use crate::network::unary::{CallError, UnaryCall};
 use crate::store::Raft;
 use crate::wire::{Candidacy, LeaderReport, MemberReport, Readiness};
@@ -205,7 +207,7 @@ impl HandOver {
         };
         let told = self
             .reporter
-            .exchange((target, member), &report, self.waits.lease / 2);
+            .exchange((target, member), &report, self.waits.lease);
         if let Err(error) = told.await {
             tracing::debug!("node {target} does not know that it was chosen: {error}");
         }
@@ -325,10 +327,27 @@ impl HandOver {
             };
             (id, voter)
         });
-        let poll = Poll {
-            voters: join_all(asked).await.into_iter().collect(),
+        let unanswered = |id| {
+            (
+                id,
+                Ability::Unable(format!("node {id} does not answer")).into(),
+            )
+        };
+        let mut asked = FuturesUnordered::from_iter(asked);
+        let others = voters.iter().copied().filter(|id| *id != seen.id);
+        let mut poll = Poll {
+            voters: BTreeMap::from_iter(others.map(unanswered)),
             can_leader_vote: reason != Reason::Failure(Cause::DiskHangs),
         };
+        let began = now();
+        let mut until = began + self.limit(reason);
+        while let Ok(Some((id, voter))) = timeout_at(until.into(), asked.next()).await {
+            poll.voters.insert(id, voter);
+            let may_resign = matches!(reason, Reason::Failure(_)) && poll.can_others_elect(seen);
+            if may_resign || poll.choose(seen, to, self.waits).is_ok() {
+                until = until.min(last_call(began, self.waits.lease));
+            }
+        }
         let seen = self.raft.metrics().borrow_watched().clone();
         check_target(&seen, to)?;
         Ok((poll, seen))
@@ -345,6 +364,15 @@ impl HandOver {
             || (has_reported && matches!(reason, Reason::Failure(_)))
     }
 
+    /// Returns how long a voter may need for its response.
+    fn limit(&self, reason: Reason) -> Duration {
+        if reason.needs_trial() {
+            self.waits.lease + times::trial(&self.context.options)
+        } else {
+            self.waits.lease
+        }
+    }
+
     async fn ask(&self, id: u64, member: &Member, reason: Reason) -> Voter {
         let members = self
             .raft
@@ -359,10 +387,7 @@ impl HandOver {
                 .then(|| members.get_joint_config().clone()),
             ..self.reporter.report_for(id)
         };
-        let mut limit = self.waits.lease / 2;
-        if reason.needs_trial() {
-            limit += times::trial(&self.context.options);
-        }
+        let limit = self.limit(reason);
         let ability = match self.reporter.exchange((id, member), &report, limit).await {
             Ok(Candidacy { readiness, report }) => match readiness {
                 Readiness::Ready => return self.judge(id, report.unwrap_or_default(), reason),

@@ -64,7 +64,7 @@ impl Reporter {
         let response = timeout(limit, asking).await;
         let response = response.unwrap_or(Err(CallError::Timeout(limit)));
         if matches!(response, Ok(_) | Err(CallError::Unsupported))
-            && now() - sent < times::lease(&self.context.options) / 2
+            && now() - sent < times::lease(&self.context.options)
         {
             condition.lock().answered_promptly.insert(id, now());
         }

@@ -250,10 +250,7 @@ impl Poll {
     pub fn can_others_elect(&self, seen: &Metrics) -> bool {
         let configs = seen.membership_config.get_joint_config();
         self.voters.values().any(|voter| {
-            let mut supporters = self.supporters(voter, seen.id);
-            if let Some(support) = &voter.support {
-                supporters.retain(|id| !support.late.contains(id));
-            }
+            let supporters = self.supporters(voter, seen.id);
             matches!(voter.ability, Ability::Able(_) | Ability::Behind(_))
                 && is_quorum(configs, |id| id != seen.id && supporters.contains(&id))
         })

@@ -6,10 +6,15 @@
 //!
 //! A voter makes trials while it hears no leader, and when its leader asks for one. After a failed trial
 //! it [abstains](PeerContext::abstains), so a trial can delay an election, but cannot prevent it.
+//!
+//! A trial is never stricter than the service that it tests: its probe has the limit of the regular one,
+//! and its message has a lease, as a heartbeat has.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join;
 use futures_util::stream::FuturesUnordered;
@@ -18,9 +23,9 @@ use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{now, pulse};
-use tokio::time::timeout;
+use tokio::time::{timeout, timeout_at};
 
-use crate::core::{Cause, RaftStoredMembership, ReportedProblems, is_quorum, times};
+use crate::core::{Cause, Options, RaftStoredMembership, ReportedProblems, is_quorum, times};
 use crate::health::PeerContext;
 use crate::health::context::TrialOnRequest;
 use crate::network::call_member;
@@ -30,6 +35,14 @@ use crate::wire::{Call, Candidacy, MemberReport, Question, Readiness, Support};
 
 /// The name of these requests in [`ReportedProblems`].
 const LANE: &str = "trial";
+
+/// The result of the last trial since this node has lost its leader.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Untried,
+    Failed,
+    Passed,
+}
 
 /// Makes the trials of this node.
 pub struct Trial {
@@ -76,24 +89,53 @@ impl Trial {
     /// Makes trials whenever this voter has no leader.
     async fn repeat(&self, raft: &Raft) {
         let (condition, options) = (&self.context.health.condition, &self.context.options);
-        // A link at its limit passes a trial now and then, so a single pass does not make up for a failure.
-        let mut has_last_failed = false;
         loop {
             pulse(options.heartbeat).await;
-            if !self.may_be_needed(raft) || mutants::on(Mutant::NoTrial) {
-                has_last_failed = false;
+            if self.may_be_needed(raft) && !mutants::on(Mutant::NoTrial) {
+                tokio::select! {
+                    biased;
+                    () = self.has_leader_again(raft) => {}
+                    never = self.keep_trying() => match never {},
+                }
                 condition.lock().has_failed_trial = false;
-                continue;
             }
-            let support = self.make(None, Vec::new()).await;
-            let has_failed = !suffices(&support, self.members().get_joint_config(), None);
-            let is_doubtful = has_failed || has_last_failed;
+        }
+    }
+
+    async fn has_leader_again(&self, raft: &Raft) {
+        while self.may_be_needed(raft) {
+            pulse(self.context.options.heartbeat).await;
+        }
+    }
+
+    /// Makes one trial after the other, and records whether this voter should let the others stand first.
+    async fn keep_trying(&self) -> Infallible {
+        let (condition, options) = (&self.context.health.condition, &self.context.options);
+        let mut last = Verdict::Untried;
+        loop {
+            let mut making = pin!(self.make(None, Vec::new()));
+            let support = match timeout(times::quick_trial(options), &mut making).await {
+                Ok(support) => support,
+                // A trial whose packets are lost would fail only after the election, so the doubt begins now.
+                Err(_) => {
+                    condition.lock().has_failed_trial |= last != Verdict::Passed;
+                    making.await
+                }
+            };
+            let has_passed = suffices(&support, self.members().get_joint_config(), None);
+            // A link at its limit passes a trial now and then, so a single pass does not make up for a failure.
+            let is_doubtful = !has_passed || last == Verdict::Failed;
             condition.lock().has_failed_trial = is_doubtful;
-            has_last_failed = has_failed;
+            last = if has_passed {
+                Verdict::Passed
+            } else {
+                Verdict::Failed
+            };
             // A voter can be cut off from its leader for long, and each trial costs the others a connection.
             if !is_doubtful {
-                pulse(times::trial(options)).await;
+                pulse(times::quick_trial(options)).await;
             }
+            pulse(options.heartbeat).await;
         }
     }
 
@@ -133,33 +175,34 @@ impl Trial {
         let (me, members) = (self.context.dir.identity().node_id, self.members());
         voter_sets.extend_from_slice(members.get_joint_config());
         let body = Question::trial().encode();
-        let limit = times::trial(&self.context.options);
-        let mut responses = self.ask_voters(&members, &voter_sets, &body, limit);
+        let options = &self.context.options;
+        let mut responses = self.ask_voters(&members, &voter_sets, &body, times::trial(options));
         let mut support = Support {
             voters: BTreeSet::from([me]),
-            late: BTreeSet::new(),
             forwarders: BTreeSet::from([me]),
         };
         let began = now();
+        let mut until = began + times::trial(options);
         while !suffices(&support, &voter_sets, leader)
-            && let Some((id, response)) = responses.next().await
+            && let Ok(Some((id, response))) = timeout_at(until.into(), responses.next()).await
         {
-            let Some(report) = response else { continue };
+            let Some(report) = response.filter(|report| is_in_time(began, report, options)) else {
+                continue;
+            };
             if !report.causes.contains(&Cause::DiskHangs) {
                 support.voters.insert(id);
             }
-            let round_trip = (now() - began).saturating_sub(Duration::from_millis(report.probe_ms));
-            if round_trip > self.context.options.heartbeat {
-                support.late.insert(id);
-            }
             if !report.cannot_forward {
                 support.forwarders.insert(id);
+            }
+            if suffices(&support, &voter_sets, None) {
+                until = until.min(last_call(began, times::quick_trial(options)));
             }
         }
         support
     }
 
-    /// Returns whether a majority could vote for this node. The request is small, and has more time than a pre-vote.
+    /// Returns whether a majority could vote for this node. The request is small, as a pre-vote is.
     async fn is_majority_free(&self) -> bool {
         let (members, body) = (self.members(), Question::VACANCY.encode());
         let (voter_sets, limit) = (
@@ -229,6 +272,17 @@ impl Trial {
             .map(|server| server.membership_config)
             .unwrap_or_default()
     }
+}
+
+/// Returns whether a voter that was asked at `began` has answered a trial within a lease, apart from the time of its probe.
+pub fn is_in_time(began: Instant, report: &MemberReport, options: &Options) -> bool {
+    now() - began <= times::lease(options) + Duration::from_millis(report.probe_ms)
+}
+
+/// Returns until when a poll that `began` at that time waits for the remaining responses, now that it has enough for a decision. They
+/// could only improve it. They get as much time again as the others have needed, and the whole poll at least `shortest`.
+pub fn last_call(began: Instant, shortest: Duration) -> Instant {
+    began + shortest.max((now() - began) * 2)
 }
 
 /// Returns whether a majority gives both kinds of support, even `without` that voter.

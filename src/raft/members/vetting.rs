@@ -7,14 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use tokio::time::timeout;
 
-use crate::core::{Member, MemberChange, MemberError, RaftMetrics, times};
+use crate::core::{MemberChange, MemberError, RaftMetrics};
 use crate::health::{Fitness, PeerContext, overview};
+use crate::members::link_test::passes;
 use crate::members::plan::{self, Plan};
-use crate::network::call_member;
-use crate::network::unary::{CallError, UnaryCall};
-use crate::wire::{Call, Question};
+use crate::network::unary::UnaryCall;
 
 /// Plans `change` with the healthy members that pass the test. The call ends as soon as enough of them have.
 pub async fn plan(
@@ -51,13 +49,4 @@ pub async fn plan(
             None => return planned,
         }
     }
-}
-
-/// Returns whether member `id` exchanges a large message within a lease.
-async fn passes(context: &PeerContext, call: &UnaryCall, id: u64, member: &Member) -> bool {
-    let body = Question::trial().encode();
-    let asking = call_member(&context.dir, call, Call::CanLead, id, member, &body);
-    let response = timeout(times::lease(&context.options), asking).await;
-    // The first release does not know the request, but has received it.
-    matches!(response, Ok(Ok(_) | Err(CallError::Unsupported)))
 }

@@ -2,7 +2,6 @@
 //! connections that can lose and delay data.
 
 use std::io;
-use std::sync::Arc;
 
 use quorate_net::laboratory::{self, Laboratory};
 use quorate_net::tls::connector::is_plain;
@@ -10,10 +9,8 @@ use quorate_net::tls::{MaybeTls, NodeTls};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::either::Either;
 
-use crate::network::attempts::Attempts;
-
 /// Purpose of a connection to a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lane {
     /// Stream of append requests.
     Stream,
@@ -67,7 +64,6 @@ pub struct Tcp {
     node: Option<u64>,
     /// Set if the connections go through the laboratory of `quorate dev`.
     laboratory: Option<Laboratory>,
-    attempts: Arc<Attempts<MaybeTls>>,
 }
 
 impl Tcp {
@@ -84,8 +80,8 @@ impl Tcp {
         Tcp { laboratory, ..self }
     }
 
-    async fn open(self, addr: String) -> io::Result<MaybeTls> {
-        let connect = || laboratory::connect(self.laboratory.as_ref(), &addr);
+    async fn open(&self, addr: &str) -> io::Result<MaybeTls> {
+        let connect = || laboratory::connect(self.laboratory.as_ref(), addr);
         let stream = connect().await?;
         let Some(tls) = &self.tls else {
             return Ok(Either::Left(stream));
@@ -115,9 +111,7 @@ impl Connect for Tcp {
     }
 
     async fn connect(&self, addr: &str, _lane: Lane) -> io::Result<MaybeTls> {
-        let opening = self.clone().open(addr.to_owned());
-        let peer = (self.node, addr.to_owned());
-        self.attempts.connect(peer, opening).await
+        self.open(addr).await
     }
 }
 
@@ -129,10 +123,8 @@ mod tests {
     use quorate_net::tls::node::{Accepted, Side};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
-    use tokio::time::timeout;
 
     use super::*;
-    use crate::tests::cluster::PATIENCE;
 
     fn certified(dir: &std::path::Path, id: u64, accepts_plain: bool) -> NodeTls {
         let issued = Authority::open(dir).unwrap().issue(id, &[], 9).unwrap();
@@ -168,25 +160,6 @@ mod tests {
             });
             assert_eq!(sender.ok().flatten(), is_accepted.then_some(Owner::Node(1)));
         }
-    }
-
-    #[tokio::test]
-    async fn a_handshake_that_ends_after_its_caller_has_left_serves_the_next_caller() {
-        let dir = tempfile::tempdir().unwrap();
-        let connect = Tcp::new(Some(certified(dir.path(), 1, false)));
-        let peer = certified(dir.path(), 2, false);
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        let open = async || connect.only_to(2).connect(&address, Lane::Unary).await;
-        let (first, _) = tokio::select! {
-            biased;
-            accepted = listener.accept() => accepted.unwrap(),
-            _ = open() => panic!("the peer has not answered yet"),
-        };
-        // The peer answers no later handshake.
-        let accepted = peer.accept(first, Side::Peers).await;
-        assert!(accepted.is_ok());
-        assert!(timeout(PATIENCE, open()).await.unwrap().is_ok());
     }
 
     #[tokio::test]

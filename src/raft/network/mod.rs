@@ -1,9 +1,12 @@
 //! Implements openraft's network interface with this crate's protocol between peers.
 //!
 //! Openraft gets one [`Link`] per peer and purpose. Replication uses an append stream (`stream`). Each snapshot transfer has a
-//! connection of its own (`snapshot`). All other requests, such as heartbeats and votes, are unary calls on a separate keep-alive
-//! connection (`unary`). A heartbeat therefore never waits behind four megabytes of log entries. A link connects when it is first
-//! used, and again after the connection was lost.
+//! connection of its own (`snapshot`). All other requests, such as heartbeats and votes, are unary calls on separate keep-alive
+//! connections (`unary`). A heartbeat therefore never waits behind four megabytes of log entries.
+//!
+//! Only the lease decides whether a peer is too slow. No exchange is given up sooner than a lease, and the limit grows after each
+//! timeout (`growing_limit`). All links and calls of a node share its connections (`pool`), and a voter keeps spare ones to each
+//! other voter, so that an election waits for no handshake.
 //!
 //! The kind of an error tells openraft when to try again. `Unreachable` means that the peer is not available now: it accepts no
 //! connection, makes no progress on a stream, or refuses the request. Openraft then pauses before the next attempt. `Network`
@@ -17,18 +20,20 @@
 //! A leader contacts each peer several times a second, on several connections. A failure is logged only if it lasts, because a
 //! peer that restarts or is busy refuses or drops connections for a moment.
 
-mod attempts;
+mod caller;
 mod commit_notices;
 pub mod connect;
-mod idle_limit;
+mod growing_limit;
+mod heartbeats;
 pub mod link;
+mod pool;
 pub mod snapshot;
 pub mod stream;
 pub mod unary;
 pub mod window;
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -36,15 +41,16 @@ use openraft::RaftNetworkFactory;
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use quorate_storage::identity::DataDir;
-use quorate_storage::{Vote, now};
+use quorate_storage::{Vote, now, pulse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::core::{Member, Options, ReportedProblems, SnapshotOptions, Types, times};
+use crate::core::{Member, Options, RaftStoredMembership, ReportedProblems, Types, times};
 use crate::health::{PeerContext, PeerHealth};
 use crate::network::connect::{Connect, Lane, Tcp};
 use crate::network::link::Link;
-use crate::network::unary::{CallError, Callee, Unary, UnaryCall};
+use crate::network::pool::{Limits, Pool};
+use crate::network::unary::{CallError, UnaryCall};
 use crate::wire;
 use crate::wire::{Call, Header, PeerResponse, Segments, rare};
 
@@ -55,8 +61,9 @@ pub mod scenarios;
 #[allow(clippy::unwrap_used, missing_docs, reason = "only tests use it")]
 pub mod testing;
 
-/// Minimum time limit for a call on a connection of its own. The limit includes the time to connect.
-const CALL_LIMIT_MIN: Duration = Duration::from_secs(5);
+/// The spare connections from a voter to each other one. An election needs one each for a trial, a vote and a heartbeat. The first
+/// stream of a new leader ends if the logs differ, so a second one must be ready.
+const SPARES: [(Lane, usize); 2] = [(Lane::Unary, 3), (Lane::Stream, 2)];
 
 /// Openraft's network, which creates a link per peer and purpose.
 #[derive(Clone)]
@@ -67,19 +74,19 @@ pub struct Network<C = Tcp> {
 /// State shared by all links of a node.
 pub struct Shared<C> {
     dir: Arc<DataDir>,
-    heartbeat: Duration,
-    vote_limit: Duration,
-    snapshots: SnapshotOptions,
+    options: Options,
     connect: C,
+    /// Blocking lock, held only for map operations and never across an await.
+    pools: Mutex<BTreeMap<PoolKey, Arc<Pool<C>>>>,
     reach: Reach,
     /// Health data of this node and of its peers. The links store the health data from the responses of peers here.
     health: PeerHealth,
-    /// Function that looks up a member in the core. Before the core is built, it finds no member.
-    book: OnceLock<Book>,
+    /// The context of the core, once that is built. The reference is weak to avoid a cycle, because the core holds the network.
+    context: OnceLock<Weak<PeerContext>>,
 }
 
-/// Function that returns the member with the given node id.
-type Book = Box<dyn Fn(u64) -> Option<Member> + Send + Sync>;
+/// The id and the address of a peer, and the purpose of the connections.
+type PoolKey = (u64, String, Lane);
 
 #[cfg(any(test, feature = "testing"))]
 impl Network<Tcp> {
@@ -100,34 +107,40 @@ impl<C: Connect> Network<C> {
         Network {
             shared: Arc::new(Shared {
                 dir,
-                heartbeat: options.heartbeat,
-                vote_limit: times::vote(options),
-                snapshots: options.snapshots,
+                options: options.clone(),
                 connect,
-                reach: Reach::new(options.heartbeat),
+                pools: Mutex::default(),
+                reach: Reach::new(times::lease(options)),
                 health,
-                book: OnceLock::new(),
+                context: OnceLock::new(),
             }),
         }
     }
 
     /// Makes the links look up members in the core of `context`. This is necessary because openraft keeps the link to a member
-    /// even when the member's address changes.
+    /// even when the member's address changes. From now on, the connections to the other voters are kept open.
     pub fn knowing(self, context: &Arc<PeerContext>) -> Network<C> {
-        // The reference is weak to avoid a cycle, because the core holds the network.
-        let context = Arc::downgrade(context);
-        let look_up = move |id| {
-            let context = context.upgrade()?;
-            let server = context.raft().ok()?.server_metrics();
-            server
-                .borrow_watched()
-                .membership_config
-                .get_node(&id)
-                .cloned()
-        };
-        let set = self.shared.book.set(Box::new(look_up));
+        let set = self.shared.context.set(Arc::downgrade(context));
         assert!(set.is_ok(), "a network has one core");
+        // The task must not keep the data directory of a stopped node in use.
+        let shared = Arc::downgrade(&self.shared);
+        let every = times::report_every(&self.shared.options);
+        tokio::spawn(async move {
+            while shared.upgrade().map(|shared| shared.tend_pools()).is_some() {
+                pulse(every).await;
+            }
+        });
         self
+    }
+
+    /// Returns a function that sends unary calls over the connections of this network.
+    pub fn calls(&self) -> UnaryCall {
+        let shared = Arc::clone(&self.shared);
+        Arc::new(move |(id, addr), call, body| {
+            let pool = shared.pool(id, &addr, Lane::Unary);
+            let limits = Limits::both(pool.limit().max(call_limit(&shared.options, call)));
+            Box::pin(async move { Ok(pool.call(call, body, limits).await?.body) })
+        })
     }
 
     fn link(&self, target: u64, member: &Member, lane: Lane) -> Link<C> {
@@ -151,10 +164,50 @@ impl<C: Connect> RaftNetworkFactory<Types> for Network<C> {
     }
 }
 
-impl<C> Shared<C> {
-    /// Returns member `id` according to the core's current membership.
+impl<C: Connect> Shared<C> {
+    /// Returns the current membership of the core.
+    fn members(&self) -> Option<Arc<RaftStoredMembership>> {
+        let context = self.context.get()?.upgrade()?;
+        let server = context.raft().ok()?.server_metrics();
+        Some(Arc::clone(&server.borrow_watched().membership_config))
+    }
+
     fn member(&self, id: u64) -> Option<Member> {
-        self.book.get()?(id)
+        self.members()?.get_node(&id).cloned()
+    }
+
+    /// Returns the connections for `lane` to node `id` at `addr`.
+    fn pool(&self, id: u64, addr: &str, lane: Lane) -> Arc<Pool<C>> {
+        let lease = times::lease(&self.options);
+        let create = || Pool::new(self.connect.only_to(id), addr, lane, lease);
+        let mut pools = self.pools.lock();
+        Arc::clone(
+            pools
+                .entry((id, addr.to_owned(), lane))
+                .or_insert_with(create),
+        )
+    }
+
+    /// Keeps the [`SPARES`] of a voter ready, and closes the connections that are no longer used.
+    fn tend_pools(&self) {
+        let (me, members) = (
+            self.dir.identity().node_id,
+            self.members().unwrap_or_default(),
+        );
+        let is_voter = |id| members.voter_ids().any(|voter| voter == id);
+        let others = members.nodes().filter(|(id, _)| **id != me);
+        for (&id, member) in others.filter(|(id, _)| is_voter(me) && is_voter(**id)) {
+            let Ok(test) = request(&self.dir, Call::Level, id, member, &[]) else {
+                continue;
+            };
+            let addr = self.dir.peer_addr(id, &member.peer_addr);
+            for (lane, spares) in SPARES {
+                let pool = self.pool(id, &addr, lane);
+                pool.keep_spares(spares, (Call::Level, &test));
+            }
+        }
+        let mut pools = self.pools.lock();
+        pools.retain(|_, pool| pool.close_unused() || Arc::strong_count(pool) > 1);
     }
 
     /// Creates the header of a request to node `to` with the vote `vote`. The header cannot be created in advance, because there
@@ -198,39 +251,15 @@ fn header(
     })
 }
 
-/// Returns the time limit for `call` on a connection of its own, including the time to connect. The limit grows with the election
-/// timeouts, because users set these according to the latency between the nodes. Requests for pieces of a snapshot may have a
-/// higher limit, because their responses are large.
+/// Returns the shortest time limit for `call`, unless it is a heartbeat. Some calls give the peer work, which needs more time.
 pub fn call_limit(options: &Options, call: Call) -> Duration {
-    let limit = CALL_LIMIT_MIN.max(options.election_max);
+    let limit = times::CALL_LIMIT_MIN.max(times::lease(options));
     match call {
         Call::Fetch => limit.max(options.snapshots.stall),
+        Call::Vote => limit.max(times::vote(options)),
+        Call::CanLead => limit.max(times::trial(options) + times::lease(options)),
         _ => limit,
     }
-}
-
-/// Returns a function that sends unary calls over the connections that `connect` makes. `limit` returns the time limit of a call.
-/// Even idle nodes regularly ask for the read index, health reports and digests, so these calls reuse their connections.
-pub fn unary_calls<C: Connect>(
-    connect: C,
-    limit: impl Fn(Call) -> Duration + Send + Sync + 'static,
-) -> UnaryCall {
-    let kept = Arc::new(Mutex::new(HashMap::<(Callee, &str), Unary>::new()));
-    Arc::new(move |callee, call, body| {
-        let (connect, kept, limit) = (connect.only_to(callee.0), kept.clone(), limit(call));
-        Box::pin(async move {
-            if !matches!(call, Call::ReadIndex | Call::CanLead | Call::Marks) {
-                let mut once = Unary::default();
-                return once.call(&connect, &callee.1, call, body, limit).await;
-            }
-            let idle = || kept.lock();
-            let key = (callee.clone(), call.path());
-            let mut unary = idle().remove(&key).unwrap_or_default();
-            let response = unary.call(&connect, &callee.1, call, body, limit).await;
-            idle().insert(key, unary);
-            response
-        })
-    })
 }
 
 /// Sends a request of kind `call` with `body` to node `id`, and decodes the response. `member` holds the addresses of that node,
@@ -259,23 +288,34 @@ pub async fn call_member(
     member: &Member,
     body: &[u8],
 ) -> Result<Bytes, CallError> {
+    let message = request(dir, call, id, member, body).map_err(CallError::Connect)?;
+    let addr = dir.peer_addr(id, &member.peer_addr);
+    let response = over((id, addr), call, message).await?;
+    match PeerResponse::decode(response)?.response {
+        PeerResponse::Rare(given) => Ok(given),
+        PeerResponse::Refused(why) => Err(CallError::Refused(why)),
+        other => Err(CallError::Lost(format!("unexpected answer: {other:?}"))),
+    }
+}
+
+/// Returns a request of kind `call` with `body` to node `id`, whose record is `member`.
+fn request(
+    dir: &DataDir,
+    call: Call,
+    id: u64,
+    member: &Member,
+    body: &[u8],
+) -> Result<Bytes, String> {
     // This request neither asks for a vote nor comes from a leader. The vote must still name the sender, because the receiver
     // checks that.
     let vote = Vote {
         node: dir.identity().node_id,
         ..Vote::default()
     };
-    let header = header(dir, call, id, member, vote).map_err(CallError::Connect)?;
     let mut message = Segments::default();
-    header.encode(&mut message);
+    header(dir, call, id, member, vote)?.encode(&mut message);
     message.put(body);
-    let addr = dir.peer_addr(id, &member.peer_addr);
-    let response = over((id, addr), call, message.into_bytes()).await?;
-    match PeerResponse::decode(response)?.response {
-        PeerResponse::Rare(given) => Ok(given),
-        PeerResponse::Refused(why) => Err(CallError::Refused(why)),
-        other => Err(CallError::Lost(format!("unexpected answer: {other:?}"))),
-    }
+    Ok(message.into_bytes())
 }
 
 /// Sends `request` to node `id` at `addr`. `over` is the function that sends the request. `Err` gives the reason if there is no
@@ -330,11 +370,11 @@ enum Trouble {
 }
 
 impl Reach {
-    /// Creates the tracker of a node. `heartbeat` is the time between two heartbeats of this node.
-    pub fn new(heartbeat: Duration) -> Reach {
+    /// Creates the tracker of a node. A peer is logged as unreachable once its requests have failed for `patience`.
+    pub fn new(patience: Duration) -> Reach {
         Reach {
             reported: ReportedProblems::default(),
-            patience: heartbeat * 2,
+            patience,
             peers: Mutex::default(),
         }
     }
@@ -408,8 +448,7 @@ mod tests {
 
     #[test]
     fn only_what_lasts_is_reported_and_a_silent_peer_is_told_from_a_broken_lane() {
-        let heartbeat = Duration::from_millis(200);
-        let reach = Reach::new(heartbeat);
+        let reach = Reach::new(Duration::from_millis(400));
         let lost = CallError::Lost("closed".to_owned());
         let refused = CallError::Refused("another cluster".to_owned());
         let start = now();

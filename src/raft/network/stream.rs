@@ -5,8 +5,8 @@
 //! independently.
 //!
 //! The amount of data in flight is limited ([`Window`]). While requests are in flight, the connection must make progress. If the
-//! peer has neither accepted a byte nor sent a response for twice the heartbeat interval, the connection is closed, and openraft
-//! is told that the peer is unreachable. Permanent replicas have more time, and so has a peer after a timeout.
+//! peer has neither accepted a byte nor sent a response for a lease, the connection is closed, and openraft is
+//! told that the peer is unreachable. Permanent replicas have more time, and so has a peer after a timeout.
 //!
 //! Openraft polls the stream of responses. Writing the requests is part of that stream, not a task of its own. When openraft drops
 //! a session, its source of requests is therefore dropped immediately. This is necessary because openraft feeds the requests of
@@ -24,14 +24,16 @@ use hyper_util::rt::TokioIo;
 use openraft::raft::{AppendEntriesRequest, AppendResult};
 use quorate_storage::{Vote, now};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
+use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::core::Types;
 use crate::network::commit_notices::Requests;
 use crate::network::connect::{Connect, Lane};
 use crate::network::link::{BoxFuture, Link, RpcError, unreachable};
+use crate::network::pool::Pool;
 use crate::network::snapshot::Halves;
-use crate::network::unary::{CallError, Connection, in_time, read_body, refusal};
+use crate::network::unary::{CallError, Connection, read_body, refusal};
 use crate::network::window::{InFlight, Window};
 use crate::wire;
 use crate::wire::{
@@ -57,9 +59,8 @@ struct Outbound<Io> {
 /// One replication session of openraft.
 pub struct Session<'s, C: Connect, S> {
     link: &'s mut Link<C>,
+    pool: Arc<Pool<C>>,
     phase: Phase<S, C::Io>,
-    /// Time limit for each of the two steps that open a stream: the connection and the HTTP upgrade.
-    step_max: Duration,
 }
 
 #[expect(
@@ -96,11 +97,11 @@ where
     C: Connect,
     S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
 {
-    pub fn new(link: &'s mut Link<C>, input: S, step_max: Duration) -> Self {
+    pub fn new(link: &'s mut Link<C>, input: S) -> Self {
         Session {
+            pool: link.pool(Lane::Stream),
             link,
             phase: Phase::New(input),
-            step_max,
         }
     }
 
@@ -147,10 +148,10 @@ where
         input: S,
     ) -> Result<Running<C::Io>, CallError> {
         let link = &mut *self.link;
-        link.look_up();
+        self.pool = link.pool(Lane::Stream);
         let kept = match link.kept.take() {
             Some(kept) => kept,
-            None => StreamLink::open(link, link.limit(self.step_max)).await?,
+            None => StreamLink::open(link, &self.pool).await?,
         };
         let health = self.link.shared.health.clone();
         let window = Arc::new(Window::new(self.link.target, health));
@@ -168,7 +169,7 @@ where
         &mut self,
         mut running: Running<C::Io>,
     ) -> Result<Option<AppendResult<Types>>, CallError> {
-        let idle_max = self.link.limit(self.link.idle_limit.get());
+        let idle_max = self.link.limit(&self.pool);
         loop {
             if running.window.is_empty()
                 && let Some(written) = running.written.take()
@@ -181,7 +182,7 @@ where
             }
             match running.event(idle_max).await {
                 Event::Stuck => {
-                    self.link.idle_limit.raise();
+                    self.pool.note_timeout(idle_max);
                     return Err(CallError::Timeout(idle_max));
                 }
                 Event::Written(written) => {
@@ -220,10 +221,10 @@ impl<Io: AsyncRead + Send> Running<Io> {
 }
 
 impl<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static> StreamLink<Io> {
-    /// Connects to the peer and upgrades the connection. Each of these steps has the time limit `step_max`.
+    /// Connects to the peer and upgrades the connection.
     async fn open<C: Connect<Io = Io>>(
         link: &Link<C>,
-        step_max: Duration,
+        pool: &Arc<Pool<C>>,
     ) -> Result<StreamLink<Io>, CallError> {
         let header = link
             .shared
@@ -231,8 +232,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static> StreamLink<Io> {
         let mut header = header.map_err(CallError::Connect)?;
         header.seq = ASKS_FOR_PROMISE;
         let to = (STREAM_PATH, STREAM_PROTOCOL);
-        let upgraded = upgraded(&link.connect, &link.addr, Lane::Stream, to, step_max);
-        let (frames, write) = upgraded.await?;
+        let (frames, write) = upgraded(pool, to, link.limit(pool)).await?;
         Ok(StreamLink {
             frames,
             out: Outbound { write, header },
@@ -240,20 +240,19 @@ impl<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static> StreamLink<Io> {
     }
 }
 
-/// Connects to `addr` and upgrades the connection at `path` to `protocol`. Each of these steps takes one round trip and has the
-/// time limit `step_max`, the same limit as a unary call. A connection is therefore possible to every peer that answers unary
-/// calls in time.
+/// Takes a connection from `pool`, and upgrades it at `path` to `protocol`. Each of these steps has the time limit `step_max`.
 pub async fn upgraded<C: Connect>(
-    connect: &C,
-    addr: &str,
-    lane: Lane,
+    pool: &Arc<Pool<C>>,
     (path, protocol): (&str, &'static str),
     step_max: Duration,
 ) -> Result<Halves<C::Io>, CallError> {
-    let opening = Connection::open(connect, addr, lane);
-    let connection = in_time(step_max, addr, opening).await?;
-    let upgrading = upgrade::<C::Io>(connection, addr, path, protocol);
-    in_time(step_max, addr, upgrading).await
+    let connection = pool.take(step_max).await?;
+    let upgrading = upgrade::<C::Io>(connection, pool.addr(), path, protocol);
+    timeout(step_max, upgrading).await.unwrap_or_else(|_| {
+        pool.note_timeout(step_max);
+        let why = CallError::Timeout(step_max);
+        Err(CallError::Connect(format!("{}: {why}", pool.addr())))
+    })
 }
 
 async fn upgrade<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
@@ -269,6 +268,7 @@ async fn upgrade<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         .header(UPGRADE, protocol)
         .body(Full::new(Bytes::new()))
         .map_err(|e| failed(&e))?;
+    connection.sender.ready().await.map_err(|e| failed(&e))?;
     let response = connection
         .sender
         .send_request(request)

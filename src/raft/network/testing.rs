@@ -29,11 +29,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpListener;
 use tokio::time::Sleep;
 
-use crate::core::{Member, Options};
+use crate::core::{Member, Options, times};
 use crate::fixtures::{log_options, state_options};
 use crate::health::{PeerContext, PeerHealth};
 use crate::network::call_limit;
-use crate::network::unary::Unary;
+use crate::network::pool::{Limits, Pool};
 use crate::peer::Peer;
 use crate::store::{FlushGate, LogStore, Marks, Raft, Snapshots, StateMachine};
 use crate::wire::Call;
@@ -62,15 +62,15 @@ pub(crate) fn options() -> Options {
 /// Returns the options of a sender that does not give up a stream because the machine is busy.
 fn patient_options() -> Options {
     let mut options = options();
-    options.heartbeat *= 100;
+    options.election_max *= 100;
     options
 }
 
 /// Sends one call to the node at `addr`, within the time limit of the default options.
 pub async fn unary_call(addr: &str, call: Call, body: Bytes) -> Result<Bytes, CallError> {
-    let limit = call_limit(&options(), call);
-    let mut once = Unary::default();
-    once.call(&Tcp::default(), addr, call, body, limit).await
+    let pool = Pool::new(Tcp::default(), addr, Lane::Unary, times::lease(&options()));
+    let limits = Limits::both(call_limit(&options(), call));
+    Ok(pool.call(call, body, limits).await?.body)
 }
 
 impl Node {

@@ -1,4 +1,4 @@
-//! Makes unary calls, which get exactly one response each, over a single keep-alive HTTP/1.1 connection.
+//! Makes unary calls, which get exactly one response each, over keep-alive HTTP/1.1 connections.
 
 use std::io;
 use std::sync::Arc;
@@ -13,7 +13,6 @@ use hyper::header::HOST;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use quorate_net::tls::connector::CertificateFault;
-use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::network::connect::{Connect, Lane};
@@ -86,108 +85,27 @@ impl Connection {
             _driver: AbortOnDropHandle::new(driver),
         })
     }
-}
 
-/// Connection for unary calls. It is opened when it is needed, and kept for the next call.
-#[derive(Debug, Default)]
-pub struct Unary {
-    kept: Option<Connection>,
-}
-
-impl Unary {
-    /// Sends a request of kind `call` with `body` to `addr`, and returns the response. `limit` is the time limit for connecting and
-    /// answering together. If the caller stops waiting, the connection is closed. Otherwise, a late response could be mistaken for
-    /// the response to the next call.
-    ///
-    /// Connecting to a distant peer takes about as long as waiting for its response, and both together may exceed `limit`. The call
-    /// then fails, but the new connection is kept for the next call. Otherwise, every call would spend its time on connecting,
-    /// and none would ever be answered.
-    pub async fn call<C: Connect>(
-        &mut self,
-        connect: &C,
-        addr: &str,
-        call: Call,
-        body: Bytes,
-        limit: Duration,
-    ) -> Result<Bytes, CallError> {
-        let deadline = Instant::now() + limit;
-        if let Some(kept) = self.kept.take().filter(|kept| !kept.sender.is_closed()) {
-            // A kept connection fails immediately if the peer has closed it in the meantime. The call is then repeated on a new
-            // connection. This is safe, because the core gives the same response to a repeated call as to the first one.
-            match self
-                .exchange(kept, addr, call, body.clone(), deadline)
-                .await
-            {
-                Err(CallError::Lost(_)) => {}
-                Err(CallError::Timeout(_)) => return Err(CallError::Timeout(limit)),
-                answered => return answered,
-            }
-        }
-        let began = Instant::now();
-        let opening = Connection::open(connect, addr, Lane::Unary);
-        let opened = in_time(deadline - began, addr, opening).await?;
-        if began.elapsed() > deadline - Instant::now() {
-            self.kept = Some(opened);
-            return Err(CallError::Connect(format!(
-                "{addr}: no time left to send the request"
-            )));
-        }
-        match self.exchange(opened, addr, call, body, deadline).await {
-            Err(CallError::Timeout(_)) => Err(CallError::Timeout(limit)),
-            answered => answered,
-        }
+    /// Returns false if the connection is known to have ended.
+    pub fn is_open(&self) -> bool {
+        !self.sender.is_closed()
     }
 
-    async fn exchange(
-        &mut self,
-        mut connection: Connection,
-        addr: &str,
-        call: Call,
-        body: Bytes,
-        deadline: Instant,
-    ) -> Result<Bytes, CallError> {
+    /// Sends a request of kind `call` with `body` to the peer at `addr`, and returns the response.
+    pub async fn call(&mut self, addr: &str, call: Call, body: Bytes) -> Result<Bytes, CallError> {
         let request = Request::post(call.path())
             .header(HOST, addr)
             .body(Full::new(body))
             .map_err(|error| CallError::Connect(format!("{addr}: {error}")))?;
-        let exchange = async {
-            let lost = |error: hyper::Error| CallError::Lost(error.to_string());
-            connection.sender.ready().await.map_err(lost)?;
-            let response = connection
-                .sender
-                .send_request(request)
-                .await
-                .map_err(lost)?;
-            let status = response.status();
-            let body = read_body(response, call.response_len_max()).await?;
-            Ok::<_, CallError>((status, body))
-        };
-        let limit = deadline - Instant::now();
-        let (status, body) = match timeout(limit, exchange).await {
-            Ok(answered) => answered?,
-            Err(_) => return Err(CallError::Timeout(limit)),
-        };
-        self.kept = Some(connection);
+        let lost = |error: hyper::Error| CallError::Lost(error.to_string());
+        self.sender.ready().await.map_err(lost)?;
+        let response = self.sender.send_request(request).await.map_err(lost)?;
+        let status = response.status();
+        let body = read_body(response, call.response_len_max()).await?;
         match status {
             StatusCode::OK => Ok(body),
             status => Err(refusal(status, &body)),
         }
-    }
-}
-
-/// Runs `step`, which is part of connecting to `addr`, for at most `limit`.
-pub async fn in_time<T>(
-    limit: Duration,
-    addr: &str,
-    step: impl Future<Output = Result<T, CallError>>,
-) -> Result<T, CallError> {
-    match timeout(limit, step).await {
-        Ok(done) => done,
-        // The limit follows from the heartbeat interval.
-        Err(_) => Err(CallError::Connect(format!(
-            "{addr}: no answer within {} ms (nodes that are far apart need a longer heartbeat interval)",
-            limit.as_millis()
-        ))),
     }
 }
 

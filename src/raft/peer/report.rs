@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join};
 use openraft::async_runtime::WatchReceiver;
+use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{millis, now};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -116,8 +117,10 @@ async fn assist(context: &PeerContext, id: u64) -> MemberReport {
         let members = &server.borrow_watched().membership_config;
         members.get_node(&id).cloned()
     });
-    // A probe that fails must leave time for the response.
-    let (began, limit) = (now(), times::trial(options) / 2);
+    let (began, mut limit) = (now(), times::probe(options));
+    if mutants::on(Mutant::HastyTrial) {
+        limit = times::lease(options) / 4;
+    }
     let probed = match member {
         Some(member) => health.forwarding.check(id, &member, limit).await,
         None => Ok(()),

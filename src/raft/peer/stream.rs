@@ -27,7 +27,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 use tokio_util::sync::CancellationToken;
 
-use crate::core::{Line, Types, convert};
+use crate::core::{Line, Types, convert, times};
 use crate::health::PeerContext;
 use crate::peer::fence::{Fence, Refusal, check_member, check_room};
 use crate::peer::{Duplex, Peer, PeerError, failed};
@@ -101,7 +101,7 @@ pub async fn serve(server: &Peer, io: Io) -> Result<(), PeerError> {
     let _ = send(
         &mut write,
         &mut responses,
-        server.context.options.heartbeat * 2,
+        times::lease(&server.context.options),
     )
     .await;
     Err(server.refuse(from, "stream", refusal))
@@ -158,7 +158,7 @@ async fn respond(
     shared: &Mutex<Shared>,
     write: &mut WriteHalf<Io>,
 ) -> Result<(), (u64, Refusal)> {
-    let heartbeat = server.context.options.heartbeat;
+    let options = &server.context.options;
     // The metrics of the core change with each entry, so waiting for them would wake this task twice as often.
     let mut check = pin!(sleep(Duration::ZERO));
     let mut out = BytesMut::new();
@@ -167,7 +167,7 @@ async fn respond(
         let next = tokio::select! {
             biased;
             () = &mut check => {
-                check.as_mut().reset(next_pulse(heartbeat).into());
+                check.as_mut().reset(next_pulse(options.heartbeat).into());
                 let checked = server.metrics().and_then(|now| check_member(&now, header));
                 let checked = checked.and_then(|()| check_not_resigned(&server.context, header));
                 checked.map_err(|refusal| (last_seq, refusal))?;
@@ -189,7 +189,7 @@ async fn respond(
             put_response(response, seq, server.context.health.signs(), &mut out);
             next = responses.next().now_or_never();
         }
-        let sent = send(write, &mut out, heartbeat * 2).await;
+        let sent = send(write, &mut out, times::lease(options)).await;
         sent.map_err(|error| (last_seq, Refusal::new("write", error)))?;
         if next.is_some() {
             return shared.lock().refused.take().map_or(Ok(()), Err);

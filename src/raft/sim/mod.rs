@@ -212,7 +212,8 @@ impl World {
             let Some(node) = self.nodes.get_mut(&id) else {
                 continue;
             };
-            tracing::error_span!("node", id, ms = now_ns / MS).in_scope(|| node.advance(tick_ns));
+            let span = tracing::error_span!("node", id, ms = now_ns / MS);
+            span.in_scope(|| node.advance(tick_ns, &mut self.dice));
             match (node.fault(), &node.running) {
                 (Some(fault), _) => return Err(format!("node {id} stopped: {fault}")),
                 (None, Some(running)) => self.invariants.look(id, running, &self.trace)?,
@@ -321,6 +322,13 @@ impl World {
     pub fn set_speeds(&mut self, id: u64, log: Speed, state: Speed) {
         if let Some(node) = self.nodes.get_mut(&id) {
             (node.log_speed, node.state_speed) = (log, state);
+        }
+    }
+
+    /// Pauses the process of a node again and again, each time for up to `pause_ms`. Zero ends that.
+    pub fn set_pauses(&mut self, id: u64, pause_ms: u64) {
+        if let Some(node) = self.nodes.get_mut(&id) {
+            node.pause_ms = pause_ms;
         }
     }
 

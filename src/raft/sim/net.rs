@@ -3,7 +3,7 @@
 //! The network behaves like TCP. The bytes of one connection arrive in order. Each connection has its own delay, so messages on
 //! different connections overtake each other. Bytes sent on a blocked path are held, and arrive once the partition is healed, because TCP
 //! sends them again. The other end does not learn in the meantime that a connection was closed. A killed process closes its
-//! connections. A machine without power sends nothing until it is back.
+//! connections. A machine without power sends nothing until it is back. A new connection costs two round trips, as with TLS.
 
 pub(crate) mod clients;
 pub(crate) mod io;
@@ -46,6 +46,8 @@ pub struct Way {
     pub loses_large_packets: bool,
     /// Shortest and longest latency, in microseconds.
     pub latency_us: (u64, u64),
+    /// A new connection to a peer takes this much longer, in milliseconds.
+    pub handshake_ms: u64,
     /// The limit of each connection, in bytes per second.
     pub rate: Option<u64>,
 }
@@ -57,6 +59,7 @@ impl Default for Way {
             is_rejected: false,
             loses_large_packets: false,
             latency_us: (50, 900),
+            handshake_ms: 0,
             rate: None,
         }
     }
@@ -210,12 +213,12 @@ impl Net {
         drop(waited);
     }
 
-    /// Checks on a connection that is being made. `due` is the arrival time of the answer.
+    /// Checks on a connection that is being made. `due` has the times at which its first and its second round trip end.
     fn dial(
         &self,
         from: u64,
         to: u64,
-        due: &mut Option<u64>,
+        due: &mut Option<(u64, u64)>,
         cx: &Context<'_>,
     ) -> Poll<std::io::Result<Io>> {
         let mut inner = self.lock();
@@ -226,17 +229,22 @@ impl Net {
             inner.dialing.push(cx.waker().clone());
             return Poll::Pending;
         }
-        let at = match *due {
-            Some(at) => at,
-            None => inner.now_ns + inner.latency(from, to) + inner.latency(to, from),
-        };
-        *due = Some(at);
+        let (answered, shaken) = *due.get_or_insert_with(|| {
+            let answered = inner.now_ns + inner.round_trip(from, to);
+            (answered, answered + inner.round_trip(from, to))
+        });
         let door = inner.doors.get(&to).map_or(Door::Shut, |(door, ..)| *door);
+        let is_refused = door == Door::Shut || there.is_rejected;
+        let at = if is_refused {
+            answered
+        } else {
+            shaken + there.handshake_ms * 1_000 * US
+        };
         if at > inner.now_ns || door == Door::Dark {
             inner.dialing.push(cx.waker().clone());
             return Poll::Pending;
         }
-        if door == Door::Shut || there.is_rejected {
+        if is_refused {
             return Poll::Ready(Err(ErrorKind::ConnectionRefused.into()));
         }
         let (out, into) = (inner.pipe(from, to), inner.pipe(to, from));
@@ -259,6 +267,10 @@ impl Inner {
     fn latency(&mut self, from: u64, to: u64) -> u64 {
         let (low, high) = self.way(from, to).latency_us;
         self.dice.between(low, high) * US
+    }
+
+    fn round_trip(&mut self, from: u64, to: u64) -> u64 {
+        self.latency(from, to) + self.latency(to, from)
     }
 
     /// Returns the arrival time of bytes sent now over a connection with the additional delay `lag_us`.
@@ -336,7 +348,7 @@ impl Inner {
             let pipe = self.pipes.get_mut(&id).expect("it is there");
             let moved = |at: u64, len: usize| match way.holds(len) {
                 true if at > now_ns => HELD,
-                false if at == HELD || way == Way::default() => at.min(next),
+                false if at == HELD || way.rate.is_none() => at.min(next),
                 _ => at,
             };
             if is_there {

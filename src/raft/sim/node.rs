@@ -1,6 +1,7 @@
 //! One node of a simulation: its disk and state, its running process, and its crashes.
 
 use std::convert::Infallible;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 use crate::core::{Health, Member, Options, Profile, Status};
 use crate::handle::RaftHandle;
 use crate::health::{BootHistory, Clocks, PeerHealth, Space};
-use crate::network::{Network, unary_calls};
+use crate::network::Network;
 use crate::peer::Peer;
 use crate::sim::dice::Dice;
 use crate::sim::disk::{Drive, STATE_SPEED, Speed};
@@ -26,8 +27,8 @@ use crate::start::Parts;
 
 /// Time of a correct wall clock when the simulation began, in nanoseconds since 1970.
 const EPOCH_NS: u64 = 1_700_000_000_000_000_000;
-/// Time limit for a call outside openraft's links.
-const CALL_WITHIN: Duration = Duration::from_secs(1);
+/// A process that is paused again and again runs for a time between these two in between, in milliseconds.
+const RUNS_MS: (u64, u64) = (10, 100);
 
 /// Environment that all nodes share.
 pub(crate) struct Surroundings {
@@ -50,6 +51,8 @@ pub(crate) struct Node {
     pub(crate) priority: u64,
     pub(crate) log_speed: Speed,
     pub(crate) state_speed: Speed,
+    /// If this is above zero, the process is paused again and again, for up to this many milliseconds.
+    pub(crate) pause_ms: u64,
     disk: ModelDisk,
     state: MemoryState,
     identity: Identity,
@@ -65,6 +68,8 @@ pub(crate) struct Running {
     began: Instant,
     /// Time since the start of the process, by its own clock.
     elapsed_ns: u64,
+    /// The present or next pause, in the same time.
+    pause_ns: Range<u64>,
     pub(crate) handle: RaftHandle<MemoryState>,
     pub(crate) state: MemoryState,
     drive: Drive,
@@ -78,6 +83,7 @@ type ReportedFaults = Arc<Mutex<Vec<String>>>;
 /// The parts of a process before its start.
 struct Unstarted {
     parts: Parts<MemoryState>,
+    network: Network<Dialer>,
     drive: Drive,
     faults: ReportedFaults,
 }
@@ -101,6 +107,7 @@ impl Node {
             priority: 0,
             log_speed: Speed::Normal,
             state_speed: Speed::Normal,
+            pause_ms: 0,
             disk: ModelDisk::new(),
             state,
             identity: Identity {
@@ -128,6 +135,7 @@ impl Node {
         self.starts += 1;
         let Unstarted {
             parts,
+            network,
             mut drive,
             faults,
         } = {
@@ -135,12 +143,6 @@ impl Node {
             self.parts(around)?
         };
         let dir = parts.dir.clone();
-        let dialer = Dialer {
-            net: around.net.clone(),
-            from: self.id,
-        };
-        let health = parts.health.clone();
-        let network = Network::with_connect(dir.clone(), &around.options, health, dialer);
         let listener = Listener {
             net: around.net.clone(),
             node: self.id,
@@ -168,6 +170,7 @@ impl Node {
             runtime,
             began,
             elapsed_ns: 0,
+            pause_ns: 0..0,
             handle,
             state: self.state.clone(),
             drive,
@@ -194,25 +197,29 @@ impl Node {
             let true_ns = EPOCH_NS + now_ns.load(Ordering::Relaxed);
             true_ns.saturating_add_signed(ahead_ns.load(Ordering::Relaxed))
         };
+        let boot = Boot {
+            number: self.starts,
+            nonce: self.starts,
+        };
+        let dir = Arc::new(DataDir::simulated(
+            self.dir.clone(),
+            self.identity.clone(),
+            boot,
+        ));
+        let health = PeerHealth::new(
+            Clocks::around(Arc::new(wall)),
+            Space::endless(),
+            BootHistory::default(),
+        );
+        let network = Network::with_connect(dir.clone(), &around.options, health.clone(), dialer);
         let parts = Parts {
-            dir: Arc::new(DataDir::simulated(
-                self.dir.clone(),
-                self.identity.clone(),
-                Boot {
-                    number: self.starts,
-                    nonce: self.starts,
-                },
-            )),
+            dir,
             log,
             state: self.state.clone(),
             options: around.options.clone(),
-            health: PeerHealth::new(
-                Clocks::around(Arc::new(wall)),
-                Space::endless(),
-                BootHistory::default(),
-            ),
+            health,
             me: member(self.id),
-            call: unary_calls(dialer, |_| CALL_WITHIN),
+            call: network.calls(),
             on_fault: Arc::new(move |what| {
                 let mut seen = seen.lock().expect("nobody panics holding it");
                 seen.push(what.to_owned());
@@ -222,22 +229,31 @@ impl Node {
         let drive = Drive::new(self.disk.clone(), writer);
         Ok(Unstarted {
             parts,
+            network,
             drive,
             faults,
         })
     }
 
     /// Lets `ns` nanoseconds of true time pass.
-    pub(crate) fn advance(&mut self, ns: u64) {
+    pub(crate) fn advance(&mut self, ns: u64, dice: &mut Dice) {
         let rate = self.rate;
         let Some(running) = &mut self.running else {
             return;
         };
+        let before = running.began + Duration::from_millis(running.elapsed_ns / 1_000_000);
         running.elapsed_ns += ns * rate / 1000;
+        if running.is_paused(self.pause_ms, dice) {
+            return;
+        }
         // Timers have a resolution of a millisecond.
         let until = running.began + Duration::from_millis(running.elapsed_ns / 1_000_000);
         STATE_SPEED.set(self.state_speed);
         running.runtime.block_on(async {
+            // After a pause, all timers that are due end at once.
+            if Instant::now() < before {
+                tokio::time::advance(before - Instant::now()).await;
+            }
             running.drive.step(self.log_speed);
             if Instant::now() < until {
                 tokio::time::sleep_until(until).await;
@@ -283,6 +299,18 @@ async fn keep_writing(drive: &mut Drive) -> Infallible {
 }
 
 impl Running {
+    /// Returns whether the process stands still now, if its pauses last up to `longest_ms`.
+    fn is_paused(&mut self, longest_ms: u64, dice: &mut Dice) -> bool {
+        if longest_ms == 0 {
+            return false;
+        }
+        if self.elapsed_ns >= self.pause_ns.end {
+            let start = self.elapsed_ns + dice.between(RUNS_MS.0, RUNS_MS.1) * 1_000_000;
+            self.pause_ns = start..start + dice.between(longest_ms / 2, longest_ms) * 1_000_000;
+        }
+        self.pause_ns.contains(&self.elapsed_ns)
+    }
+
     /// Returns the status of the node and its view of the cluster, by its own clock.
     pub(crate) fn view(&self) -> (Status, Health) {
         let _entered = self.runtime.enter();

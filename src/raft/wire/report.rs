@@ -70,8 +70,6 @@ pub fn padding() -> String {
 pub struct Support {
     /// The voters that could elect it.
     pub voters: BTreeSet<u64>,
-    /// The voters whose responses would be too late for heartbeats.
-    pub late: BTreeSet<u64>,
     /// The voters that could forward requests to it.
     pub forwarders: BTreeSet<u64>,
 }

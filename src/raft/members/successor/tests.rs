@@ -179,19 +179,6 @@ fn a_trial_counts_instead_of_the_contacts_of_the_leader() {
 }
 
 #[test]
-fn no_leader_resigns_for_a_voter_whose_heartbeats_would_be_late() {
-    let (mut poll, seen) = poll(&[able(), Ability::Gone]);
-    for (late, can_elect) in [(None, true), (Some(3), false)] {
-        poll.voters.get_mut(&2).unwrap().support = Some(Support {
-            voters: [2, 3].into(),
-            late: late.into_iter().collect(),
-            ..Support::default()
-        });
-        assert_eq!(poll.can_others_elect(&seen), can_elect);
-    }
-}
-
-#[test]
 fn an_unreachable_voter_succeeds_an_unreachable_leader_only_with_more_links() {
     let is_able = |voters: &[u64]| {
         let support = Some(Support {

@@ -12,7 +12,7 @@ use crate::network::Network;
 use crate::network::connect::Tcp;
 use crate::network::scenarios::append;
 use crate::network::testing::Stranger;
-use crate::network::unary::in_time;
+use crate::tests::cluster::PATIENCE;
 
 /// Answers one call after the other with `responses`, each on a connection of its own.
 async fn answer_calls(listener: &TcpListener, responses: Vec<(u64, PeerResponse)>) {
@@ -58,7 +58,11 @@ fn link_to(listener: &TcpListener) -> (Stranger, Link<Tcp>) {
         ..Member::default()
     };
     let health = PeerHealth::healthy();
-    let network = Network::new(stranger.dir.clone(), &Options::default(), health);
+    let patient = Options {
+        election_max: PATIENCE,
+        ..Options::default()
+    };
+    let network = Network::new(stranger.dir.clone(), &patient, health);
     let link = network.link(2, &member, Lane::Unary);
     (stranger, link)
 }
@@ -138,16 +142,4 @@ fn pauses_grow_to_half_a_heartbeat() {
         .map(|p| p.as_millis())
         .collect();
     assert_eq!(pauses, [10, 20, 40, 80, 100, 100]);
-}
-
-#[tokio::test]
-async fn a_node_that_is_too_far_away_is_told_apart_from_one_that_refuses() {
-    let step = std::future::pending::<Result<(), CallError>>();
-    let limit = Duration::from_millis(3);
-    let error = in_time(limit, "node:1", step).await.unwrap_err();
-    let text = error.to_string();
-    assert!(
-        text.contains("node:1: no answer within 3 ms") && text.contains("heartbeat interval"),
-        "{text}"
-    );
 }

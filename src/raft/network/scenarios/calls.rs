@@ -126,20 +126,19 @@ pub async fn a_peer_that_is_away_is_unreachable_and_found_again(serve: Serve) {
     let faults = Faulty::default();
     let stranger = Stranger::new(1, CLUSTER);
     let mut link = node.link_from(&stranger, Lane::Unary, faults.clone());
-    for round in 0..3 {
+    for round in 0..2 {
         faults.set(&node.addr, Lane::Unary, Fault::Refuse);
         if round > 0 {
             // The kept connection still works. It now hangs, so the link gives it up.
             faults.set(&node.addr, Lane::Unary, Fault::Hang);
-            let short = RPCOption::new(Duration::from_millis(100));
             let error = link
-                .append_entries(append(0, 0, 0), short.clone())
+                .append_entries(append(0, 0, 0), ttl())
                 .await
                 .unwrap_err();
             assert!(matches!(error, RPCError::Timeout(_)), "{error}");
             // The new connection hangs as well.
             let error = link
-                .append_entries(append(0, 0, 0), short)
+                .append_entries(append(0, 0, 0), ttl())
                 .await
                 .unwrap_err();
             assert!(matches!(error, RPCError::Timeout(_)), "{error}");
@@ -229,17 +228,14 @@ pub async fn a_node_says_who_it_is_and_joins_a_cluster_once(serve: Serve) {
     );
 }
 
-pub async fn a_distant_peer_is_reached_although_connecting_takes_most_of_the_time(serve: Serve) {
+pub async fn a_distant_peer_is_reached_although_each_step_takes_many_heartbeats(serve: Serve) {
     let node = follower(2, serve).await;
     let faults = Faulty::default();
-    // A call may take 90 ms. Connecting and asking take 120 together.
-    let (far, option) = (
-        Duration::from_millis(60),
-        RPCOption::new(Duration::from_millis(120)),
-    );
+    // Openraft gives a heartbeat a tenth of the time that connecting takes, and then the response.
+    let option = RPCOption::new(Duration::from_millis(30));
     for lane in [Lane::Unary, Lane::Stream] {
-        faults.set(&node.addr, lane, Fault::Far(far));
-        let mut link = node.link_from(&Stranger::new(1, CLUSTER), lane, faults.clone());
+        faults.set(&node.addr, lane, Fault::Far(option.hard_ttl() * 10));
+        let mut link = node.patient_link_from(&Stranger::new(1, CLUSTER), lane, faults.clone());
         let deadline = Instant::now() + SOON;
         loop {
             let input = stream::iter([append(0, 1, 8)]);
@@ -254,6 +250,32 @@ pub async fn a_distant_peer_is_reached_although_connecting_takes_most_of_the_tim
             assert!(Instant::now() < deadline, "{lane:?}: {response:?}");
         }
     }
+}
+
+pub async fn a_late_response_confirms_the_leader_only_as_of_its_own_heartbeat(serve: Serve) {
+    let node = follower(2, serve).await;
+    let faults = Faulty::default();
+    let stranger = Stranger::new(1, CLUSTER);
+    let mut link = node.patient_link_from(&stranger, Lane::Unary, faults.clone());
+    let confirmed = link.shared.health.confirmed.clone();
+    let since = |at| confirmed.by_majority((1, 1), &[[1, 2].into()], |ack| ack.sent >= at);
+    let mut beat = async |option| {
+        let responses = link.stream_append(stream::iter([append(0, 0, 0)]), option);
+        responses.await.unwrap().next().await.unwrap().is_ok()
+    };
+    assert!(beat(ttl()).await);
+    faults.set(&node.addr, Lane::Unary, Fault::HangIn);
+    let short = || RPCOption::new(Duration::from_millis(20));
+    let before = std::time::Instant::now();
+    assert!(!beat(short()).await);
+    let after = std::time::Instant::now();
+    assert!(!since(before));
+    // The response now passes, while the next heartbeats do not.
+    faults.set(&node.addr, Lane::Unary, Fault::HangOut);
+    timeout(SOON, async { while !beat(short()).await {} })
+        .await
+        .unwrap();
+    assert!(since(before) && !since(after));
 }
 
 pub async fn a_late_vote_of_a_transfer_does_not_end_the_lease_of_a_newer_leader(serve: Serve) {

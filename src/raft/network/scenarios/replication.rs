@@ -84,8 +84,8 @@ pub async fn a_heartbeat_passes_an_append_that_is_stuck(serve: Serve) {
     let large = stream::iter([append(0, 1, 4 << 20)]);
     let mut responses = link.stream_append(large, ttl()).await.unwrap();
     // The transfer is slower than any timeout, but it makes progress. The link therefore does not give it up.
-    let idle = options().heartbeat * 2;
-    assert!(timeout(idle * 3, responses.next()).await.is_err());
+    let idle = options().election_max;
+    assert!(timeout(idle * 2, responses.next()).await.is_err());
 
     let mut beat = append(0, 0, 0);
     beat.prev_log_id = None;
@@ -107,7 +107,7 @@ pub async fn a_hung_stream_is_given_up_and_the_next_one_works(serve: Serve) {
     let faults = Faulty::default();
     let stranger = Stranger::new(1, CLUSTER);
     let mut link = node.link_from(&stranger, Lane::Stream, faults.clone());
-    let idle = options().heartbeat * 2;
+    let idle = options().election_max;
     for fault in [Fault::HangIn, Fault::HangOut] {
         let mut first = link
             .stream_append(stream::iter([append(0, 1, 8)]), ttl())

@@ -41,8 +41,9 @@ impl Net {
         if door == Door::Shut || there.is_rejected || inner.closed_ports.contains(&to) {
             return Fate::Refused;
         }
-        let round_trip_ns = inner.latency(from, to) + inner.latency(to, from);
-        Fate::AnsweredAfter(Duration::from_nanos(2 * round_trip_ns))
+        // Two round trips make the connection, and the third carries the request.
+        let time_ns = (0..3).map(|_| inner.round_trip(from, to)).sum();
+        Fate::AnsweredAfter(Duration::from_nanos(time_ns))
     }
 }
 
