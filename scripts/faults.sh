@@ -10,6 +10,7 @@
 #                                          every workload under faults of processes, network, clients and members, for SECONDS each
 #                                          (default 40), and under all faults at once for twice as long
 #   scripts/faults.sh scenarios [TRIES]    every scenario, TRIES times (default 9)
+#   scripts/faults.sh distant              the runs and scenarios that look for stale reads, with round trips of 100 and 300 ms
 #   scripts/faults.sh half                 each half failure of the leader, and two of a follower: writes must resume, and the probes
 #                                          must tell the truth
 #   scripts/faults.sh half-timed [SECONDS] each half failure of the leader and of a follower, with 3 and 5 nodes, for SECONDS (default
@@ -309,6 +310,18 @@ runs() {
   all_green
 }
 
+# distant: the lease has its default length, so lease reads last only a little longer than the longer round trip.
+distant() {
+  local far
+  for far in 100 300; do
+    beside run --seed "$far" --round-trip-ms "$far" --seconds 30 --overlap 1 --every-ms 3000 --workload register,session \
+      --faults kill,pause,partition
+    beside scenario paused-leader --round-trip-ms "$far" --tries 3 --side-by-side 1
+    beside scenario fast-followers --round-trip-ms "$far" --tries 3 --side-by-side 1
+  done
+  all_green
+}
+
 half_failures() { "$HARNESS" list | sed --quiet 's/^half *\([^ ]*\) .*/\1/p'; }
 
 # Few clients suffice, because the checkers of safety only confirm that the failure has no other effect.
@@ -475,7 +488,7 @@ case $COMMAND in
   check)
     [[ -f ${1:-}/plan.json ]] || die "$COMMAND takes the directory of a run, and '${1:-}' is none: it has no plan.json"
     ;;&
-  run | short | ci | runs | half | half-timed | soak | scenario | scenarios | kills | cuts | full)
+  run | short | ci | runs | distant | half | half-timed | soak | scenario | scenarios | kills | cuts | full)
     build_harness
     trap end_runs EXIT
     "$COMMAND" "$@"

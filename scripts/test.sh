@@ -177,6 +177,8 @@ release_steps() {
     'tests/fuzz/fuzz.sh ci'
   takes 15 optimized_step long-faults 4 optimized-tests "the 21 runs for twice as long, and from other seeds" \
     'scripts/faults.sh runs 201 40'
+  takes 5 optimized_step distant-faults 4 optimized-tests "no read is stale under faults with round trips of 100 and 300 ms" \
+    'scripts/faults.sh distant'
   takes 15 optimized_step long-waits all '' "the tests of gRPC and of backups that wait for a minute" \
     'tests/clients/grpc.sh release; tests/backups/backups.sh release'
   # The other tests of the clients have no long form, and the step clients runs them.
@@ -221,7 +223,7 @@ tier changed area_steps
 tier release release_steps
 
 # The areas of the product. A path that no area claims, such as Cargo.toml or scripts/lib, selects all steps.
-area consensus 'slow-units clusters scenarios half-failures zones simulation' 'src/raft src/net src/node src/node.rs src/config'
+area consensus 'slow-units clusters scenarios half-failures zones simulation distant-faults' 'src/raft src/net src/node src/node.rs src/config'
 area durability 'slow-units damage disk-errors power-cuts full-disks simulation closed-month' 'src/storage src/machine'
 area backups 'slow-units backups' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
 area HTTP 'slow-units description clusters closed-month' 'src/http'
@@ -238,7 +240,7 @@ area 'the core alone' '' 'README.md LICENSE docs benches/apply benches/soak benc
   scripts/test.sh tests/tidy tests/formats tests/compat/rust'
 
 # The files of the tests themselves.
-area 'fault tests' 'scenarios half-failures simulation damage disk-errors power-cuts full-disks fault-lints faults long-faults core-bugs crash-points injected-bugs' \
+area 'fault tests' 'scenarios half-failures simulation damage disk-errors power-cuts full-disks fault-lints faults long-faults distant-faults core-bugs crash-points injected-bugs' \
   'scripts/faults.sh tests/faults tests/checkers'
 area 'unit tests' 'slow-units' 'tests/api tests/units'
 area models 'models' 'tests/machine tests/model'

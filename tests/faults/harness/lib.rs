@@ -191,6 +191,9 @@ fn record(options: &Options, say: impl Fn(&str)) -> anyhow::Result<PathBuf> {
         None => Pace::of_lease(Duration::from_millis(options.lease_ms)),
     };
     let mut nodes = Nodes::new(&dir, &binary, options.nodes, pace, &flags)?;
+    nodes
+        .net
+        .set_round_trip(Duration::from_millis(options.round_trip_ms));
     nodes.set_length(options.faulty());
     if options.secure {
         nodes.secure()?;

@@ -125,6 +125,11 @@ impl Net {
         Ok(())
     }
 
+    /// Puts all nodes this far apart. It must be called before they start.
+    pub(crate) fn set_round_trip(&self, round_trip: Duration) {
+        self.proxies.set_latency(round_trip / 2);
+    }
+
     /// Gives a node a new address. The former one stays open.
     pub(crate) fn relocate(&mut self, node: u64) -> anyhow::Result<()> {
         let own = self.listens(node);

@@ -74,6 +74,9 @@ pub struct Options {
     /// are by default.
     #[arg(long, default_value_t = 700)]
     pub(crate) lease_ms: u64,
+    /// The round trip between all nodes in milliseconds, beside any fault.
+    #[arg(long, default_value_t = 0)]
+    pub(crate) round_trip_ms: u64,
     /// The nodes make a snapshot each second and keep little of their log; otherwise they keep all of it and make none. The run is
     /// red if no snapshot was made, none was installed, or no log was purged.
     #[arg(long)]
@@ -139,6 +142,9 @@ impl Options {
             self.every_ms,
             self.lease_ms,
         );
+        if self.round_trip_ms > 0 {
+            line.push_str(&format!(" --round-trip-ms {}", self.round_trip_ms));
+        }
         if self.snapshots {
             line.push_str(" --snapshots");
         }

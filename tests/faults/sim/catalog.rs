@@ -1,6 +1,6 @@
 //! The names of the scenarios.
 
-use crate::{Play, elections, scenario, succession};
+use crate::{Play, distance, elections, scenario, succession};
 
 /// Every scenario: its name, its steps and its function.
 pub(super) const ALL: &[(&str, &str, Play)] = &[
@@ -114,5 +114,30 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         "every-leader-fails",
         "the disk of each leader becomes slow, and each waits longer before it hands over",
         succession::every_leader_fails,
+    ),
+    (
+        "idle-and-distant",
+        "an idle leader keeps its lease with a round trip of half that lease",
+        distance::idle_and_distant,
+    ),
+    (
+        "distant-transfer",
+        "with that round trip, the leadership is transferred while clients write",
+        distance::distant_transfer,
+    ),
+    (
+        "distant-closed-port",
+        "with that round trip, a leader whose client port is closed finds a successor",
+        distance::distant_closed_port,
+    ),
+    (
+        "distant-old-leader",
+        "a leader that serves lease reads with a round trip of 100 or 300 ms is cut off and replaced",
+        distance::distant_old_leader,
+    ),
+    (
+        "slow-handshakes",
+        "a dead leader is replaced without a new connection",
+        distance::slow_handshakes,
     ),
 ];

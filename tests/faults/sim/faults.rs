@@ -21,6 +21,8 @@ pub(crate) enum Fault {
     State(u64, Speed),
     /// Its client port refuses connections.
     ClosedPort(u64),
+    /// These processes are paused again and again, each time for up to this many milliseconds.
+    Pauses(Vec<u64>, u64),
 }
 
 /// A fault of the path from one node to another.
@@ -31,6 +33,10 @@ pub(crate) enum Link {
     Rejected,
     /// Messages take up to this many milliseconds.
     Late(u64),
+    /// Messages take between these two numbers of milliseconds.
+    Distant(u64, u64),
+    /// A new connection takes this many milliseconds longer.
+    SlowHandshake(u64),
     /// Each connection carries this many bytes per second.
     Narrow(u64),
     LosesLargePackets,
@@ -44,22 +50,34 @@ impl Fault {
         Fault::Links(ways.collect(), link)
     }
 
+    /// Returns a fault of all directions among `nodes`.
+    pub(crate) fn among(nodes: &[u64], link: Link) -> Fault {
+        let pairs = nodes
+            .iter()
+            .flat_map(|from| nodes.iter().map(|to| (*from, *to)));
+        Fault::Links(pairs.filter(|(from, to)| from != to).collect(), link)
+    }
+
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Fault::Kill(_) => "kill",
             Fault::Power(_) => "power",
             Fault::Links(_, Link::Cut | Link::Rejected) => "partition",
-            Fault::Links(_, Link::Late(_) | Link::Narrow(_)) => "slow",
+            Fault::Links(
+                _,
+                Link::Late(_) | Link::Distant(..) | Link::SlowHandshake(_) | Link::Narrow(_),
+            ) => "slow",
             Fault::Links(_, Link::LosesLargePackets) => "large-packets",
             Fault::Log(..) | Fault::State(..) => "disk",
             Fault::ClosedPort(_) => "closed-port",
+            Fault::Pauses(..) => "pause",
         }
     }
 
     pub(crate) fn nodes(&self) -> Vec<u64> {
         match self {
             Fault::Kill(id) | Fault::State(id, _) | Fault::ClosedPort(id) => vec![*id],
-            Fault::Power(ids) | Fault::Log(ids, _) => ids.clone(),
+            Fault::Power(ids) | Fault::Log(ids, _) | Fault::Pauses(ids, _) => ids.clone(),
             Fault::Links(ways, _) => {
                 let senders: BTreeSet<u64> = ways.iter().map(|(from, _)| *from).collect();
                 senders.into_iter().collect()
@@ -73,7 +91,9 @@ impl Fault {
             Fault::Kill(id) | Fault::State(id, _) | Fault::ClosedPort(id) => {
                 return (!healed.contains(id)).then_some(self);
             }
-            Fault::Power(ids) | Fault::Log(ids, _) => ids.retain(|id| !healed.contains(id)),
+            Fault::Power(ids) | Fault::Log(ids, _) | Fault::Pauses(ids, _) => {
+                ids.retain(|id| !healed.contains(id));
+            }
             Fault::Links(ways, _) => {
                 ways.retain(|(from, to)| !(healed.contains(from) && healed.contains(to)));
             }
@@ -96,6 +116,8 @@ pub(crate) fn enforce(world: &mut World, faults: &[&Fault]) -> Result<(), String
                 Link::Cut => way.is_partitioned = true,
                 Link::Rejected => way.is_rejected = true,
                 Link::Late(ms) => way.latency_us = (1_000, ms * 1_000),
+                Link::Distant(low, high) => way.latency_us = (low * 1_000, high * 1_000),
+                Link::SlowHandshake(ms) => way.handshake_ms = ms,
                 Link::Narrow(rate) => way.rate = Some(rate),
                 Link::LosesLargePackets => way.loses_large_packets = true,
             }
@@ -112,7 +134,7 @@ pub(crate) fn enforce(world: &mut World, faults: &[&Fault]) -> Result<(), String
 
 fn enforce_on(world: &mut World, id: u64, faults: &[&Fault]) -> Result<(), String> {
     let (mut log, mut state) = (Speed::Normal, Speed::Normal);
-    let (mut is_down, mut is_closed) = (false, false);
+    let (mut is_down, mut is_closed, mut pause_ms) = (false, false, 0);
     for fault in faults.iter().filter(|fault| fault.nodes().contains(&id)) {
         match fault {
             Fault::Kill(_) => {
@@ -126,11 +148,13 @@ fn enforce_on(world: &mut World, id: u64, faults: &[&Fault]) -> Result<(), Strin
             Fault::Log(_, speed) => log = log.max(*speed),
             Fault::State(_, speed) => state = state.max(*speed),
             Fault::ClosedPort(_) => is_closed = true,
+            Fault::Pauses(_, ms) => pause_ms = pause_ms.max(*ms),
             Fault::Links(..) => {}
         }
     }
     world.set_speeds(id, log, state);
     world.set_port_closed(id, is_closed);
+    world.set_pauses(id, pause_ms);
     if !is_down && !world.is_up(id) {
         world.start(id)?;
     }

@@ -9,11 +9,13 @@
 //! | to add | touch |
 //! |---|---|
 //! | a fault | its variant in `faults::Fault`, and a line in `run::draw` or `recovery::KINDS` |
-//! | a scenario | its function in [`scenario`], [`elections`] or [`succession`], its line in `catalog::ALL` |
+//! | a scenario | its function in [`scenario`], [`elections`], [`succession`] or [`distance`], its line in `catalog::ALL` |
 //! | a seed that was red | its line in `regressions.txt` |
 
 mod catalog;
 mod clients;
+mod climate;
+mod distance;
 mod elections;
 mod extremes;
 mod faults;

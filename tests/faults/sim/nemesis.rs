@@ -1,5 +1,6 @@
 //! Begins and ends faults at times that are drawn from the seed.
 
+use super::climate;
 use super::faults::{Fault, enforce};
 use super::stage::Stage;
 
@@ -9,6 +10,8 @@ pub(crate) struct Nemesis {
     /// How often faults come.
     every_ms: u64,
     on: Vec<InForce>,
+    /// The faults that last until the end: see [`super::climate`].
+    climate: Vec<Fault>,
 }
 
 struct InForce {
@@ -19,12 +22,30 @@ struct InForce {
 }
 
 impl Nemesis {
-    pub(crate) fn new(stage: &mut Stage) -> Nemesis {
-        Nemesis {
+    /// Begins a run, which has a bad network with the probability `bad_percent`.
+    pub(crate) fn new(stage: &mut Stage, bad_percent: u64) -> Result<Nemesis, String> {
+        let mut nemesis = Nemesis {
             next_ms: stage.now_ms() + stage.random.below(500),
             every_ms: *stage.random.pick(&[200, 500, 1_200]),
             on: Vec::new(),
+            climate: Vec::new(),
+        };
+        if stage.random.percent(bad_percent) {
+            nemesis.climate = climate::draw(&mut stage.random, &stage.world.ids());
+            let sight = format_args!("until the end: {:?}", nemesis.climate);
+            stage.observers.note(stage.world.now_ms(), sight);
         }
+        nemesis.enforce(stage)?;
+        Ok(nemesis)
+    }
+
+    pub(crate) fn has_bad_network(&self) -> bool {
+        !self.climate.is_empty()
+    }
+
+    fn enforce(&self, stage: &mut Stage) -> Result<(), String> {
+        let all = Vec::from_iter(self.climate.iter().chain(self.faults()));
+        enforce(&mut stage.world, &all)
     }
 
     /// Ends and begins faults that are due. `draw` gets the number of faults in force, and may return a new one with its duration.
@@ -50,7 +71,7 @@ impl Nemesis {
             fault,
             until_ms: now_ms + lasts_ms,
         });
-        enforce(&mut stage.world, &self.faults())
+        self.enforce(stage)
     }
 
     pub(crate) fn faults(&self) -> Vec<&Fault> {
@@ -68,6 +89,7 @@ impl Nemesis {
 
     /// Ends everything.
     pub(crate) fn end(mut self, stage: &mut Stage) -> Result<(), String> {
+        self.climate.clear();
         self.heal(stage, |_| None)
     }
 
@@ -88,6 +110,6 @@ impl Nemesis {
                 stage.healed(fault.name(), on.number, &fault.nodes());
             }
         }
-        enforce(&mut stage.world, &self.faults())
+        self.enforce(stage)
     }
 }

@@ -8,6 +8,7 @@ use quorate_raft::{Health, Status};
 
 use super::extremes::{FAILOVER_MS, Measure};
 use super::faults::{Fault, Link};
+use super::nemesis::Nemesis;
 use super::observers::{Probes, sight};
 use super::stage::Stage;
 
@@ -52,15 +53,17 @@ pub(crate) struct Promises {
 }
 
 impl Promises {
-    pub(crate) fn new(stage: &Stage, majority: BTreeSet<u64>, faults: &[&Fault]) -> Promises {
+    pub(crate) fn new(stage: &Stage, majority: BTreeSet<u64>, nemesis: &Nemesis) -> Promises {
+        let faults = nemesis.faults();
         let weakens = |fault: &&Fault| {
             matches!(fault, Fault::Log(..) | Fault::ClosedPort(_))
                 && fault.nodes().iter().any(|id| majority.contains(id))
         };
-        let outage = if faults.iter().any(weakens) {
-            Measure::WeakOutageMs
-        } else {
-            Measure::OutageMs
+        let outage = match (faults.iter().any(weakens), nemesis.has_bad_network()) {
+            (false, false) => Measure::OutageMs,
+            (true, false) => Measure::WeakOutageMs,
+            (false, true) => Measure::DistantOutageMs,
+            (true, true) => Measure::WeakDistantOutageMs,
         };
         let slows_snapshots = |fault: &&Fault| {
             matches!(
@@ -119,10 +122,11 @@ impl Promises {
             .has_entries_ms
             .clamp(stopped_ms, stopped_ms + self.catching_up_ms);
         let outage_ms = now_ms - excused_ms;
-        let kind = if self.outage == Measure::OutageMs {
-            "healthy"
-        } else {
-            "weak"
+        let kind = match self.outage {
+            Measure::WeakOutageMs => "weak",
+            Measure::DistantOutageMs => "distant",
+            Measure::WeakDistantOutageMs => "weak and distant",
+            _ => "healthy",
         };
         let what =
             format_args!("a {kind} majority has no write for {outage_ms} ms after {excused_ms} ms");

@@ -1,5 +1,5 @@
 //! A run that checks progress. After random faults, only a majority of the voters is healed, and the
-//! other faults stay. [`Promises`] then watches the cluster until a minute after its first write.
+//! other faults stay. In half of the runs, even that majority lives on a [bad network](super::climate). [`Promises`] then watches the cluster until a minute after its first write.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -34,15 +34,17 @@ const TOLERABLE: Speed = Speed::Slow(260, 300);
 /// Creates a fault of the first node. It gets a second node, and all nodes.
 type Kind = fn(u64, u64, &[u64]) -> Fault;
 
-const KINDS: [Kind; 19] = [
+const KINDS: [Kind; 21] = [
     |id, _, _| Fault::Kill(id),
     |id, _, _| Fault::Kill(id),
     |id, _, _| Fault::Power(vec![id]),
+    |id, _, _| Fault::Pauses(vec![id], 2_000),
     |id, _, all| Fault::around(id, all, Link::Cut),
     |id, other, _| Fault::around(id, &[other], Link::Cut),
     |id, other, _| Fault::Links(vec![(id, other)], Link::Cut),
     |id, _, all| Fault::Links(all.iter().map(|from| (*from, id)).collect(), Link::Cut),
     |id, _, all| Fault::around(id, all, Link::Late(150)),
+    |id, _, all| Fault::around(id, all, Link::Late(600)),
     |id, _, all| Fault::around(id, all, Link::Late(2_000)),
     |id, _, all| Fault::around(id, all, Link::Narrow(4_000)),
     |id, _, all| Fault::around(id, all, Link::LosesLargePackets),
@@ -110,7 +112,7 @@ fn perform(stage: &mut Stage, kinds: &[Kind]) -> Result<(), String> {
 
     stage.clients.iter_mut().for_each(Client::stop);
     stage.observers.start(100);
-    let mut promises = Promises::new(stage, majority, &nemesis.faults());
+    let mut promises = Promises::new(stage, majority, &nemesis);
     while stage.observers.last_acknowledged_ms().is_none() {
         promises.watch(stage, 0)?;
     }
@@ -124,7 +126,7 @@ fn perform(stage: &mut Stage, kinds: &[Kind]) -> Result<(), String> {
     // A new leader needs time to learn which of its own links fail.
     let leaders = stage.leaders;
     promises.watch(stage, FAILOVER_MS)?;
-    // A link at the limit of the heartbeats comes and goes, so a change that is right at one moment can be wrong at the next.
+    // A link at the limit of the lease comes and goes, so a change that is right at one moment can be wrong at the next.
     let flaps = |fault: &&Fault| matches!(fault, Fault::Links(_, Link::Late(_)));
     if stage.leaders == leaders && !nemesis.faults().iter().any(flaps) {
         change_members(stage);
@@ -155,7 +157,7 @@ fn cause_faults(stage: &mut Stage, kinds: &[Kind]) -> Result<Nemesis, String> {
     // With only a few kinds in each run, every combination of kinds occurs often.
     let count = stage.random.between(2, 4);
     let kinds: Vec<Kind> = (0..count).map(|_| *stage.random.pick(kinds)).collect();
-    let (mut nemesis, began_ms) = (Nemesis::new(stage), stage.now_ms());
+    let (mut nemesis, began_ms) = (Nemesis::new(stage, 50)?, stage.now_ms());
     while stage.now_ms() < began_ms + FAULTS_MS {
         nemesis.look(stage, |stage, in_force| {
             if stage.now_ms() < began_ms + CHANGES_MS && stage.random.percent(20) {

@@ -58,7 +58,7 @@ fn perform(stage: &mut Stage) -> Result<(), String> {
     }
     stage.pass(CALM_MS)?;
     stage.say(&Happening::Phase("faults".to_owned()));
-    let mut nemesis = Nemesis::new(stage);
+    let mut nemesis = Nemesis::new(stage, 25)?;
     let until = stage.now_ms() + FAULTS_MS;
     while stage.now_ms() < until {
         nemesis.look(stage, draw)?;
@@ -81,7 +81,8 @@ fn draw(stage: &mut Stage, _in_force: usize) -> Option<(Fault, u64)> {
         42..54 => Fault::around(target, &ids, Link::Cut),
         54..66 => Fault::around(target, &[other], Link::Cut),
         66..76 => Fault::Links(vec![(target, other)], Link::Cut),
-        76..82 => Fault::around(target, &ids, Link::Late(150)),
+        76..80 => Fault::around(target, &ids, Link::Late(400)),
+        80..82 => Fault::Pauses(vec![target], 2_000),
         82..88 => Fault::Log(vec![target], Speed::Slow(20, 700)),
         88..94 => {
             stage.world.reset(target, other);

@@ -226,6 +226,7 @@ impl Stage {
             }
             self.world.set_speeds(id, Speed::Normal, Speed::Normal);
             self.world.set_port_closed(id, false);
+            self.world.set_pauses(id, 0);
         }
         Ok(())
     }

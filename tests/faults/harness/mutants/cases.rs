@@ -421,6 +421,8 @@ pub(super) const CASES: &[Case] = &[
         By::Sim(Some("failed-trial"), 20),
         &[INVARIANT],
     ),
+    case(Mutant::LateAnswerDropped, RECOVERY, &["available"]),
+    case(Mutant::HastyTrial, RECOVERY, &["available"]),
     case(
         Mutant::NoBackoff,
         By::Sim(Some("every-leader-fails"), 5),

@@ -57,6 +57,8 @@ struct Shared {
     /// message.
     random: Mutex<Random>,
     tally: Mutex<Tally>,
+    /// The time that every piece takes, whatever the faults are.
+    latency: Mutex<Duration>,
 }
 
 /// The proxies.
@@ -82,6 +84,7 @@ impl Proxies {
             processes,
             random: Mutex::new(Random::new(0)),
             tally: Mutex::default(),
+            latency: Mutex::default(),
         });
         Ok(Proxies {
             shared,
@@ -117,6 +120,11 @@ impl Proxies {
     /// Sets the state of every direction.
     pub(super) fn apply(&self, table: &Table) {
         self.shared.table.send_replace(table.clone());
+    }
+
+    /// Sets the time that every piece takes on the connections that are made from now on.
+    pub(super) fn set_latency(&self, latency: Duration) {
+        *lock(&self.shared.latency) = latency;
     }
 
     /// Records the new process id of a node.
@@ -201,12 +209,13 @@ async fn join(line: &Arc<Line>, port: Port, client: &mut TcpStream, node: &mut T
     let (from, to) = line.direction;
     let table = || line.shared.table.subscribe();
     let random = || Random::new(lock(&line.shared.random).next_u64());
+    let latency = *lock(&line.shared.latency);
     tokio::select! {
         end = line.requests(client_in, requests) => end,
         end = line.answers(node_in, answers) => end,
         // However they end, both connections end with them.
-        _ = run(requested, node_out, (from, to), Some(port), table(), random()) => End::Closed,
-        _ = run(answered, client_out, (to, from), None, table(), random()) => End::Closed,
+        _ = run(requested, node_out, (from, to), Some(port), latency, table(), random()) => End::Closed,
+        _ = run(answered, client_out, (to, from), None, latency, table(), random()) => End::Closed,
     }
 }
 
@@ -363,6 +372,7 @@ pub(super) async fn run(
     mut to: impl AsyncWrite + Unpin,
     direction: (u64, u64),
     port: Option<Port>,
+    latency: Duration,
     mut table: watch::Receiver<Table>,
     mut random: Random,
 ) -> io::Result<()> {
@@ -380,7 +390,7 @@ pub(super) async fn run(
             if count == 0 {
                 return Ok::<(), io::Error>(());
             }
-            let due = Instant::now() + late(quality(&watching), &mut random);
+            let due = Instant::now() + latency + late(quality(&watching), &mut random);
             if sender.send((due, buffer[..count].to_vec())).await.is_err() {
                 return Ok(());
             }

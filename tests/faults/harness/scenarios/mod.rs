@@ -115,6 +115,9 @@ pub struct Options {
     /// The nodes' lease in milliseconds; the default is that of the nodes.
     #[arg(long, default_value_t = 2000)]
     lease_ms: u64,
+    /// The round trip between all nodes in milliseconds.
+    #[arg(long, default_value_t = 0)]
+    round_trip_ms: u64,
 }
 
 /// The results of all clusters together.
@@ -197,6 +200,9 @@ fn side_of(
 ) -> anyhow::Result<()> {
     let pace = Pace::of_lease(Duration::from_millis(options.lease_ms));
     let mut nodes = Nodes::new(dir, &options.common.binary(), 3, pace, &[])?;
+    nodes
+        .net
+        .set_round_trip(Duration::from_millis(options.round_trip_ms));
     if !scenario.rates.is_empty() {
         nodes.make_clocks()?;
         let rates = nodes.ids().into_iter().zip(scenario.rates);
