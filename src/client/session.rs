@@ -59,9 +59,9 @@ impl FromStr for Session {
 }
 
 impl Session {
-    /// Returns true if both sessions belong to the same lineage.
-    fn continues(self, other: Session) -> bool {
-        (self.cluster, self.epoch) == (other.cluster, other.epoch)
+    /// Returns true if this session names an earlier state of the same cluster than `other`.
+    fn precedes(self, other: Session) -> bool {
+        self.cluster == other.cluster && (self.epoch, self.index) < (other.epoch, other.index)
     }
 }
 
@@ -74,13 +74,14 @@ impl Current {
         *self.0.lock()
     }
 
-    /// Records the token of a response. Responses can arrive in any order, so an older token of the same lineage is
-    /// ignored.
+    /// Continues the session `token`, unless this one has already seen more of the same cluster.
     pub(super) fn saw(&self, token: Session) {
+        self.replace_unless(token, |known| token.precedes(known));
+    }
+
+    fn replace_unless(&self, token: Session, is_stale: impl FnOnce(Session) -> bool) {
         let mut current = self.0.lock();
-        let is_older =
-            current.is_some_and(|known| token.continues(known) && token.index < known.index);
-        if !is_older {
+        if !current.is_some_and(is_stale) {
             *current = Some(token);
         }
     }
@@ -102,14 +103,20 @@ impl Current {
         is_behind && !headers.contains_key(SESSION_HEADER)
     }
 
-    /// Records the token of a response. If the node refuses the session because the cluster has a new lineage, a new
+    /// Records the token of a response. Responses can arrive in any order, and from a node that is behind, so a token of an
+    /// earlier state or of a lower epoch is ignored. If the node refuses the session because the cluster has a new lineage, a new
     /// session begins.
     pub(super) fn saw_response<B>(&self, response: &Response<B>) {
-        let token = parsed(response.headers(), SESSION_HEADER);
-        if response.status() == StatusCode::GONE {
-            *self.0.lock() = token;
-        } else if let Some(token) = token {
-            self.saw(token);
+        let token: Option<Session> = parsed(response.headers(), SESSION_HEADER);
+        match (token, response.status()) {
+            (Some(token), StatusCode::GONE) => self.saw(token),
+            (None, StatusCode::GONE) => *self.0.lock() = None,
+            (Some(token), _) => {
+                self.replace_unless(token, |known| {
+                    token.precedes(known) || token.epoch < known.epoch
+                });
+            }
+            (None, _) => {}
         }
     }
 }
@@ -169,5 +176,22 @@ mod tests {
             .unwrap();
         current.saw_response(&refused);
         assert_eq!(current.get(), None);
+    }
+
+    #[test]
+    fn only_a_refusal_by_another_cluster_leads_to_a_lower_epoch() {
+        let (good, behind, other) = ("v1.0000000b.2.30", "v1.0000000b.1.40", "v1.0000000a.1.40");
+        for (status, token, kept) in [
+            (503, behind, good),
+            (410, behind, good),
+            (200, other, good),
+            (410, other, other),
+        ] {
+            let current = Current::default();
+            current.saw(good.parse().unwrap());
+            let response = Response::builder().status(status);
+            current.saw_response(&response.header(SESSION_HEADER, token).body(()).unwrap());
+            assert_eq!(current.get().unwrap().to_string(), kept, "{status} {token}");
+        }
     }
 }

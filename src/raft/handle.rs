@@ -84,6 +84,8 @@ pub struct Node<S> {
     pub removed: Arc<OnceLock<String>>,
     /// First four bytes of the cluster id ([`Lineage::cluster`]). They are stored here when they are first needed.
     pub cluster: OnceLock<u32>,
+    /// Set once the log of this node has reached a membership that contains it.
+    pub has_joined: OnceLock<()>,
     pub scrubbed: ScrubCounters,
     pub compared: Compared,
     /// Held during a backup, so that only one runs at a time.
@@ -397,6 +399,26 @@ impl<S: StateStore + Clone> RaftHandle<S> {
             committed_index: metrics.local_committed.as_ref().map(|id| id.index),
             history: node.lineage(epoch(&metrics.membership_config)),
         }
+    }
+
+    /// Returns whether each later [`Standing::history`] is the present lineage of the cluster. A new node receives the log from its
+    /// beginning, so it can be in an earlier epoch until it has the entry that adds it.
+    #[doc(hidden)]
+    pub fn knows_lineage(&self) -> bool {
+        let node = &self.node;
+        if node.has_joined.get().is_some() {
+            return true;
+        }
+        let me = node.dir.identity();
+        let metrics = node.raft.metrics();
+        let members = &metrics.borrow_watched().membership_config;
+        // Before a restore, another node can have had the same id.
+        let is_me = |member: &Member| member.uuid.is_empty() || member.uuid == me.node_uuid;
+        let has_joined = members.get_node(&me.node_id).is_some_and(is_me);
+        if has_joined {
+            node.has_joined.get_or_init(|| ());
+        }
+        has_joined
     }
 
     /// Forms a cluster of `members`, which must include this node. A node can be initialized only once. The call is idempotent,

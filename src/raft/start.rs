@@ -426,6 +426,7 @@ where
         contact,
         removed,
         cluster: OnceLock::new(),
+        has_joined: OnceLock::new(),
         scrubbed,
         compared,
         backups: Arc::default(),

@@ -259,6 +259,18 @@ class Retries:
         self.assertEqual([request.headers["quorate-session"] for request in proxy.picked], [first, newest, newest, restored, None])
         self.assertEqual((client.session(), proxy.picked[0].path), (newest, "/v1/kv/k?consistency=follower"))
 
+    def test_only_a_refusal_by_another_cluster_leads_to_a_lower_epoch(self):
+        good, behind, other = "v1.0000000b.2.30", "v1.0000000b.1.40", "v1.0000000a.1.40"
+        script = [problem(404, "key_not_found", headers={"quorate-session": token}) for token in (behind, other)]
+        refusal = problem(410, "history_changed", headers={"quorate-session": other})
+        client = self.connect(self.proxy(*script, refusal, picks=any_request), session=good)
+        for _ in script:
+            client.get("k")
+            self.assertEqual(client.session(), good)
+        with self.fails("Refused", "history_changed"):
+            client.get("k")
+        self.assertEqual(client.session(), other)
+
     def test_a_read_at_a_node_that_lags_does_not_go_back(self):
         behind = 3 if CLUSTER.leader() == 2 else 2
 

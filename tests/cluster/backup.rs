@@ -7,7 +7,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::thread;
+use std::time::Instant;
 
+use quorate_client::Session;
 use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, VALUE, metric, said};
 use quorate_test_support::http::Connection;
 use quorate_test_support::load::Load;
@@ -333,7 +336,7 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
     let proxy = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let through = proxy.local_addr().expect("an address");
     let to = cluster.addr(1);
-    let cutting = std::thread::spawn(move || cut_after(&proxy, to, 4 << 20));
+    let cutting = thread::spawn(move || cut_after(&proxy, to, 4 << 20));
     let saved = quorate(&[
         "backup",
         "save",
@@ -459,7 +462,7 @@ fn a_node_that_is_left_alone_goes_on_as_a_new_cluster_with_all_it_held() {
     );
     cluster.kill(3);
 
-    // A new node first applies the log of the old cluster. A session that begins there meanwhile is refused by node 1.
+    // A new node first gets the state of the old cluster.
     let first = format!("http://{}", cluster.addr(1));
     let change = |args: [&str; 2]| {
         let by_first = ["--endpoint", &first, "--timeout", "60s", "node"];
@@ -467,7 +470,25 @@ fn a_node_that_is_left_alone_goes_on_as_a_new_cluster_with_all_it_held() {
     };
     for id in [4, 5] {
         cluster.join(id);
-        change(["add", &cluster.member(id)]);
+        thread::scope(|scope| {
+            scope.spawn(|| change(["add", &cluster.member(id)]));
+            // The test asks without a pause, because the node is only briefly in the first epoch.
+            let begun = Instant::now();
+            let token = loop {
+                assert!(
+                    begun.elapsed() < PATIENCE,
+                    "node {id} gives no session token"
+                );
+                let answer = cluster.ask(id, "GET", "/livez", "").ok();
+                let token =
+                    answer.and_then(|answer| answer.header("quorate-session")?.parse().ok());
+                if let Some(token) = token {
+                    break token;
+                }
+            };
+            let Session { epoch, .. } = token;
+            assert_eq!(epoch, 2, "node 1 would refuse the first token of node {id}");
+        });
         change(["promote", &id.to_string()]);
     }
     for id in [4, 5] {

@@ -23,6 +23,8 @@ const COMMITTED: HeaderName = HeaderName::from_static("quorate-commit-index");
 impl ClientService {
     /// Converts an error to an error response, and adds the headers that every answer has.
     pub(super) fn finish(&self, call: &ClientRequest, answer: Result) -> HttpResponse {
+        // The cluster would refuse the token of an earlier epoch. Another node only learns from a token who has answered.
+        let gives_token = self.app.raft.knows_lineage() || call.is_forwarded();
         let standing = self.app.raft.standing();
         let stopping = self.app.phase();
         let applied = self.app.raft.view().index();
@@ -45,7 +47,7 @@ impl ClientService {
         // answer.
         let is_of_leader = response.headers().contains_key(SERVED_BY);
         let applied = applied.max(index.unwrap_or(0));
-        if let Some(lineage) = standing.history {
+        if gives_token && let Some(lineage) = standing.history {
             // A later page or a repeated write can show values from after its index, so the session covers all that the
             // serving node has applied.
             let served = if is_of_leader {

@@ -33,7 +33,7 @@ OPTIONAL_FIELDS = "refunds, authors, dates, disputes"
 BROKEN = (httpx.RequestError, ssl.SSLError)
 # The requests that have keys, or whose responses have.
 WITH_KEYS = re.compile(r"\w+ /v1/kv(/|$|-txn|-watch|-history)|GET /v1/leases/")
-SESSION = re.compile(r"(v1\.[0-9a-f]{8}\.[0-9]+)\.([0-9]+)")
+SESSION = re.compile(r"v1\.(?P<cluster>[0-9a-f]{8})\.(?P<epoch>[0-9]+)\.(?P<index>[0-9]+)")
 
 
 class Error(Exception):
@@ -182,11 +182,17 @@ class Caller:
         return (self.session or "").rpartition(".")[0]
 
     def _saw(self, token: str, has_changed: bool) -> None:
-        """Keeps the newest session token. Answers can arrive in any order."""
+        """Keeps the newest session token. Answers can arrive in any order, and from a node that is still in an earlier epoch."""
         seen = SESSION.fullmatch(token)
         with self._guard:
             known = SESSION.fullmatch(self.session or "")
-            if has_changed or (seen and (not known or seen[1] != known[1] or int(seen[2]) > int(known[2]))):
+            if not seen or not known:
+                is_newer = has_changed or bool(seen)
+            elif seen["cluster"] == known["cluster"]:
+                is_newer = (int(seen["epoch"]), int(seen["index"])) > (int(known["epoch"]), int(known["index"]))
+            else:
+                is_newer = has_changed or int(seen["epoch"]) >= int(known["epoch"])
+            if is_newer:
                 self.session = token if seen else None
 
     def _failed(self, node: int) -> int:

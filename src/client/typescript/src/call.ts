@@ -99,7 +99,13 @@ const PAGE_ROWS_MAX = 1000;
 const OPTIONAL_FIELDS = "refunds, authors, dates, disputes";
 /** The requests that have keys, or whose responses have. */
 const WITH_KEYS = /^(\w+ \/v1\/kv(\/|$|-txn|-watch|-history)|GET \/v1\/leases\/)/;
-const SESSION = /^(v1\.[0-9a-f]{8}\.\d+)\.(\d+)$/;
+const SESSION = /^v1\.([0-9a-f]{8})\.(\d+)\.(\d+)$/;
+
+/** Returns the parts of a session token, if it is one. */
+function parseSession(token: string | undefined): { cluster: string; epoch: bigint; index: bigint } | undefined {
+  const parts = SESSION.exec(token ?? "");
+  return parts ? { cluster: parts[1]!, epoch: BigInt(parts[2]!), index: BigInt(parts[3]!) } : undefined;
+}
 
 function describe(problem: Json): string {
   const details = problem.errors?.map((error: Json) => error.detail).join("; ");
@@ -234,14 +240,18 @@ export class Caller {
 
   /** The cluster and its epoch. It changes when the cluster is restored. */
   get history(): string | undefined {
-    return SESSION.exec(this.session ?? "")?.[1];
+    const known = parseSession(this.session);
+    return known && `${known.cluster}.${known.epoch}`;
   }
 
-  /** Keeps the newest session token. Answers can arrive in any order. */
+  /** Keeps the newest session token. Answers can arrive in any order, and from a node that is still in an earlier epoch. */
   #saw(token: string | undefined, hasChanged: boolean): void {
-    const seen = SESSION.exec(token ?? "");
-    const known = SESSION.exec(this.session ?? "");
-    if (hasChanged || (seen && (!known || seen[1] !== known[1] || BigInt(seen[2]!) > BigInt(known[2]!)))) this.session = seen?.[0];
+    const [seen, known] = [parseSession(token), parseSession(this.session)];
+    let isNewer;
+    if (!seen || !known) isNewer = hasChanged || seen !== undefined;
+    else if (seen.cluster === known.cluster) isNewer = seen.epoch === known.epoch ? seen.index > known.index : seen.epoch > known.epoch;
+    else isNewer = hasChanged || seen.epoch >= known.epoch;
+    if (isNewer) this.session = seen && token;
   }
 
   /** Returns the next node. Later calls also begin there. */
