@@ -118,8 +118,8 @@ fn known_id(dir: &Path) -> Option<u64> {
 const FILES: u64 = 1024;
 
 fn files_needed(config: &Config) -> u64 {
-    // The factor 2 leaves room for connections above the limit, which stay open until their refusal is sent, and for
-    // this node's own connections to the leader.
+    // The factor 2 leaves room for connections above the limit, which are those of probes and of other nodes or
+    // wait for their refusal, and for this node's own connections to the leader.
     let listeners = 1 + usize::from(config.etcd_listen.is_some());
     let connections = 2 * listeners * config.clients.connections_max + config.peers.connections_max;
     FILES.saturating_add(u64::try_from(connections).unwrap_or(u64::MAX))
@@ -338,7 +338,7 @@ impl Node {
             joining,
             laboratory,
         };
-        let service = ClientService::with_commit(app, commit());
+        let service = ClientService::of_node(app, commit(), Some(config.clients));
         front.open(service.clone());
         // Clients of etcd would not understand the answers of a starting node, so their connections wait until now.
         let client_task = AbortOnDropHandle::new(client_task);

@@ -307,7 +307,7 @@ settings! {
         "Maximum log that is kept while the target fails; beyond it, the backups get a gap"
 
     CLIENTS: connections_max, Count("connections", 1, 1_000_000), base.clients.connections_max;
-        "Maximum number of client connections; more are refused"
+        "Maximum number of client connections; more are refused, except those of probes and other nodes"
     CLIENTS: connections_per_address_max, Count("connections", 1, 1_000_000), base.clients.per_address_max;
         "Maximum number of client connections from one address or IPv6 /64 network; raise it behind a proxy"
     CLIENTS: head_timeout, Time(SEC, 300 * SEC), base.clients.head;

@@ -41,7 +41,7 @@ use crate::core::{
     values,
 };
 use crate::input::discard_body;
-use crate::listener::{Endless, Phase, Remote};
+use crate::listener::{ConnectionLimits, Endless, Phase, Remote};
 use crate::routes::Router;
 use crate::service::admission::{Admitted, NotAdmitted, Payload};
 use crate::service::calls::Calls;
@@ -68,12 +68,16 @@ pub struct ClientService {
 impl ClientService {
     /// Creates the service with the shared state `app`.
     pub fn new(app: App) -> ClientService {
-        ClientService::with_commit(app, None)
+        ClientService::of_node(app, None, None)
     }
 
-    /// Does the same for a program that knows the commit from which it was built.
+    /// Does the same for a program that knows the commit from which it was built, or the limits of its listeners.
     #[doc(hidden)]
-    pub fn with_commit(app: App, commit: Option<&'static str>) -> ClientService {
+    pub fn of_node(
+        app: App,
+        commit: Option<&'static str>,
+        connections: Option<ConnectionLimits>,
+    ) -> ClientService {
         let is_in_laboratory = app.laboratory.is_some();
         let routes = endpoints::of_node(&app.limits, is_in_laboratory);
         let etcd_from = routes.listed().len();
@@ -98,7 +102,7 @@ impl ClientService {
         let peers = new_peers();
         let app = Arc::new(Served {
             budget: Budget::new(app.limits.bodies_bytes_max),
-            watches: Quota::new("watches", &app.limits),
+            watches: Quota::new("watches", &app.limits, connections),
             app,
             commit,
             meter,
@@ -176,6 +180,9 @@ impl ClientService {
         call.is_of_etcd = head.extensions.get::<gateway::OfEtcd>().is_some()
             || (has_etcd_route && call.is_forwarded());
         call.route = call.route.filter(|_| has_etcd_route == call.is_of_etcd);
+        if head.version < Version::HTTP_2 {
+            call.occupies_connection_from = remote.map(|remote| remote.address.ip());
+        }
         let remote = remote.filter(|remote| remote.is_encrypted || call.rules().is_audited);
         call.remote = remote.map(|remote| remote.address);
         let line = self.line(&call);

@@ -2,17 +2,20 @@
 //!
 //! Each of them takes a few KiB for as long as its client likes. They are counted apart from the memory for requests, so that they cannot
 //! keep writes out. A connection or a token can have only a part of them, so that a client with a leak leaves room for the others.
+//!
+//! In HTTP/1, a watch also takes a whole connection. Such watches must leave an eighth of the connections to other requests.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::access::Caller;
-use crate::core::{Code, Limits, Problem};
-use crate::listener::CALLS_MAX;
+use crate::core::{ClientRequest, Code, Limits, Problem};
+use crate::listener::limit::network;
+use crate::listener::{CALLS_MAX, ConnectionLimits};
 
 /// A node takes one watch and one call for each this many bytes of `bodies_bytes_max`.
 const BYTES_EACH: usize = 8 << 10;
@@ -30,6 +33,17 @@ pub enum Holder {
     Connection(SocketAddr),
     /// The callers without a token on the connection from this address.
     Anonymous(SocketAddr),
+    /// The connections in HTTP/1 of a listener.
+    Listener(Listener),
+    /// Those of them that come from this address.
+    Address(Listener, IpAddr),
+}
+
+/// A listener for clients. Each has its own connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Listener {
+    Native,
+    Etcd,
 }
 
 impl Holder {
@@ -37,6 +51,21 @@ impl Holder {
     pub fn of(caller: &Caller) -> Vec<Holder> {
         let token = caller.name().map(|name| Holder::Token(name.into()));
         token.into_iter().chain([Holder::Node]).collect()
+    }
+
+    /// Returns all whose limits apply to a watch that `call` opens.
+    pub fn of_watch(call: &ClientRequest) -> Vec<Holder> {
+        let mut holders = Holder::of(&call.caller);
+        if let Some(address) = call.occupies_connection_from {
+            let listener = if call.is_of_etcd {
+                Listener::Etcd
+            } else {
+                Listener::Native
+            };
+            holders.push(Holder::Listener(listener));
+            holders.push(Holder::Address(listener, network(address)));
+        }
+        holders
     }
 }
 
@@ -46,6 +75,8 @@ pub struct Quota {
     /// Their name in errors.
     what: &'static str,
     node_max: usize,
+    /// The limits of each listener, if they are known.
+    connections: Option<ConnectionLimits>,
     open: Mutex<HashMap<Holder, usize>>,
 }
 
@@ -57,10 +88,15 @@ pub struct Lot {
 }
 
 impl Quota {
-    pub fn new(what: &'static str, limits: &Limits) -> Arc<Quota> {
+    pub fn new(
+        what: &'static str,
+        limits: &Limits,
+        connections: Option<ConnectionLimits>,
+    ) -> Arc<Quota> {
         Arc::new(Quota {
             what,
             node_max: limits.bodies_bytes_max / BYTES_EACH,
+            connections,
             open: Mutex::default(),
         })
     }
@@ -70,6 +106,33 @@ impl Quota {
         self.open.lock().get(&Holder::Node).copied().unwrap_or(0)
     }
 
+    /// Returns the words for `holder` in an error, the setting from which its limit follows, and that limit.
+    fn limit(&self, holder: &Holder) -> (&'static str, &'static str, usize) {
+        let by_memory = |whose, max| (whose, "bodies_bytes_max", max);
+        let most_of = |limit: fn(ConnectionLimits) -> usize| {
+            let all = self.connections.map_or(usize::MAX, limit);
+            (all - all.div_ceil(8)).max(1)
+        };
+        match holder {
+            Holder::Node => by_memory("of this node", self.node_max),
+            Holder::Token(_) => by_memory("of this token", self.node_max / 4 * 3),
+            Holder::Connection(_) => {
+                by_memory("of this connection", CALLS_MAX.min(self.node_max / 2))
+            }
+            Holder::Anonymous(_) => by_memory("without a token on this connection", ANONYMOUS_MAX),
+            Holder::Listener(_) => (
+                "that take a whole connection",
+                "connections_max",
+                most_of(|limits| limits.connections_max),
+            ),
+            Holder::Address(..) => (
+                "that take a whole connection from this address",
+                "connections_per_address_max",
+                most_of(|limits| limits.per_address_max),
+            ),
+        }
+    }
+
     /// Counts one more for each of the `holders`.
     ///
     /// # Errors
@@ -77,12 +140,7 @@ impl Quota {
     pub fn take(self: &Arc<Quota>, holders: Vec<Holder>) -> Result<Lot, Box<Problem>> {
         let mut open = self.open.lock();
         for holder in &holders {
-            let (whose, max) = match holder {
-                Holder::Node => ("of this node", self.node_max),
-                Holder::Token(_) => ("of this token", self.node_max / 4 * 3),
-                Holder::Connection(_) => ("of this connection", CALLS_MAX.min(self.node_max / 2)),
-                Holder::Anonymous(_) => ("without a token on this connection", ANONYMOUS_MAX),
-            };
+            let (whose, setting, max) = self.limit(holder);
             if open.get(holder).is_some_and(|count| *count >= max) {
                 let detail = format!(
                     "the {} {whose} have reached their limit of {max}",
@@ -91,7 +149,7 @@ impl Quota {
                 return Err(Box::new(Problem::limit(
                     Code::Overloaded,
                     detail,
-                    "bodies_bytes_max",
+                    setting,
                     max,
                 )));
             }

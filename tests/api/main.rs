@@ -26,6 +26,7 @@ mod events;
 mod files;
 mod filters;
 mod freshness;
+mod full;
 mod headers;
 mod history;
 mod holds;

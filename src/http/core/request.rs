@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::sync::OnceLock;
@@ -70,6 +70,8 @@ pub struct ClientRequest {
     pub timeout_max: Duration,
     /// Address of the client. Set only if the connection is encrypted, or the audit log records the request.
     pub remote: Option<SocketAddr>,
+    /// Address of the client, if its connection can carry no other request meanwhile, as in HTTP/1.
+    pub occupies_connection_from: Option<IpAddr>,
     /// Owner of the certificate of the connection, if it has one.
     pub certificate: Option<Owner>,
     /// The sender of the request. It has no permissions until the node has identified it.
@@ -115,6 +117,7 @@ impl ClientRequest {
             timeout_default: limits.timeout_default,
             timeout_max: limits.timeout_max,
             remote: None,
+            occupies_connection_from: None,
             certificate: None,
             caller: Caller::unknown(),
             access_version: None,

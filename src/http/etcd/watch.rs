@@ -123,7 +123,7 @@ impl ReadMethod for WatchCreateRequest {
                 watch: None,
             });
         }
-        let lot = app.watches.take(Holder::of(&call.caller));
+        let lot = app.watches.take(Holder::of_watch(call));
         let lot = lot.map_err(|full| error(tonic::Code::ResourceExhausted, &full.detail))?;
         // The watch keeps its bounds, and further bytes do not change their order with any key.
         for bound in [&mut range.from, &mut range.to] {

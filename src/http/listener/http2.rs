@@ -1,7 +1,6 @@
 //! Connections in HTTP/2, which gRPC needs.
 
-use std::convert::Infallible;
-use std::future::poll_fn;
+use std::future::{poll_fn, ready};
 use std::sync::{Arc, Weak};
 use std::task::Poll;
 use std::time::{Duration, Instant};
@@ -9,7 +8,7 @@ use std::time::{Duration, Instant};
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, Either};
 use http_body_util::BodyExt;
 use hyper::Request;
 use hyper::body::{Frame, Incoming};
@@ -24,6 +23,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::core::Budget;
 use crate::listener::batched::Batched;
 use crate::listener::limit::ConnectionLimit;
+use crate::listener::reserve::is_probe;
 use crate::listener::stream::{PRESSED, TICK};
 use crate::listener::{ConnectionLimits, Phase};
 
@@ -168,9 +168,11 @@ pub async fn first_byte_overdue(idle: Duration, door: &ConnectionLimit) {
     }
 }
 
-/// Answers the requests of a connection until its client neglects it, or this node stops.
+/// Answers the requests of a connection until its client neglects it, or this node stops. A [visitor](super::reserve) gets answers only to
+/// probes, and is soon asked to leave.
 pub async fn connection(
     (stream, certified): (MaybeTls, Option<Certified>),
+    is_visitor: bool,
     answer: Box<dyn Fn(Request<Incoming>) -> BoxFuture<'static, Response> + Send>,
     (limits, door): (ConnectionLimits, &ConnectionLimit),
     mut phase: watch::Receiver<Phase>,
@@ -179,6 +181,10 @@ pub async fn connection(
     let shared = Arc::clone(&connection);
     let owner = certified.as_ref().map(|certified| certified.owner.clone());
     let service = service_fn(move |mut request: Request<Incoming>| {
+        if is_visitor && !is_probe(request.method().as_str(), request.uri().path()) {
+            // This error says that the call has had no effect, so a client of gRPC repeats even a write, at its next endpoint.
+            return Either::Left(ready(Err(h2::Error::from(h2::Reason::REFUSED_STREAM))));
+        }
         if let Some(owner) = &owner {
             request.extensions_mut().insert(owner.clone());
         }
@@ -188,8 +194,8 @@ pub async fn connection(
             let _until_the_end = &in_use;
             frame.map_data(|piece| connection.track(piece, limits.idle))
         };
-        answer(request)
-            .map(|response| Ok::<_, Infallible>(response.map(|body| body.map_frame(track))))
+        let answering = answer(request);
+        Either::Right(answering.map(|response| Ok(response.map(|body| body.map_frame(track)))))
     });
     let mut builder = Builder::new(TokioExecutor::new());
     builder
@@ -227,7 +233,7 @@ pub async fn connection(
             return;
         }
         was_due = is_due;
-        if (is_due || is_closing) && !is_told {
+        if (is_due || is_closing || is_visitor) && !is_told {
             is_told = true;
             serving.as_mut().graceful_shutdown();
         }

@@ -18,9 +18,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tokio_util::either::Either;
 
-/// Maximum number of refused connections that the node answers at the same time. Further connections are closed without an
-/// answer.
-const PARTING_MAX: usize = 64;
 /// Maximum time for sending the reason to a refused client.
 const PARTING: Duration = Duration::from_secs(1);
 /// Maximum number of bytes that the node reads from a refused client before it closes the connection. If bytes were left unread,
@@ -51,7 +48,6 @@ pub(crate) struct ConnectionLimit {
     max: usize,
     address_max: usize,
     here: Mutex<HashMap<IpAddr, usize>>,
-    parting: Arc<Semaphore>,
     /// Connections that could not be encrypted.
     pub(crate) failures: Failures,
 }
@@ -71,7 +67,6 @@ impl ConnectionLimit {
             max,
             address_max,
             here: Mutex::default(),
-            parting: Arc::new(Semaphore::new(PARTING_MAX)),
             failures: Failures::default(),
         })
     }
@@ -98,23 +93,27 @@ impl ConnectionLimit {
     pub(crate) fn is_pressed(&self) -> bool {
         self.free.available_permits() < self.max.div_ceil(8)
     }
+}
 
-    /// Sends the answer `why` to a refused client and closes the connection, in a separate task.
-    pub(crate) fn turn_away(&self, mut stream: TcpStream, why: Bytes) {
-        let Ok(place) = self.parting.clone().try_acquire_owned() else {
-            return;
-        };
-        tokio::spawn(async move {
-            let farewell = async {
-                stream.write_all(&why).await?;
-                stream.shutdown().await?;
-                let mut rest = stream.take(PARTING_LEN_MAX as u64);
-                tokio::io::copy(&mut rest, &mut tokio::io::sink()).await
-            };
-            // An error is ignored, because the client may have disconnected.
-            let _ = timeout(PARTING, farewell).await;
-            drop(place);
-        });
+/// Sends the reason `refused` to the client of `stream`, if the listener has a way to `refuse`.
+pub(crate) async fn turn_away(mut stream: MaybeTls, refused: Refused, refuse: Option<&Refuse>) {
+    let Some(refuse) = refuse else {
+        return;
+    };
+    let farewell = async {
+        stream.write_all(&refuse(refused)).await?;
+        stream.shutdown().await?;
+        let mut rest = stream.take(PARTING_LEN_MAX as u64);
+        tokio::io::copy(&mut rest, &mut tokio::io::sink()).await
+    };
+    // An error is ignored, because the client may have disconnected.
+    let _ = timeout(PARTING, farewell).await;
+}
+
+impl Slot {
+    /// Returns the limit that counts this connection.
+    pub(crate) fn door(&self) -> Arc<ConnectionLimit> {
+        Arc::clone(&self.door)
     }
 }
 
@@ -171,9 +170,7 @@ pub(crate) async fn accept(
             Some((Either::Left(stream), None))
         }
         Ok(Ok(Accepted::Plain(stream))) => {
-            if let Some(refuse) = refuse {
-                door.turn_away(stream, refuse(Refused::NotEncrypted));
-            }
+            turn_away(Either::Left(stream), Refused::NotEncrypted, refuse).await;
             None
         }
         Ok(Err(error)) => {

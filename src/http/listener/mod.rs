@@ -4,12 +4,15 @@
 //! follow within [`ConnectionLimits::head`]. Otherwise, a client that sends one byte at a time could keep a connection open
 //! forever.
 //!
+//! A full listener still answers probes and other nodes: see [`reserve`].
+//!
 //! A node stops in several steps (see [`Phase`]). Clients that use several nodes therefore have time to switch to another node,
 //! and see no failed requests.
 
 mod batched;
 mod http2;
 pub(crate) mod limit;
+mod reserve;
 mod stream;
 
 pub(crate) use http2::{CALLS_MAX, Connection, InUse};
@@ -24,7 +27,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::response::Response;
-use futures_util::future::BoxFuture;
+use bytes::Bytes;
+use futures_util::future::{AbortHandle, Abortable, BoxFuture};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hyper::body::Incoming;
@@ -40,7 +44,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval_at};
 
-use crate::listener::limit::{ConnectionLimit, Slot, accept};
+use crate::listener::limit::{ConnectionLimit, Slot, accept, turn_away};
+use crate::listener::reserve::{Reception, Reserve, Visitor};
 use crate::listener::stream::{ANSWERED, Activity, BUSY, IDLE, TICK, Verdict, Watched, Watcher};
 
 /// Maximum number of new connections that wait in the kernel until the node accepts them. The usual value of 128 is too small if
@@ -80,7 +85,7 @@ pub enum Phase {
 /// Limits on the connections of a listener.
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectionLimits {
-    /// Maximum number of connections. Further connections are refused.
+    /// Maximum number of connections. Further ones are refused, except those of probes and of other nodes.
     pub connections_max: usize,
     /// Maximum number of connections from one address.
     pub per_address_max: usize,
@@ -124,7 +129,14 @@ impl Default for ConnectionLimits {
 /// Counts a connection as open. A request to upgrade the connection carries this value, so that the connection is also counted
 /// after the upgrade.
 #[derive(Clone, Debug)]
-pub struct ConnectionPlace(#[expect(dead_code, reason = "held for its drop")] Arc<Slot>);
+pub struct ConnectionPlace(Arc<Place>);
+
+/// The way in which a connection is counted.
+#[derive(Debug)]
+enum Place {
+    Admitted(Slot),
+    Visiting(Visitor),
+}
 
 /// Marks a response whose body may never end. Its connection is active as long as the client takes any bytes, and is cut instead of
 /// being closed after the answer.
@@ -154,72 +166,25 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
     refuse: Option<Refuse>,
     phase: watch::Receiver<Phase>,
 ) {
-    let door = ConnectionLimit::new(limits.connections_max, limits.per_address_max);
-    // Every connection holds a sender, so the channel closes when the last connection has ended.
+    let reserve = Reserve::new(&limits);
+    // Every connection holds the sender, so the channel closes when the last connection has ended.
     let (alive, mut all_gone) = mpsc::channel::<()>(1);
-    let start = |stream: TcpStream, from: SocketAddr| match door.enter(from.ip()) {
-        Ok(slot) => {
-            let (answer, phase, alive) = (answer.clone(), phase.clone(), alive.clone());
-            let (door, refuse) = (door.clone(), refuse.clone());
-            let encryption = encryption.clone();
-            tokio::spawn(async move {
-                if let Err(error) = stream.set_nodelay(true) {
-                    tracing::debug!(%error, "a new connection failed");
-                    return;
-                }
-                let accepting = accept(
-                    (stream, from),
-                    encryption,
-                    limits.head,
-                    &door,
-                    refuse.as_ref(),
-                );
-                let mut closing = phase.clone();
-                let accepted = tokio::select! {
-                    accepted = accepting => accepted,
-                    _ = closing.wait_for(|phase| *phase == Phase::Closed) => None,
-                };
-                let Some((stream, certified)) = accepted else {
-                    return;
-                };
-                let place = ConnectionPlace(Arc::new(slot));
-                let remote = Remote {
-                    address: from,
-                    is_encrypted: matches!(stream, MaybeTls::Right(_)),
-                };
-                let is_http2 = limits.has_http2
-                    && tokio::select! {
-                        is_spoken = http2::is_spoken(&stream) => is_spoken,
-                        () = http2::first_byte_overdue(limits.idle, &door) => return,
-                        _ = closing.wait_for(|phase| *phase == Phase::Closed) => return,
-                    };
-                if is_http2 {
-                    let answer = Box::new(move |request| answer(remote, request).boxed());
-                    return Box::pin(http2::connection(
-                        (stream, certified),
-                        answer,
-                        (limits, &door),
-                        phase,
-                    ))
-                    .await;
-                }
-                connection(
-                    stream,
-                    move |request| answer(remote, request),
-                    limits,
-                    (door, place, certified),
-                    refuse,
-                    phase,
-                )
-                .await;
-                drop(alive);
-            });
-        }
-        Err(refused) => {
-            tracing::debug!(%from, ?refused, "a connection was refused");
-            // A client that expects encryption could not read the answer.
-            if let (Some(refuse), None) = (&refuse, &encryption) {
-                door.turn_away(stream, refuse(refused));
+    let entrance = Arc::new(Entrance {
+        clients: ConnectionLimit::new(limits.connections_max, limits.per_address_max),
+        limits,
+        encryption,
+        refuse,
+        phase: phase.clone(),
+        _alive: alive,
+    });
+    let start = move |stream: TcpStream, from: SocketAddr| {
+        let attend = |place| Arc::clone(&entrance).attend((stream, from), place, answer.clone());
+        match entrance.clients.enter(from.ip()) {
+            Ok(slot) => drop(tokio::spawn(attend(Place::Admitted(slot)))),
+            Err(refused) => {
+                let (task, displaced) = AbortHandle::new_pair();
+                let visitor = reserve.visit(from.ip(), refused, task);
+                tokio::spawn(Abortable::new(attend(Place::Visiting(visitor)), displaced));
             }
         }
     };
@@ -240,8 +205,100 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
         }
     }
     accept_queued(listener, start);
-    drop(alive);
     while all_gone.recv().await.is_some() {}
+}
+
+/// What the connections of one listener share.
+struct Entrance {
+    clients: Arc<ConnectionLimit>,
+    limits: ConnectionLimits,
+    encryption: Option<Encryption>,
+    refuse: Option<Refuse>,
+    phase: watch::Receiver<Phase>,
+    _alive: mpsc::Sender<()>,
+}
+
+impl Entrance {
+    /// Serves a new connection until it ends.
+    async fn attend<A: Future<Output = Response> + Send + 'static>(
+        self: Arc<Entrance>,
+        (stream, from): (TcpStream, SocketAddr),
+        place: Place,
+        answer: impl Fn(Remote, Request<Incoming>) -> A + Send + 'static,
+    ) {
+        let mut phase = self.phase.clone();
+        let opened = tokio::select! {
+            opened = Box::pin(self.open((stream, from), place)) => opened,
+            _ = phase.wait_for(|phase| *phase == Phase::Closed) => None,
+        };
+        let Some(opened) = opened else {
+            return;
+        };
+        let remote = Remote {
+            address: from,
+            is_encrypted: matches!(opened.stream, MaybeTls::Right(_)),
+        };
+        if opened.is_http2 {
+            let serving = http2::connection(
+                (opened.stream, opened.certified),
+                matches!(opened.place, Place::Visiting(_)),
+                Box::new(move |request| answer(remote, request).boxed()),
+                (self.limits, &self.clients),
+                phase,
+            );
+            return Box::pin(serving).await;
+        }
+        connection(opened, move |request| answer(remote, request), &self).await;
+    }
+
+    /// Encrypts a new connection, finds its protocol, and decides about a visitor. Returns `None` if the connection has ended.
+    async fn open(&self, (stream, from): (TcpStream, SocketAddr), place: Place) -> Option<Opened> {
+        let (limits, clients, refuse) = (&self.limits, &self.clients, self.refuse.as_ref());
+        if let Err(error) = stream.set_nodelay(true) {
+            tracing::debug!(%error, "a new connection failed");
+            return None;
+        }
+        let encryption = self.encryption.clone();
+        let accepting = accept((stream, from), encryption, limits.head, clients, refuse);
+        let (mut stream, certified) = accepting.await?;
+        let is_http2 = limits.has_http2
+            && tokio::select! {
+                is_spoken = http2::is_spoken(&stream) => is_spoken,
+                () = http2::first_byte_overdue(limits.idle, clients) => return None,
+            };
+        let (place, unread) = match place {
+            Place::Visiting(visitor) if !is_http2 => {
+                let owner = certified.as_ref().map(|certified| &certified.owner);
+                match visitor.receive((&mut stream, owner), clients, limits).await {
+                    (Reception::Admitted(slot), read) => (Place::Admitted(slot), read),
+                    (Reception::Probe(visitor), read) => (Place::Visiting(visitor), read),
+                    (Reception::Refused(_until_told, refused), _) => {
+                        tracing::debug!(%from, ?refused, "a connection was refused");
+                        turn_away(stream, refused, refuse).await;
+                        return None;
+                    }
+                }
+            }
+            place => (place, Bytes::new()),
+        };
+        Some(Opened {
+            stream,
+            unread,
+            certified,
+            place,
+            is_http2,
+        })
+    }
+}
+
+/// A connection that is ready for the HTTP library.
+struct Opened {
+    stream: MaybeTls,
+    /// The first bytes, if they are already taken from `stream`.
+    unread: Bytes,
+    certified: Option<Certified>,
+    place: Place,
+    is_http2: bool,
 }
 
 /// A function that answers requests.
@@ -283,16 +340,25 @@ fn accept_queued(listener: TcpListener, start: impl Fn(TcpStream, SocketAddr)) {
 }
 
 async fn connection<A: Future<Output = Response> + Send>(
-    stream: MaybeTls,
+    opened: Opened,
     answer: impl Fn(Request<Incoming>) -> A + Send,
-    limits: ConnectionLimits,
-    (door, place, certified): (Arc<ConnectionLimit>, ConnectionPlace, Option<Certified>),
-    refuse: Option<Refuse>,
-    phase: watch::Receiver<Phase>,
+    entrance: &Entrance,
 ) {
+    let (stream, certified) = (opened.stream, opened.certified);
+    let (limits, phase) = (entrance.limits, entrance.phase.clone());
+    let place = ConnectionPlace(Arc::new(opened.place));
+    let (door, is_admitted) = match &*place.0 {
+        Place::Admitted(slot) => (slot.door(), true),
+        Place::Visiting(_) => (Arc::clone(&entrance.clients), false),
+    };
     let is_encrypted = matches!(stream, MaybeTls::Right(_));
     let activity = Arc::new(Activity::default());
-    let io = TokioIo::new(Watched::new(stream, activity.clone(), refuse));
+    let refuse = entrance.refuse.clone();
+    let io = TokioIo::new(Watched::new(
+        (stream, opened.unread),
+        activity.clone(),
+        refuse,
+    ));
     let marks = activity.clone();
     let owner = certified.as_ref().map(|certified| certified.owner.clone());
     let upgraded_phase = phase.clone();
@@ -320,6 +386,7 @@ async fn connection<A: Future<Output = Response> + Send>(
     let mut builder = Builder::new();
     builder
         .timer(TokioTimer::new())
+        .keep_alive(is_admitted)
         // `Watched` notices when a client leaves, unless the connection is encrypted.
         .half_close(!is_encrypted)
         // `Watcher` enforces this time limit instead. The timeout of hyper would also close idle connections, and would need a

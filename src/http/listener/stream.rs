@@ -130,6 +130,8 @@ const PROGRESS_LEN: usize = 64 << 10;
 /// The stream of one connection.
 pub(crate) struct Watched {
     stream: MaybeTls,
+    /// The bytes that the listener has taken from `stream`, and that the library has not read yet.
+    unread: Bytes,
     activity: Arc<Activity>,
     /// Number of bytes of an answer that the client has received since the connection last counted as active.
     taken: usize,
@@ -143,12 +145,13 @@ pub(crate) struct Watched {
 
 impl Watched {
     pub(crate) fn new(
-        stream: MaybeTls,
+        (stream, unread): (MaybeTls, Bytes),
         activity: Arc<Activity>,
         refuse: Option<Refuse>,
     ) -> Watched {
         Watched {
             stream,
+            unread,
             activity,
             taken: 0,
             refuse,
@@ -249,7 +252,13 @@ impl AsyncRead for Watched {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        let polled = Pin::new(&mut self.stream).poll_read(cx, buffer);
+        let polled = if self.unread.is_empty() {
+            Pin::new(&mut self.stream).poll_read(cx, buffer)
+        } else {
+            let len = self.unread.len().min(buffer.remaining());
+            buffer.put_slice(&self.unread.split_to(len));
+            Poll::Ready(Ok(()))
+        };
         if buffer.filled().len() > before && self.activity.is_idle() {
             self.activity.set(HEAD);
         }

@@ -8,7 +8,7 @@ use hyper::body::Frame;
 use quorate_net::tls::issue::Authority;
 use quorate_net::tls::node::Side;
 use quorate_net::tls::{Connector, NodeTls, TlsFiles};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::task::JoinHandle;
@@ -334,4 +334,119 @@ async fn a_client_that_does_not_take_a_long_answer_is_cut_off() {
             break;
         }
     }
+}
+
+/// Starts a listener whose only place is taken by the returned connection.
+async fn start_full(
+    encryption: Option<Encryption>,
+    has_http2: bool,
+) -> (SocketAddr, TcpStream, watch::Sender<Phase>) {
+    let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let address = listener.local_addr().unwrap();
+    let limits = ConnectionLimits {
+        connections_max: 1,
+        head: PATIENCE * 2,
+        has_http2,
+        ..ConnectionLimits::default()
+    };
+    let (phase, follow) = watch::channel(Phase::Serving);
+    let answer = |_, request: Request<Incoming>| async move {
+        if request.uri().path() == "/silent" {
+            std::future::pending::<()>().await;
+        }
+        Response::new("answer".into())
+    };
+    let refuse: Refuse = Arc::new(|refused| format!("refused: {refused:?}").into());
+    // An unfinished handshake keeps the place as well as an unanswered request.
+    let begun: &[u8] = match encryption {
+        Some(_) => &[0x16],
+        None => b"GET /silent HTTP/1.1\r\nhost: x\r\n\r\n",
+    };
+    tokio::spawn(serve(
+        listener,
+        answer,
+        limits,
+        encryption,
+        Some(refuse),
+        follow,
+    ));
+    let mut holder = TcpStream::connect(address).await.unwrap();
+    holder.write_all(begun).await.unwrap();
+    (address, holder, phase)
+}
+
+const PROBE: &[u8] = b"GET /livez HTTP/1.1\r\nhost: x\r\n\r\n";
+const FORWARDED: &[u8] = b"GET / HTTP/1.1\r\nhost: x\r\nquorate-forwarded: 1\r\n\r\n";
+
+/// Sends `request`, and returns all that arrives until the listener closes the connection.
+async fn last_words(mut stream: impl AsyncRead + AsyncWrite + Unpin, request: &[u8]) -> String {
+    stream.write_all(request).await.unwrap();
+    let mut text = String::new();
+    stream.read_to_string(&mut text).await.unwrap();
+    text
+}
+
+#[tokio::test]
+async fn a_full_listener_knows_a_node_by_its_certificate_and_answers_every_probe() {
+    let dir = tempfile::tempdir().unwrap();
+    let encryption = encryption(dir.path());
+    let node = encryption.tls.connector().clone();
+    let stranger = Connector::new(Some(&dir.path().join("ca.pem")), None).unwrap();
+    let (address, _holder, _phase) = start_full(Some(encryption), false).await;
+    let connect = async |connector: &Connector| {
+        let stream = TcpStream::connect(address).await.unwrap();
+        let encrypted = connector.connect(stream, "node-1.quorate.internal");
+        encrypted.await.unwrap()
+    };
+    let probed = last_words(connect(&stranger).await, PROBE).await;
+    assert!(
+        probed.contains("connection: close") && probed.ends_with("answer"),
+        "{probed}"
+    );
+    let refused = last_words(connect(&stranger).await, FORWARDED).await;
+    assert_eq!(refused, "refused: Connections(1)");
+    let mut of_node = connect(&node).await;
+    for _ in 0..2 {
+        of_node.write_all(FORWARDED).await.unwrap();
+        read_answer(&mut of_node).await;
+    }
+}
+
+#[tokio::test]
+async fn neither_silent_connections_nor_those_of_nodes_keep_a_probe_out() {
+    let (address, _holder, _phase) = start_full(None, false).await;
+    let connect = async || TcpStream::connect(address).await.unwrap();
+    let (mut nodes, mut silent) = (Vec::new(), Vec::new());
+    for _ in 0..reserve::PLACES_MIN {
+        let mut stream = connect().await;
+        stream.write_all(FORWARDED).await.unwrap();
+        read_answer(&mut stream).await;
+        nodes.push(stream);
+    }
+    for _ in 0..reserve::PLACES_MIN {
+        silent.push(connect().await);
+    }
+    let probed = last_words(connect().await, PROBE).await;
+    assert!(probed.ends_with("answer"), "{probed}");
+    let displaced = tokio::time::timeout(PATIENCE, silent[0].read_u8()).await;
+    assert!(displaced.expect("the oldest one is closed").is_err());
+}
+
+#[tokio::test]
+async fn a_full_listener_answers_a_probe_in_http2_and_lets_other_calls_be_repeated() {
+    let (address, _holder, _phase) = start_full(None, true).await;
+    let call = async |path: &str| {
+        let stream = TcpStream::connect(address).await.unwrap();
+        let (mut client, connection) = h2::client::handshake(stream).await.unwrap();
+        let _driving = AbortOnDropHandle::new(tokio::spawn(connection));
+        let request = Request::post(format!("http://x{path}")).body(()).unwrap();
+        let (response, _) = client.send_request(request, true).unwrap();
+        response.await.map(|response| response.status())
+    };
+    assert_eq!(
+        call(quorate_etcd::HEALTH_CHECK).await.unwrap(),
+        StatusCode::OK
+    );
+    let refused = call("/etcdserverpb.KV/Put").await.unwrap_err();
+    assert_eq!(refused.reason(), Some(h2::Reason::REFUSED_STREAM));
 }

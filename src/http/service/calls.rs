@@ -39,7 +39,7 @@ impl Calls {
         let posts = routes.filter(|(_, route)| route.method == Method::POST);
         Calls {
             places: posts.map(|(place, route)| (route.path, place)).collect(),
-            open: Quota::new("calls", limits),
+            open: Quota::new("calls", limits, None),
             lobby: Lobby::default(),
             buffer: Budget::new(limits.bodies_bytes_max / 4),
             renewals: Semaphore::new(RENEWALS_MAX),

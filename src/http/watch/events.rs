@@ -284,7 +284,7 @@ async fn follow(
     let first = event_text(&events, last);
     let lot = app
         .watches
-        .take(Holder::of(&call.caller))
+        .take(Holder::of_watch(call))
         .map_err(ApiError::Problem)?;
     let rest = stream::unfold(
         (subscriber, wishes, lot),
