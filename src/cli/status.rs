@@ -10,7 +10,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_client::api::replication::{MemberLag, ReplicationBody};
 use quorate_client::api::status::{
-    ClusterBody, IncomingSnapshot, MemberRole, NodeProblem, NodeRole,
+    ClusterBody, IncomingSnapshot, MemberRole, MemberState, NodeProblem, NodeRole,
 };
 use quorate_client::cluster::{Leader, Member, view_ask};
 use quorate_client::{Answer, Ask, Client, Error, Options, SendError, Unavailable, authority, url};
@@ -27,11 +27,11 @@ pub const HELP: &str = "Example:
   quorate status
 
 Ends with 9 and names the reasons if the cluster is degraded: a node is unreachable, no leader answers, a node
-makes no progress, a voter catches up, writes are refused, or an endpoint belongs to another cluster. A node is
-unreachable if the leader has no answer from it for twice election_max, or for half of election_max while the node
-also refuses connections.
-Warnings do not change the exit code. They name, for example, a zone whose loss would stop writes, and each setting
-that should be equal on all nodes and is not.
+makes no progress, a voter catches up or is too slow, writes are refused, or an endpoint belongs to another cluster.
+A node is unreachable if the leader has no answer from it for election_max, or for half of election_max while the
+node also refuses connections.
+Warnings do not change the exit code. They name, for example, a wrong clock, a round trip that is too long for the
+election times, a zone whose loss would stop writes, and each setting that should be equal on all nodes and is not.
 
 VERSION and COMMIT come from each node itself, and are - if it does not answer this command. All releases before
 0.1.5 call themselves 0.1.0, and do not know their commit.";
@@ -506,7 +506,13 @@ impl View {
             .filter(|problem| self.degrades(problem));
         found.extend(stopping.map(|problem| problem.detail.clone()));
         if !self.leads() {
-            found.push("no leader answers".to_owned());
+            found.push(match self.leader_id().filter(|_| self.has_leader()) {
+                Some(id) => format!(
+                    "the leader n{id} does not answer this command, although n{} hears it",
+                    view.node
+                ),
+                None => "no leader answers".to_owned(),
+            });
             let silent = self.answers.iter().filter(|(_, answer)| answer.is_err());
             found.extend(silent.map(|(id, _)| self.unreachable(*id)));
             return found;
@@ -514,7 +520,7 @@ impl View {
         let Voters { heard, quorum, .. } = self.voters();
         let quorum_ack = view.quorum_ack_ms;
         if heard < quorum || quorum_ack.is_some_and(|age| age > self.cluster.silence_max_ms) {
-            found.push("no majority answers the leader, so writes are refused".to_owned());
+            found.push("no majority answers the leader in time, so writes are refused".to_owned());
         }
         // A leader that makes no progress is named already, and its writes wait.
         if let Some(why) = &view.writes_refused
@@ -530,16 +536,51 @@ impl View {
                 !self.is_heard(member) && MemberRole::of(member) != MemberRole::Replica
             });
         found.extend(silent.map(|member| self.unreachable(member.id)));
-        let behind = self.members().iter().filter(|member| {
-            MemberRole::of(member) == MemberRole::Voter && self.catches_up(member.id)
-        });
-        found.extend(behind.map(|member| format!("n{} is catching up", member.id)));
+        let voters = self.members().iter();
+        let voters = voters.filter(|member| MemberRole::of(member) == MemberRole::Voter);
+        for member in voters.filter(|member| self.obstacle(member.id).is_none()) {
+            let what = match self.judgement(member) {
+                MemberState::CatchingUp | MemberState::Snapshot => "is catching up".to_owned(),
+                MemberState::TooSlow => "has a disk that is too slow".to_owned(),
+                MemberState::Other(word) => format!("has the state {word}"),
+                _ => continue,
+            };
+            found.push(format!("n{} {what}", member.id));
+        }
         found
     }
 
-    fn catches_up(&self, id: u64) -> bool {
+    /// Returns the state that the leader gives member `id`. A leader of 0.1.6 or earlier gives none.
+    fn reported_state(&self, id: u64) -> Option<&MemberState> {
+        let mut states = self.cluster.states.iter();
+        Some(&states.find(|state| state.node == id)?.state)
+    }
+
+    /// Returns the state of `member` in the view of a leader.
+    fn judgement(&self, member: &Member) -> MemberState {
+        if !self.is_heard(member) {
+            return MemberState::Unreachable;
+        }
+        match self.reported_state(member.id) {
+            Some(state) => state.clone(),
+            None => self.judgement_for_older_leader(member),
+        }
+    }
+
+    /// Takes the place of the judgement that a leader of 0.1.6 or earlier does not report.
+    fn judgement_for_older_leader(&self, member: &Member) -> MemberState {
         let tolerance = self.cluster.tolerance.as_ref();
-        tolerance.is_some_and(|judged| judged.catching_up.contains(&id))
+        if member.id == self.cluster.node {
+            MemberState::Leader
+        } else if let Some(problem) = self.obstacle(member.id) {
+            MemberState::Other(problem.cause.clone())
+        } else if member.snapshot_percent.is_some() {
+            MemberState::Snapshot
+        } else if tolerance.is_some_and(|judged| judged.catching_up.contains(&member.id)) {
+            MemberState::CatchingUp
+        } else {
+            MemberState::Replicating
+        }
     }
 
     /// Returns true if the cluster can rely on member `id`. A leader of 0.1.5 or earlier reports only the problems.
@@ -554,7 +595,11 @@ impl View {
     fn node_problems(&self) -> Vec<&NodeProblem> {
         let reports = self.answers.values().flatten();
         let of_members = reports.flat_map(|report| &report.problems);
-        let further = of_members.filter(|problem| !self.cluster.problems.contains(problem));
+        // The figures in two descriptions of one problem can differ.
+        let further = of_members.filter(|problem| {
+            let mut known = self.cluster.problems.iter();
+            !known.any(|known| (known.node, &known.cause) == (problem.node, &problem.cause))
+        });
         self.cluster.problems.iter().chain(further).collect()
     }
 
@@ -604,7 +649,10 @@ impl View {
     /// Returns true if the node that reported this view heard from `member` recently, or is itself this member.
     fn is_heard(&self, member: &Member) -> bool {
         let ack = self.last_ack_ms(member.id);
-        let is_recent = ack.is_some_and(|age| age <= self.cluster.silence_max_ms);
+        let is_recent = match self.reported_state(member.id) {
+            Some(state) => *state != MemberState::Unreachable,
+            None => ack.is_some_and(|age| age <= self.cluster.silence_max_ms),
+        };
         member.id == self.cluster.node || (is_recent && !self.refusing.contains(&member.id))
     }
 
@@ -645,29 +693,30 @@ impl View {
         }
     }
 
-    /// Returns the text for the column `STATE`, which describes the current activity of a member.
+    /// Returns the text for the column `STATE`.
     fn state(&self, member: &Member) -> String {
-        let own = member.id == self.cluster.node;
-        let snapshot = if own {
-            self.cluster
-                .receiving_snapshot
-                .as_ref()
-                .map(percent_received)
-        } else {
-            member.snapshot_percent
-        };
-        let word = match (self.leads(), own) {
-            (true, false) if !self.is_heard(member) => "unreachable",
-            _ if let Some(problem) = self.obstacle(member.id) => &problem.cause,
-            _ if let Some(percent) = snapshot => return format!("snapshot {percent}%"),
-            (_, true) => "-",
-            (false, _) => match self.answers.get(&member.id) {
-                None => "?",
-                Some(Ok(_)) => "answers",
-                Some(Err(_)) => "unreachable",
-            },
-            (true, false) if self.catches_up(member.id) => "catching_up",
-            (true, false) => "replicating",
+        if !self.leads() {
+            return self.state_without_leader(member);
+        }
+        match (self.judgement(member), member.snapshot_percent) {
+            (state @ MemberState::Snapshot, Some(percent)) => format!("{state} {percent}%"),
+            (state, _) => state.to_string(),
+        }
+    }
+
+    /// Without a leader, nobody judges the members. Returns what `member` tells this command about itself.
+    fn state_without_leader(&self, member: &Member) -> String {
+        if let Some(problem) = self.obstacle(member.id) {
+            return problem.cause.clone();
+        }
+        if member.id == self.cluster.node {
+            let snapshot = self.cluster.receiving_snapshot.as_ref();
+            return or_dash(snapshot.map(|of| format!("snapshot {}%", percent_received(of))));
+        }
+        let word = match self.answers.get(&member.id) {
+            None => "?",
+            Some(Ok(_)) => "answers",
+            Some(Err(_)) => "unreachable",
         };
         word.to_owned()
     }

@@ -32,6 +32,7 @@ mod network;
 mod peer;
 mod read;
 mod recovery;
+mod released;
 mod start;
 mod store;
 mod wire;
@@ -53,6 +54,8 @@ pub use core::reads::{Permit, ReadError, ReadLevel, ReadTerms};
 pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
 pub use core::types;
 pub use core::{Cause, Health, Problem, Profile};
+#[doc(hidden)]
+pub use core::{MemberState, Warning};
 #[doc(hidden)]
 pub use health::forwarding::{ClientProbe, Delivery, ProbeError};
 

@@ -22,6 +22,7 @@
 //! the node's data directory is a copy or was restored from one.
 
 pub mod bootstrap;
+pub mod distance;
 pub mod early_election;
 pub mod formats;
 pub mod leadership_transfer;

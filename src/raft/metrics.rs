@@ -14,16 +14,14 @@ use quorate_storage::state::State;
 
 use crate::core::log_output::LogOutput;
 use crate::core::{
-    Agreement, Cause, Consistency, DiskLevel, Health, MemberStatus, Problem, Progress, Role, Status,
+    Agreement, Cause, Consistency, DiskLevel, Health, Problem, Progress, Role, Status,
 };
 use crate::handle::RaftHandle;
+use crate::health::fitness;
 use crate::store::Snapshots;
 
-/// States of the replication from the leader to another member.
-const PEER_STATES: [&str; 3] = ["replicating", "snapshot", "unreachable"];
-
 impl RaftHandle {
-    /// Returns the metrics of this node. A node that has not answered for longer than `silence_max` counts as unreachable.
+    /// Returns the metrics of this node. A leader that has been silent for longer than `silence_max` counts as missing.
     /// `certificate_left` is the time until the certificate of this node expires. This reads files, so it must not run on an async
     /// thread.
     ///
@@ -38,7 +36,7 @@ impl RaftHandle {
         let ((status, health), seen) = (self.status_and_health(), self.consistency());
         of_node(&mut page, &status, silence_max);
         let log_bytes_after = |index| self.log_bytes_after(index);
-        of_replication(&mut page, &status, silence_max, log_bytes_after);
+        of_replication(&mut page, &status, &health, log_bytes_after);
         let counters = &self.node.health.counters;
         counters.peers.show(&mut page, &status.members);
         counters.show(&mut page);
@@ -279,22 +277,6 @@ impl Status {
         let age = since.filter(|age| *age > silence_max)?;
         Some(format!("missing: {} ms since {what}", age.as_millis()))
     }
-
-    /// Returns the state of the replication to `peer`: `replicating`, `snapshot` or `unreachable`. Returns `None` if `peer` has not
-    /// answered this leader yet, but `silence_max` has not passed either.
-    pub fn replication_to(
-        &self,
-        peer: &MemberStatus,
-        silence_max: Duration,
-    ) -> Option<&'static str> {
-        if peer.last_ack.or(self.leading)? > silence_max {
-            return Some("unreachable");
-        }
-        if peer.snapshot.is_some() {
-            return Some("snapshot");
-        }
-        peer.last_ack.map(|_| "replicating")
-    }
 }
 
 fn of_health(page: &mut Metrics, health: &Health, status: &Status) {
@@ -402,7 +384,7 @@ fn of_node(page: &mut Metrics, status: &Status, silence_max: Duration) {
 fn of_replication(
     page: &mut Metrics,
     status: &Status,
-    silence_max: Duration,
+    health: &Health,
     log_bytes_after: impl Fn(Option<u64>) -> u64,
 ) {
     let leads = status.role == Role::Leader;
@@ -436,10 +418,10 @@ fn of_replication(
         peers().map(|peer| ([peer.id], peer.last_ack.or(status.leading))),
     );
     let states = peers().flat_map(|peer| {
-        let now = status.replication_to(peer, silence_max);
-        PEER_STATES.map(|state| {
+        let now = health.states.get(&peer.id).copied();
+        fitness::all_states().map(move |state| {
             (
-                [peer.id.to_string(), state.to_owned()],
+                [peer.id.to_string(), state.name().to_owned()],
                 now.map(|now| now == state),
             )
         })

@@ -43,6 +43,7 @@ use crate::maintenance::retention::ArchiveTask;
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::maintenance::watchdog;
 use crate::members::Members;
+use crate::members::distance;
 use crate::members::early_election::EarlyElection;
 use crate::members::leadership_transfer::HandOver;
 use crate::members::link_test;
@@ -352,6 +353,8 @@ where
         call: call.clone(),
     };
     faults.supervise("reporting", reporter.run(raft.clone()));
+    let measuring = distance::watch(context.clone(), call.clone(), raft.clone());
+    faults.supervise("round trips", measuring);
     let trial = Trial::new(context.clone(), call.clone());
     health.trial.get_or_init(|| trial.on_request());
     faults.supervise("trials", trial.run(raft.clone()));

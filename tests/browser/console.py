@@ -120,6 +120,22 @@ def test_leader_without_majority(browser):
     tab.end()
 
 
+def test_judgement_of_the_leader(browser):
+    """The page of a follower shows the leader's word for a member, and a problem that only the leader knows."""
+    report = ask("GET", "/v1/cluster/replication")
+    first, second = [member for member in report["members"] if member["id"] != report["leader"]]
+    second["state"] = "too_slow"
+    report["problems"] = [{"node": second["id"], "cause": "wrong_clock", "detail": "node 9 has a wrong clock", "stops_writes": False}]
+    tab = Tab(browser)
+    page = tab.page
+    page.route("**/v1/cluster/replication*", lambda route: route.fulfill(response=route.fetch(), json=report))
+    tab.open("overview", url_of(first["id"]))
+    expect(page.locator("#members")).to_contain_text("too_slow")
+    expect(page.locator("#alarms")).to_contain_text("Node 9 has a wrong clock.")
+    page.unroute_all(behavior="ignoreErrors")
+    tab.end()
+
+
 def test_pages_of_a_list(browser):
     """A later page that arrives after the filter has changed does not join the rows of the new filter."""
     for number in range(60):

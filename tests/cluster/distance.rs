@@ -2,12 +2,13 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, metric};
+use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, metric, said};
 use quorate_test_support::http::{Connection, request};
 use quorate_test_support::wait::wait_for;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -53,13 +54,23 @@ const CLOSE: &[&str] = &[
 /// Starts a proxy to `node` and returns the address of the proxy. The proxy delays all bytes by [`LATENCY`] in each direction. When
 /// `breaks` changes, the proxy closes its connections and discards the delayed bytes.
 pub(crate) fn delay(runtime: &Handle, node: SocketAddr, breaks: &watch::Sender<()>) -> SocketAddr {
+    delay_by(runtime, node, breaks, Arc::new(AtomicU32::new(1)))
+}
+
+/// Does the same as [`delay`], with a multiple of [`LATENCY`] that can change.
+fn delay_by(
+    runtime: &Handle,
+    node: SocketAddr,
+    breaks: &watch::Sender<()>,
+    factor: Arc<AtomicU32>,
+) -> SocketAddr {
     let bound = runtime.block_on(TcpListener::bind("127.0.0.1:0"));
     let listener = bound.expect("a port");
     let address = listener.local_addr().expect("it is bound");
     let breaks = breaks.clone();
     runtime.spawn(async move {
         while let Ok((near, _)) = listener.accept().await {
-            tokio::spawn(pass(near, node, breaks.subscribe()));
+            tokio::spawn(pass(near, node, breaks.subscribe(), factor.clone()));
         }
     });
     address
@@ -69,20 +80,21 @@ async fn pass(
     near: TcpStream,
     node: SocketAddr,
     mut breaks: watch::Receiver<()>,
+    factor: Arc<AtomicU32>,
 ) -> io::Result<()> {
     let far = TcpStream::connect(node).await?;
     near.set_nodelay(true)?;
     far.set_nodelay(true)?;
     let (near, far) = (near.into_split(), far.into_split());
     tokio::select! {
-        _ = async { tokio::join!(carry(near.0, far.1), carry(far.0, near.1)) } => {}
+        _ = async { tokio::join!(carry(near.0, far.1, &factor), carry(far.0, near.1, &factor)) } => {}
         _ = breaks.changed() => {}
     }
     Ok(())
 }
 
 /// Carries bytes from one connection to another. Many pieces are on their way at once.
-async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf) {
+async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, factor: &AtomicU32) {
     let (send, mut sent) = mpsc::channel::<(Instant, Vec<u8>)>(1024);
     let write = async move {
         while let Some((due, piece)) = sent.recv().await {
@@ -96,7 +108,8 @@ async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf) {
         let mut buffer = vec![0; PIECE];
         // The end of a connection arrives after the bytes that were sent before.
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
-            let piece = (Instant::now() + LATENCY, buffer[..length].to_vec());
+            let latency = LATENCY * factor.load(Ordering::Relaxed);
+            let piece = (Instant::now() + latency, buffer[..length].to_vec());
             if send.send(piece).await.is_err() {
                 return;
             }
@@ -231,4 +244,53 @@ fn a_client_of_etcd_reads_its_write_from_a_distant_follower() {
         });
         assert_eq!(ask("/v3/kv/range")["kvs"][0]["mod_revision"], revision);
     }
+}
+
+#[test]
+fn the_status_names_a_round_trip_that_is_too_long_even_without_a_leader() {
+    let (runtime, breaks) = (Runtime::new().expect("threads"), watch::Sender::default());
+    let factor = Arc::new(AtomicU32::new(0));
+    let (handle, shared, broken) = (runtime.handle().clone(), factor.clone(), breaks.clone());
+    let way = Box::new(move |node| delay_by(&handle, node, &broken, shared.clone()));
+    let mut cluster = Cluster::formed_by_way(3, &[], way);
+    let quorate = || Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let url = format!("http://{}", cluster.addr(1));
+    let status = || {
+        let output = quorate().args(["--endpoint", &url, "status"]).output();
+        said(&output.expect("it runs"))
+    };
+    // The round trip is then longer than the lease. After their restart, the nodes have never had a leader.
+    for id in cluster.ids() {
+        cluster.kill(id);
+    }
+    factor.store(3, Ordering::Relaxed);
+    for id in cluster.ids() {
+        cluster.start(id);
+    }
+    let warning = wait_for("the warning", PATIENCE, || {
+        let named = |line: &&str| line.contains("warning: node 1 has a round trip of ");
+        status().lines().find(named).map(str::to_owned)
+    });
+    assert!(warning.contains("allow only 750 ms"), "{warning}");
+    let advised: Vec<&str> = warning.split('"').skip(1).step_by(2).collect();
+    let lease = quorate::http::parse_duration(advised[2]).expect("a duration");
+    assert!(lease / 2 > LATENCY * 6, "{warning}");
+    let names = ["heartbeat", "election_min", "election_max"].iter();
+    let lines = names
+        .zip(advised)
+        .map(|(name, time)| format!("{name} = \"{time}\""));
+    let lines: Vec<String> = lines.collect();
+    assert!(lines.iter().all(|line| warning.contains(line)), "{warning}");
+    let file = cluster.data_dir(1).with_extension("toml");
+    let settings = format!("node_id = 1\ndata_dir = \"unused\"\n{}", lines.join("\n"));
+    std::fs::write(&file, settings).expect("a file");
+    let checked = quorate().args(["config", "check"]).arg(file).output();
+    let checked = checked.expect("it runs");
+    assert!(checked.status.success(), "{}", said(&checked));
+
+    factor.store(0, Ordering::Relaxed);
+    wait_for("the end of the warning", PATIENCE, || {
+        let shown = status();
+        (shown.contains("can lose 1") && !shown.contains("round trip")).then_some(())
+    });
 }

@@ -67,6 +67,49 @@ fn a_voter_that_catches_up_is_no_spare() {
 }
 
 #[test]
+fn the_word_of_the_leader_is_shown_and_decides() {
+    for (word, ack_ms, problem) in [
+        ("replicating", 4000, None),
+        ("unreachable", 20, Some("n3 is unreachable")),
+        ("too_slow", 20, Some("n3 has a disk that is too slow")),
+        ("overheats", 20, Some("n3 has the state overheats")),
+    ] {
+        let mut view = view(Some(ack_ms));
+        let states = json!([{ "node": 3, "state": word }]);
+        view.cluster.states = serde_json::from_value(states).unwrap();
+        assert_eq!(view.state(&view.members()[2]), word);
+        assert_eq!(view.problems(), Vec::from_iter(problem));
+    }
+}
+
+#[test]
+fn a_leader_that_only_refuses_this_command_is_not_called_missing() {
+    let mut view = view(Some(1));
+    (view.cluster.node, view.cluster.role) = (2, NodeRole::Follower);
+    view.cluster.last_contact_ms = Some(20);
+    let named = "the leader n1 does not answer this command, although n2 hears it";
+    assert_eq!(view.problems(), [named]);
+}
+
+#[test]
+fn a_problem_that_two_nodes_report_is_named_once() {
+    let clock = |detail: &str| NodeProblem {
+        node: 3,
+        cause: "wrong_clock".to_owned(),
+        detail: detail.to_owned(),
+        stops_writes: false,
+    };
+    let mut view = view(Some(20));
+    view.cluster.problems.push(clock("8s ahead"));
+    let report = Report {
+        problems: vec![clock("7s ahead")],
+        ..Report::default()
+    };
+    view.answers.insert(3, Ok(report));
+    assert_eq!(view.warnings(), ["8s ahead"]);
+}
+
+#[test]
 fn a_missing_replica_is_shown_and_does_not_degrade_a_cluster() {
     let mut view = view(None);
     view.cluster.members[2].role = "replica".to_owned();

@@ -1,12 +1,9 @@
 //! The lag of each member behind the leader.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa::openapi::Object;
 
-use super::status::Tolerance;
+use super::status::{MemberState, NodeProblem, Tolerance, states};
 use super::{schema, text};
 
 /// Replication as the leader sees it.
@@ -29,6 +26,9 @@ pub struct ReplicationBody<R = MemberLag> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub tolerance: Option<Tolerance>,
+    /// The current problems of all members, as in the leader's view of the cluster. Absent if the leader runs version 0.1.6 or earlier.
+    #[serde(default)]
+    pub problems: Vec<NodeProblem>,
     /// The last log index that the leader has applied.
     #[schema(schema_with = schema::digits)]
     #[serde(with = "text")]
@@ -40,10 +40,11 @@ pub struct ReplicationBody<R = MemberLag> {
 #[schema(as = Replica)]
 pub struct MemberLag {
     pub id: u64,
-    /// `leader`, `replicating`, `catching_up` (the member lacks entries, and is not healthy), `snapshot` (the member
-    /// receives a snapshot), or `unreachable`.
+    /// The leader's judgement of the member: `leader`, `replicating` (a majority can rely on it), `catching_up`, `snapshot` (it receives
+    /// one), `too_slow`, `unreachable`, or the cause of the problem that keeps it from storing or applying entries. Later versions can add
+    /// names.
     #[schema(schema_with = states)]
-    pub state: ReplicationState,
+    pub state: MemberState,
     /// The last log index on the member's disk.
     #[schema(schema_with = schema::maybe_digits)]
     #[serde(default, with = "text::option")]
@@ -69,34 +70,4 @@ pub struct MemberLag {
     pub last_ack_ms: Option<u64>,
     /// The percentage of a snapshot that the member already has; null if it receives none.
     pub snapshot_percent: Option<u64>,
-}
-
-/// The state of the replication to a member.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ReplicationState {
-    Leader,
-    Replicating,
-    CatchingUp,
-    Snapshot,
-    Unreachable,
-    /// A value of another version.
-    #[serde(untagged)]
-    Other(String),
-}
-
-impl fmt::Display for ReplicationState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
-    }
-}
-
-fn states() -> Object {
-    schema::one_of(&[
-        "leader",
-        "replicating",
-        "catching_up",
-        "snapshot",
-        "unreachable",
-    ])
 }

@@ -56,7 +56,7 @@ pub struct ClusterBody<R = Member> {
     pub quorum_ack_ms: Option<u64>,
     /// Milliseconds since the last contact with a leader; 0 on the leader.
     pub last_contact_ms: Option<u64>,
-    /// Milliseconds without an answer after which a member counts as unreachable.
+    /// Milliseconds without an answer after which a leader or its majority counts as missing.
     #[serde(default = "first_silence_max_ms")]
     #[schema(required = true)]
     pub silence_max_ms: u64,
@@ -87,6 +87,10 @@ pub struct ClusterBody<R = Member> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub tolerance: Option<Tolerance>,
+    /// On the leader: the state of each member. Empty on other nodes.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub states: Vec<NodeState>,
     /// The zone and the priority of this node, and on the leader those of all members that answer it. A node with neither is left out.
     #[serde(default)]
     #[schema(required = true)]
@@ -110,6 +114,55 @@ pub struct Tolerance {
     pub healthy: Vec<u64>,
     /// The ids of the members that make progress, but are far behind.
     pub catching_up: Vec<u64>,
+}
+
+/// The state of one member.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct NodeState {
+    /// The id of the node.
+    pub node: u64,
+    /// The leader's judgement of the member: `leader`, `replicating` (a majority can rely on it), `catching_up`, `snapshot` (it receives
+    /// one), `too_slow`, `unreachable`, or the cause of the problem that keeps it from storing or applying entries. Later versions can add
+    /// names.
+    #[schema(schema_with = states)]
+    pub state: MemberState,
+}
+
+/// The leader's judgement of a member, in one word.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum MemberState {
+    Leader,
+    Replicating,
+    CatchingUp,
+    Snapshot,
+    TooSlow,
+    Unreachable,
+    /// The cause of a problem, or a value of another version.
+    #[serde(untagged)]
+    Other(String),
+}
+
+impl fmt::Display for MemberState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+pub(super) fn states() -> Object {
+    schema::one_of(&[
+        "leader",
+        "replicating",
+        "catching_up",
+        "snapshot",
+        "too_slow",
+        "unreachable",
+        "disk_hangs",
+        "disk_full",
+        "apply_stalls",
+        "replication_stalls",
+    ])
 }
 
 /// A problem of one node.

@@ -209,6 +209,7 @@ fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
             .collect(),
         problems: health::problems(&health),
         tolerance: (status.role == Role::Leader).then(|| health::tolerance(&health)),
+        states: health::states(&health),
         placements: health::placements(&health),
         index,
     }

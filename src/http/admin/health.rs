@@ -1,7 +1,7 @@
 //! Converts the health of the cluster to the fields of `GET /v1/cluster`.
 
-use quorate_client::api::status::{NodeProblem, Placement, Tolerance};
-use quorate_raft::{Health, Problem};
+use quorate_client::api::status::{MemberState, NodeProblem, NodeState, Placement, Tolerance};
+use quorate_raft::{Health, MemberState as Judged, Problem, Warning};
 
 pub fn problems(health: &Health) -> Vec<NodeProblem> {
     let body = |problem: &Problem| NodeProblem {
@@ -10,7 +10,34 @@ pub fn problems(health: &Health) -> Vec<NodeProblem> {
         detail: problem.to_string(),
         stops_writes: problem.cause.stops_writes(),
     };
-    health.problems.iter().map(body).collect()
+    let minor = |warning: &Warning| NodeProblem {
+        node: warning.node(),
+        cause: warning.name().to_owned(),
+        detail: warning.to_string(),
+        stops_writes: false,
+    };
+    let problems = health.problems.iter().map(body);
+    problems.chain(health.warnings.iter().map(minor)).collect()
+}
+
+pub fn state(judged: Judged) -> MemberState {
+    match judged {
+        Judged::Leader => MemberState::Leader,
+        Judged::Replicating => MemberState::Replicating,
+        Judged::CatchingUp => MemberState::CatchingUp,
+        Judged::Snapshot => MemberState::Snapshot,
+        Judged::TooSlow => MemberState::TooSlow,
+        Judged::Unreachable => MemberState::Unreachable,
+        other => MemberState::Other(other.name().to_owned()),
+    }
+}
+
+pub fn states(health: &Health) -> Vec<NodeState> {
+    let states = health.states.iter().map(|(node, judged)| NodeState {
+        node: *node,
+        state: state(*judged),
+    });
+    states.collect()
 }
 
 pub fn tolerance(health: &Health) -> Tolerance {

@@ -1,8 +1,8 @@
 //! The endpoints that compare the nodes: how far each member is behind the leader, and whether all of them have the same state.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use quorate_client::api::replication::{MemberLag, ReplicationBody, ReplicationState};
+use quorate_client::api::replication::{MemberLag, ReplicationBody};
 use quorate_client::api::schema;
 use quorate_client::api::text::Text;
 use quorate_machine::units::millis;
@@ -13,7 +13,7 @@ use utoipa::openapi::Object;
 
 use crate::access::READ_CLUSTER;
 use crate::admin::cluster::percent;
-use crate::admin::health::tolerance;
+use crate::admin::health::{problems, state, tolerance};
 use crate::app::{Shared, blocking};
 use crate::core::{ApiError, ClientRequest, Response, Result, Rules};
 use crate::openapi::Operation;
@@ -60,13 +60,13 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
     if status.role != Role::Leader {
         return Err(ApiError::not_leader(status.leader));
     }
-    let (raft, silence_max) = (app.raft.clone(), app.silence_max);
+    let raft = app.raft.clone();
     // `log_bytes_after` reads the sizes of log files, so it may wait for the disk.
     blocking(move || {
         let index = raft.view().index();
         let members = status.members.iter().map(|member| {
             let bytes = raft.log_bytes_after(member.matched);
-            member_lag((&status, &health), member, bytes, silence_max)
+            member_lag((&status, &health), member, bytes)
         });
         let replication = ReplicationBody {
             leader: status.node,
@@ -74,6 +74,7 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
             commit_index: status.committed_index.unwrap_or(0),
             members: members.collect(),
             tolerance: Some(tolerance(&health)),
+            problems: problems(&health),
             index,
         };
         Ok(Response::json(&replication).index(index))
@@ -86,21 +87,14 @@ fn member_lag(
     (status, health): (&Status, &Health),
     member: &MemberStatus,
     bytes: u64,
-    silence_max: Duration,
 ) -> MemberLag {
     let last = status.last_log_index.unwrap_or(0);
     let lag = last.saturating_sub(member.matched.unwrap_or(0));
     let is_leader = member.id == status.node;
-    let state = match status.replication_to(member, silence_max) {
-        _ if is_leader => ReplicationState::Leader,
-        Some("unreachable") => ReplicationState::Unreachable,
-        Some("snapshot") => ReplicationState::Snapshot,
-        _ if lag > 0 && !health.healthy.contains(&member.id) => ReplicationState::CatchingUp,
-        _ => ReplicationState::Replicating,
-    };
     MemberLag {
         id: member.id,
-        state,
+        // Status and health come from the same membership.
+        state: state(health.states[&member.id]),
         matched_index: member.matched,
         applied_index: if is_leader {
             status.applied_index

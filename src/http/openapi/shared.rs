@@ -535,7 +535,7 @@ const FIELDS: &[(&str, &str)] = &[
     ),
     (
         "state",
-        "`catching_up`: the member lacks entries, and a majority cannot rely on it. `snapshot`: it receives a snapshot.",
+        "The leader's judgement of the member. A majority can rely on one that is `replicating`. Later versions can add names.",
     ),
     ("term", "The current term of the leader election."),
     (

@@ -279,7 +279,9 @@ pub fn refusal(error: &(dyn std::error::Error + 'static)) -> Option<&'static str
 
 fn reason(alert: AlertDescription) -> Option<&'static str> {
     Some(match alert {
-        AlertDescription::CertificateExpired => "it has expired, or is not valid yet",
+        AlertDescription::CertificateExpired => {
+            "it has expired or is not valid yet, or the clock of the server is wrong"
+        }
         // If two authorities have the same name, only the signature shows that the certificate comes from the other one.
         AlertDescription::UnknownCA | AlertDescription::DecryptError => {
             "it does not come from an authority that the server trusts"

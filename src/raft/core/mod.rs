@@ -15,6 +15,7 @@ mod responder;
 pub mod stats;
 pub mod times;
 pub mod types;
+mod warnings;
 
 pub use api::{
     Agreement, Changed, Consistency, DiskLevel, DiskSpace, Dispute, Initialized, Lineage, Member,
@@ -26,7 +27,7 @@ pub use convert::MEMBERSHIP_FORMAT;
 pub use faults::{FaultAction, Faults, stops_for};
 pub use monitoring::{FlushTimes, Line, ReportedProblems, Traffic};
 pub use options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
-pub use problems::{Cause, Health, Problem, Profile};
+pub use problems::{Cause, Health, MemberState, Problem, Profile};
 pub use reads::{Permit, Proofs, ReadError, ReadLevel, ReadQueue, ReadTerms, Request, Waiter};
 pub(crate) use responder::{Completion, DirectResponder};
 pub use stats::Counters;
@@ -35,3 +36,4 @@ pub(crate) use types::{
     LEAP_MAX, RaftEntry, RaftLeaderId, RaftLogId, RaftMembership, RaftMetrics, RaftSnapshotMeta,
     RaftStoredMembership, RaftVote, epoch, is_quorum, is_removed, next_id, upto,
 };
+pub use warnings::{LongRoundTrip, Warning, WrongClock};

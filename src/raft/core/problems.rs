@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::core::warnings::Warning;
+
 /// Cause of a problem of one node. The most serious cause comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -73,7 +75,7 @@ impl Cause {
             Cause::DiskHangs => "has a disk that does not finish a write",
             Cause::DiskFull => "has a full disk",
             Cause::ApplyStalls => "does not apply its committed log entries",
-            Cause::CommitStalls => "cannot commit its log entries, although a majority answers",
+            Cause::CommitStalls => "cannot commit its log entries",
             Cause::ReplicationStalls => "answers the leader, but acknowledges no log entries",
             Cause::ForwardingFails => "cannot forward requests to the client URL of the leader",
             Cause::Unreachable => "has a client URL that other nodes cannot reach",
@@ -115,6 +117,41 @@ impl fmt::Display for Problem {
     }
 }
 
+/// The judgement of a member in one word. The command line, the API, the metrics and the console all show this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MemberState {
+    /// The member is the one that judges. Its problems are listed apart.
+    Leader,
+    /// A majority can rely on the member.
+    Replicating,
+    /// The member receives the log, but is far behind.
+    CatchingUp,
+    /// The member receives a snapshot.
+    Snapshot,
+    /// The member could not keep pace under load.
+    TooSlow,
+    /// The member answers, but does not store or apply entries.
+    Impaired(Cause),
+    /// The member does not answer.
+    Unreachable,
+}
+
+impl MemberState {
+    /// Returns the name of this state in the API and in metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            MemberState::Leader => "leader",
+            MemberState::Replicating => "replicating",
+            MemberState::CatchingUp => "catching_up",
+            MemberState::Snapshot => "snapshot",
+            MemberState::TooSlow => "too_slow",
+            MemberState::Impaired(cause) => cause.name(),
+            MemberState::Unreachable => "unreachable",
+        }
+    }
+}
+
 /// The settings that a node tells its leader. They are not part of the membership, so a restart changes them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -138,6 +175,12 @@ pub struct Health {
     pub obstacle: Option<Problem>,
     /// The obstacle, unless another node would serve no better.
     pub unshared_obstacle: Option<Problem>,
+    /// The warnings about this node and its leader, and on the leader about all members.
+    #[doc(hidden)]
+    pub warnings: Vec<Warning>,
+    /// On the leader: the state of each member.
+    #[doc(hidden)]
+    pub states: BTreeMap<u64, MemberState>,
     /// On the leader: the members on which a majority can rely.
     pub healthy: BTreeSet<u64>,
     /// On the leader: the members that work, but are too far behind for that.

@@ -229,6 +229,12 @@ pub fn report_age_max(options: &Options) -> Duration {
     report_every(options) + silence_max(options)
 }
 
+/// Returns the longest round trip between two voters with which the cluster is sure to work. A lease counts from the sending of a
+/// request, and must last until the response to the next one arrives.
+pub fn round_trip_max(options: &Options) -> Duration {
+    lease(options) / 2
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -42,7 +42,7 @@ use quorate_machine::mutants::Mutant;
 use quorate_storage::{nanos, now, now_ns};
 use tokio::sync::Notify;
 
-use crate::core::{Options, Types};
+use crate::core::{Options, Types, WrongClock};
 use crate::store::Raft;
 
 /// Function that reads a wall clock, in nanoseconds since 1970.
@@ -184,6 +184,83 @@ impl Clocks {
     ) -> Now {
         let mut all = self.inner.runs.lock();
         let own = self.read_own(&mut all, now);
+        all.compare((me, own), configs, tolerance)
+    }
+
+    /// Returns the clocks of this node, `me`, and of its peers that are certainly more than `tolerance` away from the time of a majority.
+    /// If no majority agrees, they are compared with the clock of this node.
+    pub fn wrong(
+        &self,
+        me: u64,
+        configs: &[BTreeSet<u64>],
+        tolerance: Duration,
+    ) -> Vec<WrongClock> {
+        self.wrong_by(now, me, configs, tolerance)
+    }
+
+    fn wrong_by(
+        &self,
+        now: impl Fn() -> Instant,
+        me: u64,
+        configs: &[BTreeSet<u64>],
+        tolerance: Duration,
+    ) -> Vec<WrongClock> {
+        // One lock and one reading serve both steps, so that a pause between them cannot look like a difference.
+        let mut all = self.inner.runs.lock();
+        let own = self.read_own(&mut all, now);
+        let (right_ns, is_outvoted) = match all.compare((me, own), configs, tolerance) {
+            Now::Agreed(time_ns) | Now::Outvoted(time_ns) => (time_ns, true),
+            Now::Disputed => (own.last.wall_ns, false),
+            Now::Unknown => return Vec::new(),
+        };
+        let others = all.others.iter().map(|(node, run)| (*node, *run));
+        let wrong = others.chain([(me, own)]).filter_map(|(node, run)| {
+            let (earliest, latest) = run.at(own.last.received)?;
+            let ahead_ns = i128::from(right_ns.clamp(earliest, latest)) - i128::from(right_ns);
+            (ahead_ns.unsigned_abs() > tolerance.as_nanos()).then_some(WrongClock {
+                node,
+                ahead_ms: i64::try_from(ahead_ns / 1_000_000).ok()?,
+                is_outvoted,
+            })
+        });
+        wrong.collect()
+    }
+
+    /// Counts a log entry that was not stamped with this node's time, because the clocks of the nodes disagreed. Logs a warning
+    /// at most once a minute.
+    pub fn dispute(&self) {
+        self.inner.disagreements.fetch_add(1, Ordering::Relaxed);
+        let mut complained = self.inner.complained.lock();
+        if complained.is_none_or(|before| now() - before >= COMPLAIN_EVERY) {
+            *complained = Some(now());
+            tracing::warn!(
+                wall_ns = self.wall_ns(),
+                "the clock of this node differs from the clocks of most other nodes. Log time follows the other clocks; if \
+                 those differ too, log time stops and nothing expires. Check the clocks"
+            );
+        }
+    }
+
+    /// Records that the clocks agree again, so that the next disagreement is logged immediately.
+    pub fn settle(&self) {
+        *self.inner.complained.lock() = None;
+    }
+
+    /// Returns the number of log entries since the start that were not stamped with this node's time, because the clocks
+    /// disagreed.
+    pub fn disputes(&self) -> u64 {
+        self.inner.disagreements.load(Ordering::Relaxed)
+    }
+}
+
+impl Runs {
+    /// Compares the clock of node `me`, whose run has just become `own`, with the clocks of the voters.
+    fn compare(
+        &self,
+        (me, own): (u64, Run),
+        configs: &[BTreeSet<u64>],
+        tolerance: Duration,
+    ) -> Now {
         let ClockReading {
             wall_ns,
             received: at,
@@ -192,7 +269,7 @@ impl Clocks {
         let of = |voter: &u64| {
             let run = match *voter == me {
                 true => own,
-                false => *all.others.get(voter)?,
+                false => *self.others.get(voter)?,
             };
             Some((run, run.at(at)?))
         };
@@ -224,32 +301,6 @@ impl Clocks {
             Some(time_ns) => Now::Outvoted(time_ns),
             None => Now::Disputed,
         }
-    }
-
-    /// Counts a log entry that was not stamped with this node's time, because the clocks of the nodes disagreed. Logs a warning
-    /// at most once a minute.
-    pub fn dispute(&self) {
-        self.inner.disagreements.fetch_add(1, Ordering::Relaxed);
-        let mut complained = self.inner.complained.lock();
-        if complained.is_none_or(|before| now() - before >= COMPLAIN_EVERY) {
-            *complained = Some(now());
-            tracing::warn!(
-                wall_ns = self.wall_ns(),
-                "the clock of this node differs from the clocks of most other nodes. Log time follows the other clocks; if \
-                 those differ too, log time stops and nothing expires. Check the clocks"
-            );
-        }
-    }
-
-    /// Records that the clocks agree again, so that the next disagreement is logged immediately.
-    pub fn settle(&self) {
-        *self.inner.complained.lock() = None;
-    }
-
-    /// Returns the number of log entries since the start that were not stamped with this node's time, because the clocks
-    /// disagreed.
-    pub fn disputes(&self) -> u64 {
-        self.inner.disagreements.load(Ordering::Relaxed)
     }
 }
 

@@ -14,6 +14,7 @@ use quorate_storage::{Vote, now};
 
 use crate::core::{Cause, Options, Profile, times};
 use crate::health::gauges::{Peak, Timeline};
+use crate::health::round_trips::RoundTrips;
 use crate::wire::{Candidacy, LeaderReport, MemberReport};
 
 /// Clones share the facts.
@@ -40,6 +41,7 @@ pub struct Facts {
     pub committed: Timeline,
     /// For each node whose client listener this node fails to reach: the time from the first failure to the latest.
     pub client_failures: BTreeMap<u64, Range<Instant>>,
+    pub round_trips: RoundTrips,
 
     /// Until then, this node leaves the leadership to others, because it has failed as the leader.
     pub rests_until: Option<Instant>,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_machine::mutants::{self, Mutant};
 
-use crate::core::{Cause, Options, Problem, times};
+use crate::core::{Cause, MemberState, Options, Problem, times};
 
 /// The facts by which a leader judges one member.
 #[derive(Clone, Debug, Default)]
@@ -89,12 +89,32 @@ impl Observation {
         }
     }
 
+    /// Returns the word for the judgement of a member other than the leader.
+    pub fn state(&self, options: &Options) -> MemberState {
+        match self.judge(options) {
+            Fitness::Silent => MemberState::Unreachable,
+            Fitness::Impaired(cause) => MemberState::Impaired(cause),
+            Fitness::TooSlow => MemberState::TooSlow,
+            Fitness::CatchesUp if self.receives_snapshot => MemberState::Snapshot,
+            Fitness::CatchesUp => MemberState::CatchingUp,
+            Fitness::Follows | Fitness::Current => MemberState::Replicating,
+        }
+    }
+
     /// Returns whether the member would lead as well as its leader. Only then is a priority worth a transfer.
     pub fn is_flawless(&self, options: &Options) -> bool {
         self.judge(options).counts()
             && self.causes.is_empty()
             && !self.delay.is_member_slower(times::successor_disk(options))
     }
+}
+
+/// Returns all results that [`Observation::state`] can have.
+pub fn all_states() -> impl Iterator<Item = MemberState> {
+    use MemberState::{CatchingUp, Impaired, Replicating, Snapshot, TooSlow, Unreachable};
+    let causes = Cause::ALL.iter().copied().filter(|cause| impairs(*cause));
+    let plain = [Replicating, CatchingUp, Snapshot, TooSlow, Unreachable];
+    plain.into_iter().chain(causes.map(Impaired))
 }
 
 /// Returns whether a node with this problem is of no use to a majority. The other problems concern
@@ -176,6 +196,30 @@ mod tests {
         assert_eq!(judged(|of| of.receives_snapshot = true), CatchesUp);
         assert_eq!(judged(|of| of.silence = Some(ms(700))), Silent);
         assert_eq!(judged(|of| of.silence = None), Silent);
+    }
+
+    #[test]
+    fn the_word_for_a_member_follows_its_judgement() {
+        let word = |change: fn(&mut Observation)| {
+            let mut member = Observation {
+                silence: Some(ms(1)),
+                ..Observation::default()
+            };
+            change(&mut member);
+            let state = member.state(&Options::default());
+            assert!(all_states().any(|known| known == state));
+            state.name()
+        };
+        assert_eq!(word(|_| {}), "replicating");
+        assert_eq!(word(|of| of.apply_lag = ms(9000)), "catching_up");
+        assert_eq!(word(|of| of.receives_snapshot = true), "snapshot");
+        assert_eq!(word(|of| of.disk_delay.member = ms(9000)), "too_slow");
+        assert_eq!(word(|of| of.causes = [Cause::DiskFull].into()), "disk_full");
+        assert_eq!(
+            word(|of| of.causes = [Cause::DiskLow].into()),
+            "replicating"
+        );
+        assert_eq!(word(|of| of.silence = None), "unreachable");
     }
 
     #[test]

@@ -11,6 +11,7 @@ pub mod forwarding;
 pub mod gauges;
 pub mod overview;
 pub mod promise;
+pub mod round_trips;
 pub mod vacancy;
 pub mod vote_gate;
 

@@ -4,9 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver;
 use quorate_storage::now;
 
-use crate::core::{Cause, Health, Problem, Profile, RaftMetrics, is_quorum, times};
+use crate::core::{
+    Cause, Health, LongRoundTrip, MemberState, Problem, Profile, RaftMetrics, Warning, WrongClock,
+    is_quorum, times,
+};
 use crate::health::contact;
 use crate::health::context::PeerContext;
 use crate::health::fitness::{Delays, Fitness, Observation, is_clearly_faster};
@@ -21,6 +25,8 @@ pub fn health(context: &PeerContext, seen: &RaftMetrics) -> Health {
     } else {
         add_leader(&mut health, context, seen);
     }
+    let distance = long_round_trip(context, seen);
+    health.warnings.extend(distance.map(Warning::LongRoundTrip));
     health
         .problems
         .sort_by_key(|problem| (problem.cause, problem.node));
@@ -100,6 +106,33 @@ pub fn causes_of_member(context: &PeerContext, id: u64) -> BTreeSet<Cause> {
     causes
 }
 
+/// Returns the members whose clocks this leader finds wrong.
+pub fn wrong_clocks(context: &PeerContext) -> Vec<WrongClock> {
+    let Some(raft) = context.raft.get() else {
+        return Vec::new();
+    };
+    let seen = raft.server_metrics().borrow_watched().clone();
+    let (members, tolerance) = (&seen.membership_config, context.options.clock_tolerance);
+    let clocks = &context.health.clocks;
+    let mut wrong = clocks.wrong(seen.id, members.get_joint_config(), tolerance);
+    wrong.retain(|clock| members.get_node(&clock.node).is_some());
+    wrong
+}
+
+/// Returns the longest round trip from this node to a voter, if it is lastingly too long.
+fn long_round_trip(context: &PeerContext, seen: &RaftMetrics) -> Option<LongRoundTrip> {
+    let facts = context.health.condition.lock();
+    let long = seen.membership_config.voter_ids().filter_map(|voter| {
+        Some(LongRoundTrip {
+            node: seen.id,
+            voter,
+            measured: facts.round_trips.lasting(voter, &context.options)?,
+            allowed: times::round_trip_max(&context.options),
+        })
+    });
+    long.max_by_key(|trip| trip.measured)
+}
+
 fn add_problems(health: &mut Health, node: u64, causes: impl IntoIterator<Item = Cause>) {
     let problems = causes.into_iter().map(|cause| Problem { node, cause });
     health.problems.extend(problems);
@@ -113,6 +146,8 @@ fn add_leader(health: &mut Health, context: &PeerContext, seen: &RaftMetrics) {
     let heard = seen.current_leader.and_then(report_of);
     if let Some((leader, report)) = heard {
         add_problems(health, leader, report.causes.iter().copied());
+        let clocks = report.wrong_clocks.iter().copied();
+        health.warnings.extend(clocks.map(Warning::WrongClock));
         own.extend(report.lacks_entries.then_some(Cause::ReplicationStalls));
     }
     // Every write passes the leader, so a node is compared with that one.
@@ -136,6 +171,12 @@ fn add_members(health: &mut Health, context: &PeerContext, seen: &RaftMetrics) {
     let (condition, options) = (&context.health.condition, &context.options);
     for (&id, _) in seen.membership_config.nodes() {
         let member = observe(context, seen, id);
+        let state = if id == seen.id {
+            MemberState::Leader
+        } else {
+            member.state(options)
+        };
+        health.states.insert(id, state);
         let fitness = member.judge(options);
         if fitness.counts() {
             health.healthy.insert(id);
@@ -150,6 +191,8 @@ fn add_members(health: &mut Health, context: &PeerContext, seen: &RaftMetrics) {
         let profile = report.map(|report| (id, report.profile.clone()));
         health.profiles.extend(profile);
     }
+    let clocks = wrong_clocks(context).into_iter();
+    health.warnings.extend(clocks.map(Warning::WrongClock));
     let configs = seen.membership_config.get_joint_config();
     health.spare_voters = spare_voters(configs, &health.healthy);
     health.critical_zones = critical_zones(&health.profiles, configs, &health.healthy);

@@ -29,8 +29,12 @@ impl Reporter {
     /// Returns the present report of this leader for member `id`.
     pub fn report_for(&self, id: u64) -> LeaderReport {
         let of_member = overview::causes_of_member(&self.context, id);
+        let mut wrong_clocks = overview::wrong_clocks(&self.context);
+        wrong_clocks
+            .retain(|clock| [id, self.context.dir.identity().node_id].contains(&clock.node));
         let facts = self.context.health.condition.lock();
         LeaderReport {
+            wrong_clocks,
             causes: facts.causes.iter().copied().collect(),
             lacks_entries: of_member.contains(&Cause::ReplicationStalls),
             delay_ms: millis(facts.delay()),
@@ -69,6 +73,14 @@ impl Reporter {
             condition.lock().answered_promptly.insert(id, now());
         }
         let candidacy = Candidacy::decode(&response?)?;
+        // A late report may have waited for a test, so only `distance` decides that a round trip is long.
+        let (received, options) = (now(), &self.context.options);
+        if received - sent <= times::round_trip_max(options) {
+            condition
+                .lock()
+                .round_trips
+                .note(id, (sent, received), options);
+        }
         let heard = FromMember {
             received: now(),
             candidacy: candidacy.clone(),

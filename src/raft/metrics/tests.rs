@@ -1,5 +1,5 @@
 use super::*;
-use crate::core::{Member, Traffic};
+use crate::core::{Member, MemberState, MemberStatus, Traffic};
 
 /// Returns the status of a node with this role. The node knows a leader, and had contact with it one second ago.
 fn status(role: Role) -> Status {
@@ -62,11 +62,19 @@ fn a_leader_is_missing_if_it_is_silent_or_alone() {
 }
 
 fn page(status: &Status) -> String {
+    page_with(status, [])
+}
+
+fn page_with(status: &Status, states: impl IntoIterator<Item = (u64, MemberState)>) -> String {
+    let health = Health {
+        states: states.into_iter().collect(),
+        ..Health::default()
+    };
     let mut page = Metrics::default();
     let silence_max = Duration::from_secs(4);
     of_node(&mut page, status, silence_max);
     let log_bytes_after = |index: Option<u64>| 9000 - 10 * index.unwrap_or(0);
-    of_replication(&mut page, status, silence_max, log_bytes_after);
+    of_replication(&mut page, status, &health, log_bytes_after);
     page.text()
 }
 
@@ -90,7 +98,7 @@ fn a_peer_that_was_away_before_this_node_led_is_seen() {
     seen.last_log_index = Some(700);
     seen.leading = Some(Duration::from_secs(90));
     seen.members = vec![member(1), member(2)];
-    let page = page(&seen);
+    let page = page_with(&seen, [(2, MemberState::Unreachable)]);
     for series in [
         "quorate_replication_last_ack_age_seconds{peer=\"2\"} 90",
         "quorate_replication_lag_entries{peer=\"2\"} 700",
@@ -111,25 +119,18 @@ fn a_leader_says_what_each_peer_does_that_it_knows_of() {
         last_ack: Some(Duration::from_secs(1)),
         ..member(id)
     };
-    let mut behind = answers(3);
-    behind.snapshot = Some(Progress {
-        peer: 3,
-        done: 1,
-        total: 2,
-    });
-    seen.members = vec![member(1), answers(2), behind, member(4)];
-    let page = page(&seen);
+    seen.members = vec![member(1), answers(2), answers(3)];
+    let full = MemberState::Impaired(Cause::DiskFull);
+    let page = page_with(&seen, [(2, MemberState::Replicating), (3, full)]);
     for series in [
         "quorate_replication_lag_bytes{peer=\"2\"} 3000",
         "quorate_replication_state{peer=\"2\",state=\"replicating\"} 1",
         "quorate_replication_state{peer=\"2\",state=\"unreachable\"} 0",
-        "quorate_replication_state{peer=\"3\",state=\"snapshot\"} 1",
+        "quorate_replication_state{peer=\"3\",state=\"disk_full\"} 1",
         "quorate_replication_state{peer=\"3\",state=\"replicating\"} 0",
     ] {
         assert!(page.lines().any(|line| line == series), "{series}\n{page}");
     }
-    let not_known = "quorate_replication_state{peer=\"4\"";
-    assert!(!page.contains(not_known), "it may still answer: {page}");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
 use quorate_machine::{Command, KeyedCommand, Reply, testing};
 
-use crate::core::{Options, WriteError, Written, times};
+use crate::core::{Options, Warning, WriteError, Written, times};
 use crate::handle::RaftHandle;
 use crate::tests::cluster::{Cluster, eventually, patient, soon};
 
@@ -235,4 +235,23 @@ async fn a_leader_writes_no_tick_that_full_disks_would_refuse() {
     }
     eventually("the key is forgotten", || !holds(handle, "k")).await;
     assert!(cluster.faults().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_clock_is_named_by_its_node_and_by_the_leader_until_it_is_corrected() {
+    let cluster = Cluster::without_elections().await;
+    let named_by = |id| -> Vec<u64> {
+        let warnings = cluster.handle(id).health().warnings.into_iter();
+        let clocks = warnings.filter(|warning| matches!(warning, Warning::WrongClock(_)));
+        clocks.map(Warning::node).collect()
+    };
+    let named = || [1, 2, 3].map(named_by);
+    cluster.set_ahead(3, DAY);
+    eventually("node 3 is named", || named() == [vec![3], vec![], vec![3]]).await;
+    cluster.set_ahead(3, Duration::ZERO);
+    // A client may be unable to ask this leader, which refuses its certificate.
+    cluster.set_ahead(1, DAY);
+    eventually("all name the leader", || named() == [[1]; 3]).await;
+    cluster.set_ahead(1, Duration::ZERO);
+    eventually("nobody is named", || named().iter().all(Vec::is_empty)).await;
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::core::{Cause, Profile};
+use crate::core::{Cause, Profile, WrongClock};
 use crate::wire::{Readiness, WireError, rare};
 
 /// The body of a request.
@@ -35,6 +35,9 @@ pub enum Question {
 pub struct LeaderReport {
     /// The problems of the leader.
     pub causes: Vec<Cause>,
+    /// The clocks of the leader and of the member, if they are wrong.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub wrong_clocks: Vec<WrongClock>,
     /// Set if the member has [`Cause::ReplicationStalls`], which only the leader can see.
     pub lacks_entries: bool,
     /// Set if the member must write to its disk before it answers.

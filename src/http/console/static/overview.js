@@ -84,7 +84,10 @@ function alarms() {
     for (const kind of seen.reports[id]?.kinds ?? []) list.push(`Node ${id} ${ALARMS[kind] ?? kind}.`);
   }
   if (seen.cluster.backup?.warning) list.push(`Node ${seen.cluster.node}: ${seen.cluster.backup.warning}`);
-  const problems = (seen.cluster.problems ?? []).filter(({ cause }) => !(cause in ALARMS));
+  // The leader knows the problems of all members, and the selected node its own even without a leader.
+  const reported = [...(seen.cluster.problems ?? []), ...(seen.replication?.problems ?? [])];
+  const distinct = new Map(reported.map((problem) => [`${problem.node} ${problem.cause}`, problem]));
+  const problems = [...distinct.values()].filter(({ cause }) => !(cause in ALARMS));
   for (const { detail } of problems) list.push(`${detail[0].toUpperCase()}${detail.slice(1)}.`);
   const refused = seen.cluster.writes_refused;
   if (refused && !problems.some(({ detail }) => detail === refused)) list.push(`Writes are refused: ${refused}`);
@@ -139,7 +142,7 @@ function Members() {
     const { version, commit } = seen.reports[member.id] ?? {};
     return html`<tr class=${isDown(member.id) ? 'bad' : ''} key=${member.id}>
       <th scope="row">Node ${member.id}</th>
-      <td class="extra">${member.role}</td><td>${stateOf(member.id).replace('_', ' ')}</td>
+      <td class="extra">${member.role}</td><td>${stateOf(member.id)}</td>
       <td class="number">${duration(row?.staleness_ms)}</td>
       <td class="number extra">${row?.matched_index == null ? '–' : row.lag_entries}</td>
       <td class="number extra">${duration(trip == null ? null : trip / 1000)}</td>

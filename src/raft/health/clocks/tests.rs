@@ -216,3 +216,25 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_clock_is_wrong_beside_a_majority_or_else_beside_that_of_the_leader() {
+    let wrong = |aheads: [i64; 2]| {
+        let told = Told::new();
+        for sent in [0, 100, 200] {
+            told.hear(2, sent, sent, aheads[0]);
+            told.hear(3, sent, sent, aheads[1]);
+        }
+        let voters = [BTreeSet::from([1, 2, 3])];
+        let wrong = told.clocks.wrong_by(|| told.at(200), 1, &voters, TOLERANCE);
+        let facts = |clock: &WrongClock| (clock.node, clock.ahead_ms, clock.is_outvoted);
+        wrong.iter().map(facts).collect::<Vec<_>>()
+    };
+    assert_eq!(wrong([5000, -5000]), []);
+    assert_eq!(wrong([0, -60_000]), [(3, -60_000, true)]);
+    assert_eq!(wrong([60_000, 60_000]), [(1, -60_000, true)]);
+    assert_eq!(
+        wrong([60_000, -9000]),
+        [(2, 60_000, false), (3, -9000, false)]
+    );
+}
