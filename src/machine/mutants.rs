@@ -135,6 +135,7 @@ mutants! {
     LateAnswerDropped "late-answer-dropped" "An answer counts as none if it takes longer than three quarters of a heartbeat interval."
     HastyTrial "hasty-trial" "The probe of a trial has less time than the regular one."
     NoBackoff "no-backoff" "A leader hands over at once, however many leaders have failed before it."
+    SlowMemberKeepsLog "slow-member-keeps-log" "A leader keeps its log for as long as a slow member fetches it."
     LaterValueShown "later-value-shown" "A read shows the present holds and metadata under an earlier log index."
     LaterSelection "later-selection" "A list of an earlier state lacks the rows that no longer meet its conditions."
     ReversalRefundable "reversal-refundable" "A reversal restores its payment, and can be refunded too."

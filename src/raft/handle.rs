@@ -674,7 +674,6 @@ impl<S: StateStore + Clone> Node<S> {
     }
 
     fn members_in(&self, metrics: &RaftMetrics) -> Vec<MemberStatus> {
-        let mut sending = self.snapshots.transfers().sending();
         let leads = metrics.state == ServerState::Leader;
         let stored = &metrics.membership_config;
         let is_voter = |id: u64| stored.voter_ids().any(|voter| voter == id);
@@ -688,9 +687,9 @@ impl<S: StateStore + Clone> Node<S> {
             true => Some(Duration::ZERO),
             false => contact::last_response(metrics, id),
         };
-        let mut snapshot = |id: u64| {
-            let place = sending.iter().position(|sent| sent.peer == id)?;
-            Some(sending.swap_remove(place))
+        let snapshot = |peer: u64| {
+            let snapshot = self.context.snapshot_of(peer, matched(peer))?;
+            Some(snapshot.with(peer))
         };
         let reports = self.health.reports.lock();
         let report = |id| reports.get(&id).filter(|_| leads);

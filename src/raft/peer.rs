@@ -34,7 +34,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::core::{ReportedProblems, Types, Waiter, blocking, convert, is_removed, reads, times};
 use crate::health::{PeerContext, Report, is_promised};
-use crate::peer::fence::{Fence, Refusal, check_candidate, check_member, check_room};
+use crate::peer::fence::{
+    Fence, Refusal, check_candidate, check_member, check_no_transfer, check_room,
+};
 use crate::store::{Raft, SnapshotDir};
 use crate::wire;
 use crate::wire::{
@@ -165,8 +167,8 @@ impl Peer {
         let Refusal { problem, reason } = refusal;
         match problem {
             // These refusals are normal. The first two occur after a start of this node, and the others after the peer has
-            // given up its term or the connection.
-            "gate" | "starting" | "resigned" | "superseded" | "write" => {
+            // given up its term or the connection, or after a change of the leader.
+            "gate" | "starting" | "resigned" | "superseded" | "write" | "receiving" => {
                 tracing::debug!(peer = from, "{lane} refused: {reason}")
             }
             // The core of a stopping node ends before its listener does, so such refusals are normal, too.
@@ -246,6 +248,7 @@ impl Peer {
         stream::check_not_resigned(&self.context, header)?;
         let append = Append::decode(header, cursor)?;
         check_room(&self.context.health.space, &append)?;
+        check_no_transfer(&self.context, header.vote, !append.entries.is_empty())?;
         let request = translate::raft_append(header.vote, append)
             .map_err(|reason| Refusal::new("malformed", reason))?;
         let response = self.raft()?.append_entries(request).await.map_err(failed)?;

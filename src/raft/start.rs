@@ -367,12 +367,9 @@ where
     let backup_status = Arc::default();
     let compactor = LogCompactor {
         backup_status: Arc::clone(&backup_status),
+        context: context.clone(),
         raft: raft.clone(),
-        log: log.clone(),
         state: state.clone(),
-        snapshots: snapshots.clone(),
-        space: health.space.clone(),
-        options: options.clone(),
     };
     faults.supervise("snapshots", compactor.run());
     let scrubbed = ScrubCounters::default();

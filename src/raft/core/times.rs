@@ -224,6 +224,11 @@ pub fn report_every(options: &Options) -> Duration {
     options.heartbeat * 5
 }
 
+/// Returns how long a leader keeps the log for a member that is behind, until that member shows that it is not down.
+pub fn sign_of_life(options: &Options) -> Duration {
+    lease(options).min(options.heartbeat * 10)
+}
+
 /// Returns the age at which a health report no longer counts.
 pub fn report_age_max(options: &Options) -> Duration {
     report_every(options) + silence_max(options)

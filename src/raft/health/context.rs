@@ -14,9 +14,9 @@ use quorate_storage::{Moment, now};
 
 use crate::core::{Cause, Counters, Member, Options, ReadQueue, times};
 use crate::health::forwarding::Forwarding;
-use crate::health::{BootHistory, Clocks, Condition, Gate, QuorumAcks, Silence, Space};
+use crate::health::{BootHistory, Clocks, Condition, Gate, LogNeeds, QuorumAcks, Silence, Space};
 use crate::store::{Marks, Raft, Snapshots};
-use crate::wire::{Readiness, ResponseMeta, Support};
+use crate::wire::{Readiness, ResponseMeta, SnapshotProgress, Support};
 
 /// Function that makes a [trial](crate::members::trial) for the leader with the given id and sets of voters.
 pub type TrialOnRequest =
@@ -61,6 +61,22 @@ impl PeerContext {
     pub fn is_pristine(&self) -> bool {
         let state = self.log.state();
         state.vote.is_none() && state.last.is_none()
+    }
+
+    /// Returns the snapshot that member `id` receives, from this node or from an earlier leader. `matched` is the last entry that
+    /// the member is known to have.
+    ///
+    /// A sender counts the bytes in its buffers as sent, so its own count is used only if the member reports none.
+    pub fn snapshot_of(&self, id: u64, matched: Option<u64>) -> Option<SnapshotProgress> {
+        let sent = self.snapshots.transfers().sent_to(id);
+        let facts = self.health.condition.lock();
+        let reported = facts
+            .report_of(id, &self.options)
+            .and_then(|of| of.snapshot);
+        let is_current = |of: &SnapshotProgress| {
+            Some(of.index) > matched && sent.is_none_or(|sent| sent.index == of.index)
+        };
+        reported.filter(is_current).or(sent)
     }
 
     /// Returns whether this node can take over leadership now.
@@ -122,6 +138,8 @@ pub struct PeerHealth {
     pub silence: Silence,
     /// The progress of this node, and the health reports of the others.
     pub condition: Condition,
+    /// The parts of the log that members need in order to catch up.
+    pub log_needs: LogNeeds,
     /// Tests whether this node reaches the client listener of another one.
     pub forwarding: Forwarding,
     /// Makes a trial for the leader. The function is set at the start.
@@ -143,6 +161,7 @@ impl PeerHealth {
             promise: Arc::default(),
             silence: Silence::default(),
             condition: Condition::default(),
+            log_needs: LogNeeds::default(),
             forwarding: Forwarding::default(),
             trial: Arc::default(),
             reports: Arc::default(),

@@ -80,7 +80,7 @@ impl Space {
     }
 
     /// Creates a handle for a disk that never fills up.
-    #[cfg(any(test, feature = "testing", feature = "simulation"))]
+    #[cfg(any(test, feature = "testing"))]
     pub fn endless() -> Space {
         let free = FreeSpace {
             bytes: u64::MAX,
@@ -116,6 +116,18 @@ impl Space {
         match size == 0 || free >= bytes.saturating_add(reserve) {
             true => Ok(()),
             false => Err(format!("{reserve} must stay free and {free} are")),
+        }
+    }
+
+    /// Returns how many bytes can still be written before this node refuses any write. There is no limit before the first
+    /// measurement.
+    pub fn spare(&self) -> u64 {
+        let DiskSpace { free, size, room } = self.get();
+        let marks = marks(&self.inner.options, size);
+        match room {
+            DiskLevel::Enough if size == 0 => u64::MAX,
+            DiskLevel::Enough => free.saturating_sub(marks.low_bytes.max(marks.full_bytes)),
+            DiskLevel::Low | DiskLevel::Full => 0,
         }
     }
 

@@ -9,6 +9,7 @@ pub mod disk_space;
 pub mod fitness;
 pub mod forwarding;
 pub mod gauges;
+pub mod log_needs;
 pub mod overview;
 pub mod promise;
 pub mod round_trips;
@@ -24,4 +25,5 @@ pub use contact::{
 pub use context::{PeerContext, PeerHealth, Report};
 pub use disk_space::Space;
 pub use fitness::Fitness;
+pub use log_needs::LogNeeds;
 pub use vote_gate::{Gate, is_promised};

@@ -54,9 +54,9 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
         };
     }
     let causes = causes_of_member(context, id);
-    let sending = context.snapshots.transfers().sending();
-    let facts = context.health.condition.lock();
     let matched = contact::matched(seen, id);
+    let receives_snapshot = context.snapshot_of(id, matched).is_some();
+    let facts = context.health.condition.lock();
     let report = facts.report_of(id, &context.options);
     let member = seen.membership_config.get_node(&id);
     // The request to take over travels as long as the entries do, so the distance of a member is no lag.
@@ -75,7 +75,7 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
         }),
         commit_lag: matched.map_or(Duration::ZERO, |_| facts.committed.lag(matched, now())),
         apply_lag: Duration::from_millis(report.map_or(0, |report| report.apply_lag_ms)),
-        receives_snapshot: sending.iter().any(|transfer| transfer.peer == id),
+        receives_snapshot,
         is_replica: member.is_some_and(|member| member.replica),
         disk_delay: Delays {
             member: Duration::from_millis(report.map_or(0, |report| report.disk_delay_ms)),

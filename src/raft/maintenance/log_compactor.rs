@@ -1,24 +1,35 @@
 //! Keeps the log short. Makes a snapshot when the part of the log after the last snapshot is large or old, and purges entries
 //! that are no longer needed. Also replaces a snapshot that keeps many *stale* files on the disk, which the state no longer uses.
 //!
-//! Each node does this independently, whether it is the leader or not. A snapshot is durable without the log, so the log may be
-//! purged up to the last entry in the snapshot. Two parts of the log are kept longer. The first is the newest part of the log
-//! (the tail), so that a node that was away for a short time can catch up without a snapshot. The second consists of the entries
-//! after a snapshot that is being sent, so that the receiver can continue from there. Openraft itself does not purge entries that
-//! it is sending to a follower that keeps answering. Only whole segments of the log are deleted. The size of the log on the disk
-//! is therefore about the sum of three sizes: the growth after which a snapshot is due, the tail, and one or two segments.
-//! While a backup target fails, the entries that it lacks stay too, up to a limit.
+//! Each node does this by itself, whether it is the leader or not. A snapshot is durable without the log, so the log may be
+//! purged up to the last entry in the snapshot. Only whole segments are deleted. Three parts of the log are kept longer:
+//!
+//! | part | for | up to |
+//! |---|---|---|
+//! | the newest entries (the tail) | a node that was away for a short time | `log_keep_bytes` |
+//! | what a member [needs](crate::health::log_needs) | a member that catches up, under this leader or the next | [`lag_max`] |
+//! | what a backup target lacks | a target that fails | the limit of its backlog |
+//!
+//! All three are given up on a nearly full disk. A member never takes more of the disk than stays free for writes, so it loses its
+//! part well before that. Openraft postpones a purge while it sends those entries to a member, so the leader then ends that stream.
 
+use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::log::Log;
 use quorate_storage::{LogId, now, pulse};
 
-use crate::core::{DiskLevel, Options, SharedBackupStatus, SnapshotOptions, blocking, convert};
-use crate::health::Space;
-use crate::store::{Raft, Snapshots, StateStore};
+use crate::core::{
+    DiskLevel, Options, RaftMetrics, SharedBackupStatus, SnapshotOptions, blocking, convert,
+};
+use crate::health::log_needs::{Position, Purgeable};
+use crate::health::{PeerContext, contact};
+use crate::store::{Raft, StateStore};
 
 /// While the disk is nearly full, a snapshot is due as soon as the log has grown by the configured size divided by this number.
 const SHORT_PART: u64 = 4;
@@ -37,27 +48,68 @@ const ABANDONED_STALLS: u32 = 10;
 
 /// Makes snapshots and purges the log on one node.
 pub struct LogCompactor {
+    pub context: Arc<PeerContext>,
     pub raft: Raft,
-    pub log: Log,
     pub state: Arc<dyn StateStore>,
-    pub snapshots: Snapshots,
-    pub space: Space,
-    pub options: Options,
     pub backup_status: SharedBackupStatus,
 }
+
+/// The consensus core has ended.
+struct Stopped;
 
 impl LogCompactor {
     /// Checks once per heartbeat interval whether there is work, for as long as the consensus core runs.
     pub async fn run(self) {
-        let mut due = Due::new(&self.options.snapshots, now());
-        let mut is_stuck = false;
+        // A snapshot can take minutes, and a member must not fill the disk meanwhile.
+        tokio::select! {
+            biased;
+            Err(Stopped) = self.keep_making_snapshots() => {}
+            Err(Stopped) = self.keep_purging() => {}
+        }
+        // Another task reports the end of the core.
+        std::future::pending().await
+    }
+
+    async fn keep_making_snapshots(&self) -> Result<Infallible, Stopped> {
+        let PeerContext {
+            options, snapshots, ..
+        } = &*self.context;
+        let mut due = Due::new(&options.snapshots, now());
+        let (mut is_stuck, mut installed) = (false, 0);
         loop {
-            pulse(self.options.heartbeat).await;
-            self.uncache();
+            pulse(options.heartbeat).await;
+            // A snapshot from the leader is as good as one that this node has made.
+            if std::mem::replace(&mut installed, snapshots.counters().installed.get()) != installed
+            {
+                due.made(now());
+            }
             self.snapshot(&mut due).await;
-            if self.tend(&mut is_stuck).await.is_none() {
-                // The core has ended. Another task reports that.
-                return std::future::pending().await;
+            let known = self.raft.metrics().borrow_watched().snapshot;
+            if snapshots.last() > known.map(convert::log_id) {
+                self.raft.trigger().snapshot().await.map_err(|_| Stopped)?;
+            }
+            self.clear_abandoned(&mut is_stuck).await;
+        }
+    }
+
+    async fn keep_purging(&self) -> Result<Infallible, Stopped> {
+        // The log index of the last purge that the core was asked for.
+        let mut asked = None;
+        loop {
+            pulse(self.context.options.heartbeat).await;
+            self.uncache();
+            let seen = self.raft.metrics().borrow_watched().clone();
+            self.give_up_transfers(&seen);
+            let purged = seen.purged.map(|id| id.index);
+            // A member that keeps pace has passed these entries within the last interval.
+            if let Some(overdue) = asked.filter(|_| asked > purged) {
+                self.end_lagging_streams(overdue);
+            }
+            asked = asked.max(purged);
+            if let Some(upto) = self.next_purge(&seen, asked) {
+                let purging = self.raft.trigger().purge_log(upto).await;
+                purging.map_err(|_| Stopped)?;
+                asked = Some(upto);
             }
         }
     }
@@ -71,7 +123,7 @@ impl LogCompactor {
             sent.fold(metrics.last_applied, |least, sent| least.min(*sent))
         };
         if let Some(last) = applied_and_sent {
-            self.log.uncache(
+            self.context.log.uncache(
                 last.index
                     .min(self.backups_need_after().unwrap_or(u64::MAX)),
             );
@@ -80,16 +132,17 @@ impl LogCompactor {
 
     /// Makes a snapshot if one is due.
     async fn snapshot(&self, due: &mut Due) {
-        let last = self.snapshots.last();
+        let PeerContext { log, snapshots, .. } = &*self.context;
+        let last = snapshots.last();
         let applied = self.state.applied().log_id;
-        let grown = self.log.bytes_from(last.map_or(0, |last| last.index + 1));
+        let grown = applied_since(log, last, applied);
         let spare = if self.is_short() { SHORT_PART } else { 1 };
         let is_due = due.is_due(grown.saturating_mul(spare), now());
-        let is_behind = applied > last && (is_due || self.snapshots.is_wanted(applied));
+        let is_behind = applied > last && (is_due || snapshots.is_wanted(applied));
         if !is_behind && !self.is_stale(due).await {
             return;
         }
-        let (snapshots, state) = (self.snapshots.clone(), self.state.clone());
+        let (snapshots, state) = (snapshots.clone(), self.state.clone());
         let began = now();
         match blocking::io(move || snapshots.make(&*state)).await {
             Ok(made) => {
@@ -113,7 +166,12 @@ impl LogCompactor {
 
     /// Returns whether the stale files of the current snapshot are worth a new one.
     async fn is_stale(&self, due: &mut Due) -> bool {
-        let Some(current) = self.snapshots.current().map(|current| current.snapshot) else {
+        let Some(current) = self
+            .context
+            .snapshots
+            .current()
+            .map(|current| current.snapshot)
+        else {
             return false;
         };
         let bytes = current.manifest.bytes();
@@ -129,63 +187,156 @@ impl LogCompactor {
 
     /// Returns whether the log must be kept as short as possible, because the disk is nearly full.
     fn is_short(&self) -> bool {
-        self.space.room() > DiskLevel::Enough
+        self.context.health.space.room() > DiskLevel::Enough
     }
 
     /// Returns the log index after which the backup target needs the entries, if this node can
     /// afford to keep them.
     fn backups_need_after(&self) -> Option<u64> {
         let status = self.backup_status.lock().clone()?;
-        let backlog = self.log.bytes_from(status.uploaded_index + 1);
+        let backlog = self.context.log.bytes_from(status.uploaded_index + 1);
         (backlog <= status.backlog_bytes_max && !self.is_short()).then_some(status.uploaded_index)
     }
 
-    /// Deletes the files of abandoned transfers, tells openraft about the newest snapshot, and makes openraft purge entries that
-    /// are no longer needed. Returns `None` if openraft has stopped. `is_stuck` is set while the files cannot be deleted, so that
-    /// this is logged only once.
-    async fn tend(&self, is_stuck: &mut bool) -> Option<()> {
-        let stall = self.options.snapshots.stall;
-        self.snapshots.expire_transfers(stall);
-        let cleared = self.snapshots.clear_abandoned(stall * ABANDONED_STALLS);
-        let failed = cleared.await.err();
+    /// Deletes the files of abandoned transfers. `is_stuck` is set while they cannot be deleted, so that this is logged only once.
+    async fn clear_abandoned(&self, is_stuck: &mut bool) {
+        let patience = self.context.options.snapshots.stall * ABANDONED_STALLS;
+        let failed = self.context.snapshots.clear_abandoned(patience).await.err();
         let was_stuck = std::mem::replace(is_stuck, failed.is_some());
         if let Some(error) = failed.filter(|_| !was_stuck) {
             tracing::warn!("cannot delete a partly received snapshot: {error}");
         }
-        let (known, purged) = {
-            let metrics = self.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            let id = |id: &Option<_>| id.map(convert::log_id);
-            (id(&metrics.snapshot), id(&metrics.purged))
-        };
-        if self.snapshots.last() > known {
-            self.raft.trigger().snapshot().await.ok()?;
+    }
+
+    /// Ends the outgoing transfers that no member waits for, or whose outdated files take too much of the disk.
+    fn give_up_transfers(&self, seen: &RaftMetrics) {
+        let snapshots = &self.context.snapshots;
+        snapshots.expire_transfers(self.context.options.snapshots.stall);
+        snapshots.give_up_outdated(self.context.health.space.spare());
+        let is_removed = |id, _: &_| seen.membership_config.get_node(&id).is_none();
+        snapshots.transfers().give_up(is_removed);
+    }
+
+    /// Keeps a slow member from postponing the purge up to log index `overdue` for ever.
+    fn end_lagging_streams(&self, overdue: u64) {
+        if !mutants::on(Mutant::SlowMemberKeepsLog) {
+            self.context.health.log_needs.end_streams_before(overdue);
         }
+    }
+
+    /// Returns the log index up to which the log can be purged now, if that is beyond `purged`.
+    fn next_purge(&self, seen: &RaftMetrics, purged: Option<u64>) -> Option<u64> {
+        let PeerContext {
+            log,
+            options,
+            snapshots,
+            health,
+            ..
+        } = &*self.context;
+        let needs = self.needs(seen, purged.unwrap_or(0));
+        let bytes_max = lag_max(options, snapshots.bytes()).min(health.space.spare());
+        let affordable = needs
+            .values()
+            .copied()
+            .filter(|after| log.bytes_from(after + 1) <= bytes_max);
+        let needs_after = affordable.chain(self.backups_need_after()).min();
         // With the tail of the log, other nodes can catch up without a snapshot. But on a nearly full disk, free space is more
         // important.
         let keep = match self.is_short() {
             true => 0,
-            false => self.options.snapshots.log_keep_bytes,
+            false => options.snapshots.log_keep_bytes,
         };
-        let needs = [
-            self.snapshots.transfers().needs_after(),
-            self.backups_need_after(),
-        ];
-        let upto = upto(
-            known,
-            self.log.purgeable(keep),
-            needs.into_iter().flatten().min(),
-        );
-        if let Some(upto) = upto.filter(|upto| Some(*upto) > purged.map(|id| id.index)) {
-            self.raft.trigger().purge_log(upto).await.ok()?;
+        let known = seen.snapshot.map(convert::log_id);
+        let upto = upto(known, log.purgeable(keep), needs_after);
+        let upto = upto.filter(|upto| Some(*upto) > purged)?;
+        for (id, after) in needs {
+            if after < upto && seen.state == ServerState::Leader {
+                tracing::warn!(
+                    peer = id,
+                    "node {id} lags by more than the {bytes_max} bytes of log that this node can keep for it, so it needs a snapshot"
+                );
+            }
         }
-        Some(())
+        Some(upto)
     }
+
+    /// Returns the members for which this node should keep its log, each with the log index after which it needs the entries.
+    fn needs(&self, seen: &RaftMetrics, purged: u64) -> BTreeMap<u64, u64> {
+        let PeerContext {
+            options, health, ..
+        } = &*self.context;
+        if seen.state == ServerState::Leader {
+            let snapshot = self.context.snapshots.last().map_or(0, |last| last.index);
+            let (members, log) = (self.positions(seen), Purgeable { purged, snapshot });
+            health.log_needs.observe(&members, log, options, now());
+            return health.log_needs.get(purged, now());
+        }
+        // Only a voter can become the leader.
+        if !seen.membership_config.voter_ids().any(|id| id == seen.id) {
+            return BTreeMap::new();
+        }
+        let mut needs = health.log_needs.get(purged, now());
+        // Any member may soon receive the snapshot of the leader, which can be older than that of this node.
+        if let Some(of) = &health.condition.lock().of_leader
+            && let Some(index) = of.report.snapshot_index.filter(|index| *index >= purged)
+        {
+            needs.insert(of.leader, index);
+        }
+        needs
+    }
+
+    /// Returns what this leader knows about the logs of the other members.
+    fn positions(&self, seen: &RaftMetrics) -> BTreeMap<u64, Position> {
+        let members = seen.membership_config.nodes();
+        let others = members.filter(|(id, _)| **id != seen.id);
+        let positions = others.map(|(&id, member)| {
+            let matched = contact::matched(seen, id);
+            let position = Position {
+                matched,
+                incoming: self.context.snapshot_of(id, matched).map(|of| of.index),
+                silence: contact::last_response(seen, id),
+                is_replica: member.replica,
+            };
+            (id, position)
+        });
+        positions.collect()
+    }
+}
+
+impl Drop for LogCompactor {
+    /// Ends the transfers that have outlasted the leadership of this node, because it stops.
+    fn drop(&mut self) {
+        self.context.snapshots.transfers().give_up(|_, _| true);
+    }
+}
+
+/// Returns the size of the entries after the `snapshot`, up to the `applied` one. A node that catches up has many more, but no
+/// snapshot can replace those yet.
+fn applied_since(log: &Log, snapshot: Option<LogId>, applied: Option<LogId>) -> u64 {
+    let after = |id: Option<LogId>| log.bytes_from(id.map_or(0, |id| id.index + 1));
+    after(snapshot).saturating_sub(after(applied))
+}
+
+/// Returns by how many bytes of log a member may lag, if the snapshot has `snapshot_bytes` bytes.
+///
+/// A snapshot can be `log_bytes` old when its transfer begins. If it arrives faster than the log grows, the log then grows by less
+/// than its size, so one snapshot is enough. A longer log would be dearer than another snapshot. Beside a small state, a member that
+/// keeps pace can still lack all writes that are in flight.
+fn lag_max(options: &Options, snapshot_bytes: u64) -> u64 {
+    let in_transit = snapshot_bytes.max(options.queue_bytes_max as u64);
+    let SnapshotOptions {
+        log_bytes,
+        log_keep_bytes,
+        ..
+    } = options.snapshots;
+    log_bytes
+        .saturating_add(log_keep_bytes)
+        .saturating_add(in_transit)
 }
 
 /// Returns the log index up to which the log may be purged. `known` is the last entry in the snapshot that the core knows,
 /// `purgeable` is the last index that can be purged without shortening the tail, and `needs_after` is the index after which
-/// transfers and backups need the log.
+/// members and backups need the log.
 fn upto(known: Option<LogId>, purgeable: Option<u64>, needs_after: Option<u64>) -> Option<u64> {
     let upto = known?.index.min(purgeable?);
     Some(upto.min(needs_after.unwrap_or(u64::MAX)))
@@ -259,7 +410,31 @@ impl Due {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::log::model::ModelDisk;
+    use quorate_storage::testing::{blank, log_id};
+
     use super::*;
+    use crate::fixtures::log_options;
+    use crate::store::log_store::written;
+
+    #[tokio::test]
+    async fn entries_that_are_not_applied_make_no_snapshot_due() {
+        let log = Log::start(ModelDisk::new(), &"0".repeat(32), log_options()).unwrap();
+        let append = |index| {
+            let log = &log;
+            written(move |done| log.append(vec![blank(1, index)], done))
+        };
+        let size = |applied| applied_since(&log, Some(log_id(1, 0)), Some(log_id(1, applied)));
+        for index in 0..4 {
+            append(index).await.unwrap();
+        }
+        let of_two = size(2);
+        for index in 4..20 {
+            append(index).await.unwrap();
+        }
+        assert_eq!(size(2), of_two);
+        assert!(size(0) == 0 && of_two > 0 && size(19) > 8 * of_two);
+    }
 
     #[test]
     fn a_snapshot_is_due_by_bytes_or_by_time_and_not_right_after_a_failure() {
@@ -300,7 +475,7 @@ mod tests {
     }
 
     #[test]
-    fn the_log_is_purged_no_further_than_snapshot_tail_and_transfers_allow() {
+    fn the_log_is_purged_no_further_than_snapshot_tail_and_members_allow() {
         let known = |index| {
             Some(LogId {
                 index,

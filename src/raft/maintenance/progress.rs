@@ -112,7 +112,6 @@ impl ProgressWatch {
         // The installation of a snapshot has no steps that could be measured.
         let is_applying = committed.min(flushed) > applied && incoming.is_none();
         let unapplied = stalls.apply.observe(applied, is_applying, passed);
-        // The sender counts the bytes in its buffers as sent, so only the receiver sees that the last ones are missing.
         let (done, total) = incoming.map_or((0, 0), |snapshot| (snapshot.done, snapshot.total));
         let unreceived = stalls.snapshot.observe(done, done < total, passed);
         // The state and a snapshot wait for the disk, so a disk that hangs explains all of them.
@@ -177,10 +176,9 @@ impl ProgressWatch {
         });
         let mut watched: BTreeSet<u64> = watched.map(|(id, _)| *id).collect();
         stalls.replication.retain(|id, _| watched.contains(id));
-        let sending = self.context.snapshots.transfers().sending();
         watched.retain(|id| {
             let matched = contact::matched(seen, *id);
-            let snapshot = sending.iter().find(|transfer| transfer.peer == *id);
+            let snapshot = self.context.snapshot_of(*id, matched);
             let installs = snapshot.is_some_and(|snapshot| snapshot.done >= snapshot.total);
             // The stall of a member that was away begins with its return.
             let answers =

@@ -32,6 +32,9 @@ impl Reporter {
         let mut wrong_clocks = overview::wrong_clocks(&self.context);
         wrong_clocks
             .retain(|clock| [id, self.context.dir.identity().node_id].contains(&clock.node));
+        let purged = self.context.log.state().purged.map_or(0, |id| id.index);
+        let log_needs = self.context.health.log_needs.get(purged, now());
+        let snapshot_index = self.context.snapshots.last().map(|id| id.index);
         let facts = self.context.health.condition.lock();
         LeaderReport {
             wrong_clocks,
@@ -39,6 +42,8 @@ impl Reporter {
             lacks_entries: of_member.contains(&Cause::ReplicationStalls),
             delay_ms: millis(facts.delay()),
             resignation: self.context.health.silence.resignation(),
+            snapshot_index,
+            log_needs: Vec::from_iter(log_needs),
             ..LeaderReport::default()
         }
     }

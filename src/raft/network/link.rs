@@ -21,11 +21,12 @@ use crate::core::{Member, RaftVote, Types, convert, times};
 use crate::network::caller::Caller;
 use crate::network::connect::{Connect, Lane};
 use crate::network::heartbeats::Heartbeats;
+use crate::network::laggards::Passed;
 use crate::network::pool::{Limits, Pool};
 use crate::network::stream::{Session, StreamLink};
 use crate::network::unary::CallError;
 use crate::network::{Shared, call_limit, snapshot, stream};
-use crate::store::{RaftSnapshot, SnapshotData, SnapshotDir};
+use crate::store::{RaftSnapshot, SnapshotData};
 use crate::wire::{
     ASKS_FOR_PROMISE, Call, Header, PeerResponse, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, Segments, rare,
     translate,
@@ -121,15 +122,16 @@ impl<C: Connect> Link<C> {
     async fn send_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: &SnapshotDir,
+        snapshot: &SnapshotData,
     ) -> Result<Vote, CallError> {
         let pool = self.pool(Lane::Snapshot);
         let header = self.shared.header(Call::Snapshot, self.target, vote);
         let header = header.map_err(CallError::Connect)?;
         let to = (SNAPSHOT_PATH, SNAPSHOT_PROTOCOL);
         let halves = stream::upgraded(&pool, to, self.limit(&pool)).await?;
-        let options = &self.shared.options.snapshots;
-        snapshot::send(halves, header, snapshot, options).await
+        let (snapshot, options) = (snapshot.clone(), self.shared.options.snapshots);
+        let transfer = async move { snapshot::send(halves, header, &snapshot, &options).await };
+        snapshot::outlast(transfer, &self.shared.health.condition).await
     }
 
     /// Returns an error if this node must send no appends under `vote` to the peer now (see [`crate::health::contact`]).
@@ -268,7 +270,9 @@ impl<C: Connect> RaftNetworkV2<Types> for Link<C> {
     {
         Box::pin(async move {
             if self.lane == Lane::Stream {
-                return Ok(Session::new(self, input).into_responses().boxed());
+                let (passed, needs) = (Passed::default(), self.shared.health.log_needs.clone());
+                let responses = Session::new(self, passed.follow(input)).into_responses();
+                return Ok(passed.end_if_overdue(responses, &needs).boxed());
             }
             // The input of any other link is one heartbeat.
             let response = match input.next().await {

@@ -25,6 +25,7 @@ mod commit_notices;
 pub mod connect;
 mod growing_limit;
 mod heartbeats;
+mod laggards;
 pub mod link;
 mod pool;
 pub mod snapshot;

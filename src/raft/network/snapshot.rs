@@ -3,6 +3,9 @@
 //! At most one chunk at a time is kept in memory. Pauses between the chunks limit the rate. If the peer neither accepts a byte
 //! nor sends a response for [`SnapshotOptions::stall`], the transfer is aborted. The peer keeps the data that it has received, and
 //! the next attempt continues from there.
+//!
+//! A snapshot has only committed entries, so it stays valid under the next leader. A transfer therefore outlasts the leadership of
+//! its sender: see [`outlast`].
 
 use std::fs::File;
 use std::io;
@@ -14,10 +17,12 @@ use bytes::{Buf, Bytes};
 use futures_util::StreamExt;
 use quorate_storage::{Vote, snapshot};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::core::{SnapshotOptions, blocking};
+use crate::health::Condition;
 use crate::network::unary::CallError;
 use crate::store::{Sending, SnapshotDir};
 use crate::wire::{
@@ -53,9 +58,7 @@ pub async fn send<Io: AsyncRead + AsyncWrite>(
     snapshot: &SnapshotDir,
     options: &SnapshotOptions,
 ) -> Result<Vote, CallError> {
-    let manifest = &snapshot.manifest;
-    let last = manifest.applied.log_id.map_or(0, |last| last.index);
-    let sending = snapshot.transfers.send(header.to, last, manifest.bytes());
+    let sending = snapshot.transfers.send(header.to, &snapshot.manifest);
     let mut line = Line {
         frames,
         write,
@@ -66,25 +69,64 @@ pub async fn send<Io: AsyncRead + AsyncWrite>(
         rate: options.rate,
         due: Instant::now(),
     };
-    line.send(SnapshotMessage::Offer(manifest.encode().into()))
-        .await?;
-    loop {
-        match line.hear().await? {
-            SnapshotReply::Lacks(bytes) => sending.lacks(bytes),
-            SnapshotReply::Busy => {}
-            SnapshotReply::Want { file, offset } => {
-                line.send_file(snapshot, file, offset, &mut pace, &sending)
-                    .await?;
-            }
-            SnapshotReply::Over(vote) => {
-                sending.delivered();
-                return Ok(vote);
-            }
+    tokio::select! {
+        biased;
+        () = sending.given_up.cancelled() => {
+            Err(CallError::Lost("this node cannot keep that snapshot any longer".to_owned()))
+        }
+        over = line.offer(snapshot, &mut pace, &sending) => over,
+    }
+}
+
+/// Runs `transfer` in a task of its own, and waits for it. If the caller stops waiting, the transfer goes on, because the snapshot
+/// of the next leader would begin at zero. But that is better than a snapshot from a node that has lost the leadership by a stall.
+pub async fn outlast(
+    transfer: impl Future<Output = Result<Vote, CallError>> + Send + 'static,
+    condition: &Condition,
+) -> Result<Vote, CallError> {
+    let task = tokio::spawn(transfer);
+    let mut awaited = Awaited { task, condition };
+    let over = (&mut awaited.task).await;
+    over.map_err(|error| CallError::Lost(error.to_string()))?
+}
+
+/// A transfer for which the core waits. A core that steps down drops the call without polling it again.
+struct Awaited<'a> {
+    task: JoinHandle<Result<Vote, CallError>>,
+    condition: &'a Condition,
+}
+
+impl Drop for Awaited<'_> {
+    fn drop(&mut self) {
+        if self.condition.lock().causes.iter().any(|of| of.is_stall()) {
+            self.task.abort();
         }
     }
 }
 
 impl<Io: AsyncRead + AsyncWrite> Line<Io> {
+    /// Offers `snapshot`, and sends what the peer wants of it.
+    async fn offer(
+        &mut self,
+        snapshot: &SnapshotDir,
+        pace: &mut Pace,
+        sending: &Sending,
+    ) -> Result<Vote, CallError> {
+        let manifest = snapshot.manifest.encode();
+        self.send(SnapshotMessage::Offer(manifest.into())).await?;
+        loop {
+            match self.hear().await? {
+                SnapshotReply::Lacks(bytes) => sending.lacks(bytes),
+                SnapshotReply::Busy => {}
+                SnapshotReply::Want { file, offset } => {
+                    self.send_file(snapshot, file, offset, pace, sending)
+                        .await?;
+                }
+                SnapshotReply::Over(vote) => return Ok(vote),
+            }
+        }
+    }
+
     async fn hear(&mut self) -> Result<SnapshotReply, CallError> {
         let frame = match timeout(self.stall, self.frames.next()).await {
             Ok(Some(frame)) => frame?,

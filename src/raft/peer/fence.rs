@@ -20,11 +20,11 @@ use parking_lot::Mutex;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
 use quorate_storage::identity::Identity;
-use quorate_storage::{Kind, LogId};
+use quorate_storage::{Kind, LogId, Vote};
 use tokio_util::sync::CancellationToken;
 
 use crate::core::{DiskLevel, Types, convert, is_removed};
-use crate::health::Space;
+use crate::health::{PeerContext, Space};
 use crate::wire;
 use crate::wire::{Append, Header, WireError};
 
@@ -277,6 +277,22 @@ pub fn check_fits(space: &Space, lacks: u64) -> Result<(), Refusal> {
         let reason = format!("the snapshot needs {lacks} more bytes on the disk: {why}");
         Refusal::new("disk full", reason)
     })
+}
+
+/// Refuses the entries of the leader with `vote` while this node still receives a snapshot from an earlier leader. The new one
+/// would otherwise find that this node lacks its log, and replace the transfer with one of its own, which begins at zero.
+pub fn check_no_transfer(
+    context: &PeerContext,
+    vote: Vote,
+    has_entries: bool,
+) -> Result<(), Refusal> {
+    match context.snapshots.transfers().sender() {
+        Some(sender) if has_entries && (sender.term, sender.node) < (vote.term, vote.node) => {
+            let reason = format!("it first finishes the snapshot from node {}", sender.node);
+            Err(Refusal::new("receiving", reason))
+        }
+        _ => Ok(()),
+    }
 }
 
 #[cfg(test)]

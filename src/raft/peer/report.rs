@@ -50,6 +50,7 @@ async fn respond(context: &PeerContext, leader: u64, report: LeaderReport) -> Me
     // The test is still running. All that is known is that the disk worked when it last finished a write.
     let unfinished = (!has_passed).then(|| context.log.since_last_write());
     let term = context.log.state().vote.map_or(0, |vote| vote.term);
+    let snapshot = context.snapshots.transfers().received();
     let facts = health.condition.lock();
     MemberReport {
         causes: Vec::from_iter(facts.own_causes(Some(leader), options)),
@@ -61,6 +62,7 @@ async fn respond(context: &PeerContext, leader: u64, report: LeaderReport) -> Me
         apply_lag_ms: millis(facts.apply_lag),
         term,
         support,
+        snapshot,
         ..MemberReport::default()
     }
 }
@@ -72,6 +74,8 @@ fn record(context: &PeerContext, leader: u64, report: LeaderReport) {
         until: now()
             + Duration::from_millis(of.remaining_ms).min(times::resignation(&context.options)),
     });
+    let needs = &context.health.log_needs;
+    needs.hear(&report.log_needs, &context.options, now());
     let mut facts = context.health.condition.lock();
     facts.resigned = facts.resigned.max(resigned);
     facts.chosen_for = facts.chosen_for.max(report.chosen_for);

@@ -6,11 +6,12 @@
 //! node verifies files and while the core installs the snapshot, it regularly tells the sender that it is busy.
 //!
 //! A node receives only one snapshot at a time. A newer transfer replaces an older one, because it comes from a newer leader, or
-//! from a leader that has given up the older transfer.
+//! from a leader that has given up the older transfer. But a change of the leader alone ends no transfer. For as long as its bytes
+//! arrive, the new leader must wait: see [`check_no_transfer`](crate::peer::fence::check_no_transfer).
 
 use std::io;
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
@@ -18,12 +19,12 @@ use openraft::async_runtime::watch::WatchReceiver;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
 use quorate_storage::snapshot::{Missing, SnapshotManifest, Staging};
-use quorate_storage::{LogId, Vote};
+use quorate_storage::{LogId, Vote, now};
 use tokio::io::{ReadHalf, WriteHalf};
 use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
-use crate::core::{blocking, convert};
+use crate::core::{RaftVote, blocking, convert, times};
 use crate::health::PeerHealth;
 use crate::peer::fence::{Refusal, check_disk, check_fits};
 use crate::peer::stream::{Io, put_response, send};
@@ -41,6 +42,8 @@ struct Line {
     health: PeerHealth,
     /// Maximum time to wait for the next frame, and for the sender to read a response.
     stall: Duration,
+    /// When the sender last got a response.
+    responded: Instant,
 }
 
 /// A running transfer that this node has accepted.
@@ -66,6 +69,7 @@ pub async fn serve(server: &Peer, io: Io) -> Result<(), PeerError> {
         seq: 0,
         health: server.context.health.clone(),
         stall: server.context.options.snapshots.stall,
+        responded: now(),
     };
     let mut cursor = Cursor::new(line.frame().await?);
     let header = Header::decode(&mut cursor)?;
@@ -128,8 +132,10 @@ async fn offered(
         Some(_) => vote(server)?,
         None => {
             let transfers = server.context.snapshots.transfers().clone();
-            let turn = transfers.receive(header.from, last.index, manifest.bytes());
+            let turn = transfers.receive(header.vote, &manifest);
             let receiving = line.busy(turn).await?;
+            // From here on, no newer leader can append entries beside the transfer.
+            check_vote(server, header)?;
             let transfer = Transfer {
                 server,
                 line,
@@ -190,7 +196,7 @@ fn vote(server: &Peer) -> Result<Vote, Refusal> {
     Ok(convert::vote(&server.metrics()?.vote))
 }
 
-/// Fails if this node's vote is higher than the sender's. This ends the transfer.
+/// Fails if this node's vote is higher than the sender's.
 fn check_vote(server: &Peer, header: &Header) -> Result<(), Refusal> {
     match server.metrics()?.vote > convert::raft_vote(header.vote) {
         true => Err(Refusal::new(OUTDATED, "this node knows a newer leader")),
@@ -253,15 +259,48 @@ impl Transfer<'_> {
         Ok(())
     }
 
+    /// Waits for the next frame, however long it takes, as long as its bytes keep arriving.
+    async fn frame(&mut self) -> Result<Bytes, Refusal> {
+        let options = &self.server.context.options;
+        let step = options.heartbeat.min(self.line.stall);
+        let (mut buffered, mut idle) = (0, Duration::ZERO);
+        loop {
+            self.check_turn()?;
+            // The sender may have written its last bytes long ago, and waits for a response.
+            if idle.is_zero() && now() - self.line.responded >= self.line.stall / 4 {
+                self.line.say(SnapshotReply::Busy).await?;
+            }
+            if let Ok(frame) = timeout(step, self.line.next()).await {
+                return frame;
+            }
+            let arrived = self.line.frames.read_buffer().len();
+            if arrived == buffered {
+                idle += step;
+            } else {
+                (buffered, idle) = (arrived, Duration::ZERO);
+                self.receiving.arriving(arrived as u64);
+            }
+            if idle >= self.line.stall {
+                return Err(stalled());
+            }
+            // A newer leader waits for this transfer, and can send its own snapshot instead.
+            if idle >= times::stall(options) {
+                check_vote(self.server, &self.header)?;
+            }
+        }
+    }
+
+    fn check_turn(&self) -> Result<(), Refusal> {
+        if self.receiving.give_way.is_cancelled() {
+            let reason = "a newer snapshot transfer replaced this one";
+            return Err(Refusal::new("superseded", reason));
+        }
+        Ok(())
+    }
+
     /// Receives the next chunk, which must contain the bytes of file `file` from `offset` on.
     async fn chunk(&mut self, file: u32, offset: u64) -> Result<Bytes, Refusal> {
-        let frame = tokio::select! {
-            biased;
-            () = self.receiving.give_way.cancelled() => {
-                return Err(Refusal::new("superseded", "a newer snapshot transfer replaced this one"));
-            }
-            frame = self.line.frame() => frame?,
-        };
+        let frame = self.frame().await?;
         let mut cursor = Cursor::new(frame);
         let header = Header::decode(&mut cursor)?;
         let due = Header {
@@ -273,7 +312,6 @@ impl Transfer<'_> {
         }
         self.server.admit(&header)?;
         (self.header, self.line.seq) = (header, header.seq);
-        check_vote(self.server, &header)?;
         check_disk(&self.server.context.health.space)?;
         match SnapshotMessage::decode(cursor)? {
             SnapshotMessage::Chunk {
@@ -311,15 +349,47 @@ impl Transfer<'_> {
             .line
             .busy(blocking::io(move || assemble(&snapshots, &staging)));
         let snapshot = assembled.await??;
-        let vote = convert::raft_vote(self.header.vote);
-        let installing = self.server.raft()?.install_full_snapshot(vote, snapshot);
-        let response = self.line.busy(installing).await?.map_err(failed)?;
-        if response.vote <= vote {
-            let incoming = self.server.context.snapshots.incoming();
-            blocking::io(move || Staging::clear(&incoming)).await?;
+        loop {
+            let vote = self.vote_of_leader().await?;
+            let raft = self.server.raft()?;
+            let installing = raft.install_full_snapshot(vote, snapshot.clone());
+            let response = self.line.busy(installing).await?.map_err(failed)?;
+            if response.vote <= vote {
+                let incoming = self.server.context.snapshots.incoming();
+                blocking::io(move || Staging::clear(&incoming)).await?;
+                return Ok(convert::vote(&response.vote));
+            }
         }
-        Ok(convert::vote(&response.vote))
     }
+
+    /// Returns the vote of the sender, or that of a later leader, and waits for the end of an election. The core accepts a snapshot
+    /// only from its leader. A later one has all entries of this snapshot, because they are committed, and could have sent it too.
+    async fn vote_of_leader(&mut self) -> Result<RaftVote, Refusal> {
+        let of_sender = convert::raft_vote(self.header.vote);
+        let mut server = self.server.raft()?.server_metrics();
+        loop {
+            let seen = server.borrow_watched().clone();
+            if seen.vote <= of_sender {
+                return Ok(of_sender);
+            }
+            if seen.vote.committed {
+                // A leader has all committed entries.
+                if seen.vote.leader_id.node_id == seen.id {
+                    return Err(Refusal::new(OUTDATED, "this node is the leader"));
+                }
+                return Ok(seen.vote);
+            }
+            self.check_turn()?;
+            let changed = timeout(self.server.context.options.heartbeat, server.changed());
+            if let Ok(Err(_)) = self.line.busy(changed).await? {
+                return Err(Refusal::new("core", "this node is stopping"));
+            }
+        }
+    }
+}
+
+fn stalled() -> Refusal {
+    Refusal::new("stalled", "the sender sends no data")
 }
 
 fn assemble(snapshots: &Snapshots, staging: &Staging) -> io::Result<RaftSnapshot> {
@@ -331,14 +401,19 @@ fn assemble(snapshots: &Snapshots, staging: &Staging) -> io::Result<RaftSnapshot
 impl Line {
     /// Waits for the next frame.
     async fn frame(&mut self) -> Result<Bytes, Refusal> {
-        match timeout(self.stall, self.frames.next()).await {
-            Ok(Some(Ok(frame))) => Ok(frame.freeze()),
-            Ok(Some(Err(error))) => Err(Refusal::new(
+        let frame = timeout(self.stall, self.next()).await;
+        frame.unwrap_or_else(|_| Err(stalled()))
+    }
+
+    /// Does the same without a time limit. If the caller stops waiting, no byte is lost.
+    async fn next(&mut self) -> Result<Bytes, Refusal> {
+        match self.frames.next().await {
+            Some(Ok(frame)) => Ok(frame.freeze()),
+            Some(Err(error)) => Err(Refusal::new(
                 "lost",
                 format!("cannot read a frame: {error}"),
             )),
-            Ok(None) => Err(Refusal::new("lost", "the sender closed the connection")),
-            Err(_) => Err(Refusal::new("stalled", "the sender sends no data")),
+            None => Err(Refusal::new("lost", "the sender closed the connection")),
         }
     }
 
@@ -348,6 +423,7 @@ impl Line {
     }
 
     async fn respond(&mut self, response: PeerResponse) -> Result<(), Refusal> {
+        self.responded = now();
         let mut out = BytesMut::new();
         put_response(response, self.seq, self.health.signs(), &mut out);
         let sent = send(&mut self.write, &mut out, self.stall).await;

@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::core::{Line, Types, convert, times};
 use crate::health::PeerContext;
-use crate::peer::fence::{Fence, Refusal, check_member, check_room};
+use crate::peer::fence::{Fence, Refusal, check_member, check_no_transfer, check_room};
 use crate::peer::{Duplex, Peer, PeerError, failed};
 use crate::wire;
 use crate::wire::{Append, Call, Cursor, Header, PeerResponse, ResponseMeta, Segments, translate};
@@ -284,6 +284,7 @@ impl Inbound {
         newest.map_err(|reason| Refusal::new("start", reason))?;
         let append = Append::decode(&header, cursor)?;
         check_room(&self.context.health.space, &append)?;
+        check_no_transfer(&self.context, header.vote, !append.entries.is_empty())?;
         let vote = match mutants::on(Mutant::StaleTerm) {
             true => self.newest(header.vote),
             false => header.vote,

@@ -322,6 +322,23 @@ impl Snapshots {
             .retain(|_, (asked, _)| now.duration_since(*asked) < patience);
     }
 
+    /// Ends the transfers of older snapshots that keep more than `bytes_max` bytes on the disk beside the current one. Their peers
+    /// get the current snapshot instead, and reuse the files that both have.
+    pub fn give_up_outdated(&self, bytes_max: u64) {
+        let Some(current) = self.current() else {
+            return;
+        };
+        let current = &current.snapshot.manifest;
+        let is_costly = |old: &SnapshotManifest| {
+            let files = old.files.iter();
+            let unshared = files.filter(|file| current.find(&file.name) != Some(file));
+            old.bytes() > bytes_max && unshared.map(|file| file.size).sum::<u64>() > bytes_max
+        };
+        self.inner.transfers.give_up(|_, old| is_costly(old));
+        let mut lent = self.inner.lent.lock();
+        lent.retain(|_, (_, old)| !is_costly(&old.manifest));
+    }
+
     /// Returns whether a new snapshot must be made for a peer. This is the case if the peer wants a later one than the current
     /// one, and the state has applied enough entries. `applied` is the last entry that the state has applied.
     pub fn is_wanted(&self, applied: Option<LogId>) -> bool {

@@ -23,10 +23,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::core::{Member, RaftVote, Types, convert, is_removed};
 use crate::health::{Ack, PeerContext};
-use crate::network::snapshot::send as send_snapshot;
+use crate::network::snapshot::{outlast, send as send_snapshot};
 use crate::network::unary::{CallError, UnaryCall};
 use crate::peer::Peer;
-use crate::store::{Raft, RaftSnapshot, SnapshotData, SnapshotDir};
+use crate::peer::fence::check_no_transfer;
+use crate::store::{Raft, RaftSnapshot, SnapshotData};
 use crate::wire;
 use crate::wire::{Call, Header, SNAPSHOT_PROTOCOL, id_bytes};
 
@@ -40,6 +41,8 @@ struct Wires {
     partitions: BTreeSet<(u64, u64)>,
     /// After so many bytes the connection of a snapshot breaks.
     break_after: Option<usize>,
+    /// The snapshots of this node wait after so many bytes.
+    held: Option<(u64, usize)>,
     /// Why snapshots did not arrive.
     failures: Vec<String>,
     /// Nobody notes who confirmed a leader, but for the core.
@@ -115,6 +118,16 @@ impl TestNet {
     /// The connection of a snapshot breaks after so many bytes from now on, if any are given.
     pub(crate) fn break_after(&self, bytes: Option<usize>) {
         self.wires.lock().unwrap().break_after = bytes;
+    }
+
+    /// The snapshots of a node wait after so many bytes from now on, if both are given.
+    pub(crate) fn hold_snapshots(&self, held: Option<(u64, usize)>) {
+        self.wires.lock().unwrap().held = held;
+    }
+
+    fn holds(&self, from: u64, end: usize) -> bool {
+        let held = self.wires.lock().unwrap().held;
+        held.is_some_and(|(sender, after)| sender == from && end > after)
     }
 
     /// Why snapshots did not arrive so far.
@@ -296,7 +309,7 @@ impl Connection {
 }
 
 impl Connection {
-    async fn send_snapshot(&self, vote: Vote, snapshot: &SnapshotDir) -> Result<Vote, String> {
+    async fn send_snapshot(&self, vote: Vote, snapshot: &SnapshotData) -> Result<Vote, String> {
         let there = self.net.reach(self.from, self.to)?;
         let here = self.net.reach(self.to, self.from)?;
         let me = here.dir.identity();
@@ -321,8 +334,9 @@ impl Connection {
         tokio::spawn(pump(self.net.clone(), (self.from, self.to), left, right));
         let (read, write) = tokio::io::split(near);
         let halves = (FramedRead::new(read, wire::codec()), write);
-        let options = &here.options.snapshots;
-        let sent = send_snapshot(halves, header, snapshot, options);
+        let (snapshot, options) = (snapshot.clone(), here.options.snapshots);
+        let transfer = async move { send_snapshot(halves, header, &snapshot, &options).await };
+        let sent = outlast(transfer, &here.health.condition);
         sent.await.map_err(|error| error.to_string())
     }
 }
@@ -342,6 +356,9 @@ async fn pump(net: TestNet, ends: (u64, u64), left: DuplexStream, right: DuplexS
             carried += len;
             if len == 0 || !net.carries(ends, carried) {
                 return Ok::<(), std::io::Error>(());
+            }
+            while net.holds(ends.0, carried) {
+                tokio::time::sleep(std::time::Duration::from_millis(2)).await;
             }
             to_right.write_all(&buffer[..len]).await?;
         }
@@ -366,6 +383,8 @@ impl RaftNetworkV2<Types> for Connection {
             return Err(lost("this leader has lost its majority"));
         }
         let (raft, there) = self.there()?;
+        let (vote, has_entries) = (convert::vote(&request.vote), !request.entries.is_empty());
+        check_no_transfer(&there, vote, has_entries).map_err(|refusal| lost(refusal.reason))?;
         let sent = Instant::now();
         let term = request.vote.leader_id.term;
         let answer = self.back(sent, raft.append_entries(request)).await?;

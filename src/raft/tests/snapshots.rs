@@ -1,14 +1,16 @@
 //! Snapshots of nodes that run: the log stays short, and who is too far behind for it gets the state.
 
+use std::time::Duration;
+
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use quorate_storage::snapshot;
 
-use crate::core::Options;
+use crate::core::{DiskLevel, Options};
 use crate::handle::RaftHandle;
 use crate::store::Snapshots;
 use crate::tests::cluster::{
-    Cluster, TestNode, eventually, fast, put, put_by_any, short_log, soon, until,
+    Cluster, PATIENCE, TestNode, eventually, fast, put, put_by_any, short_log, soon, until,
 };
 use crate::tests::repair::{files, flip_each};
 
@@ -265,4 +267,97 @@ async fn a_leader_whose_snapshot_has_rotted_learns_of_it_when_it_sends_it() {
     cluster.start(3).await;
     let told = until("the leader stops", || cluster.faults().pop()).await;
     assert!(told.contains("sets this state aside"), "{told}");
+}
+
+/// Returns a cluster in which the snapshot from node 1 to node 3 waits in the middle of a chunk, and the log index of that snapshot.
+/// Nodes 1 and 2 have made newer ones meanwhile.
+async fn in_mid_transfer(mut options: Options) -> (Cluster, u64) {
+    options.snapshots.stall = PATIENCE * 2;
+    let mut cluster = Cluster::formed_with(3, options).await;
+    leave_node_3_behind(&mut cluster).await;
+    cluster.net.hold_snapshots(Some((1, 3 << 19)));
+    cluster.start(3).await;
+    let transfers = cluster.nodes[&3].snapshots().transfers();
+    let index = until("the transfer begins", || transfers.received()).await;
+    fill(&cluster.handles(), "during", 100).await;
+    eventually("both others have made their last snapshot", || {
+        [1, 2].iter().all(|id| !cluster.nodes[id].is_snapshot_due())
+    })
+    .await;
+    (cluster, index.index)
+}
+
+async fn hand_over_to_node_2(cluster: &Cluster) {
+    cluster.handle(1).transfer(Some(2), soon()).await.unwrap();
+    cluster.put_until_done(2, "after", "1").await;
+}
+
+/// Waits until node `leader` shows exactly the bytes that node 3 has of its snapshot.
+async fn wait_for_progress(cluster: &Cluster, leader: u64) {
+    eventually(&format!("node {leader} knows what has arrived"), || {
+        let members = cluster.handle(leader).status().members;
+        let shown = members[2].snapshot.as_ref().map(|shown| shown.done);
+        let arrived = cluster.handle(3).status().receiving.map(|of| of.done);
+        shown == arrived && arrived > Some(cluster.nodes[&3].received_bytes())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_snapshot_is_enough_although_the_leader_changes_in_the_middle_of_it() {
+    let (cluster, _) = in_mid_transfer(short_log()).await;
+    wait_for_progress(&cluster, 1).await;
+    hand_over_to_node_2(&cluster).await;
+    wait_for_progress(&cluster, 2).await;
+    cluster.net.hold_snapshots(None);
+    cluster.converge().await;
+    let sent = &cluster.nodes[&2].snapshots().transfers().bytes().sent;
+    let installed = &cluster.nodes[&3].snapshots().counters().installed;
+    assert_eq!((installed.get(), sent.get()), (1, 0));
+    assert_eq!(cluster.faults(), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_leader_does_not_wait_for_a_transfer_that_stalls() {
+    let options = Options {
+        election_min: Duration::from_millis(500),
+        ..short_log()
+    };
+    let (cluster, _) = in_mid_transfer(options).await;
+    // With this election timeout, a leader on a busy machine may find no voter fit enough for an ordinary hand-over.
+    let trigger = cluster.nodes[&1].raft().trigger();
+    while !cluster.nodes[&2].is_leader() {
+        trigger.transfer_leader(2).await.unwrap();
+        put_by_any(&cluster.handles(), "after", "1").await;
+    }
+    cluster.converge().await;
+    assert_eq!(cluster.faults(), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_loses_its_log_before_a_disk_is_low_and_its_outdated_snapshot_then() {
+    let (cluster, index) = in_mid_transfer(short_log()).await;
+    let low = cluster.options.space.low_bytes;
+    for id in [2, 1] {
+        let node = &cluster.nodes[&id];
+        assert!(node.purged() <= index, "node {id} keeps the log");
+        cluster.set_free(id, low + MIB);
+        eventually("it gives the log up", || node.purged() > index).await;
+    }
+    cluster.put(1, "still", "accepted").await;
+    cluster.set_free(2, low - 1);
+    let space = &cluster.handle(1).node.health.space;
+    eventually("node 2 is no successor", || {
+        space.heard_of(2) == DiskLevel::Low
+    })
+    .await;
+    cluster.set_free(1, low - 1);
+    eventually("the transfer is given up", || {
+        let mut failures = cluster.net.failures().into_iter();
+        failures.any(|why| why.contains("cannot keep that snapshot"))
+    })
+    .await;
+    cluster.net.hold_snapshots(None);
+    cluster.converge().await;
+    assert_eq!(cluster.faults(), [""; 0]);
 }

@@ -21,7 +21,10 @@ pub use rare::{
     HelloResponse, PROTOCOL, ReadIndexAsked, ReadIndexGiven, Readiness, SnapshotMessage,
     SnapshotReply, TransferAsked, TransferGiven, VoteAsked, VoteGiven,
 };
-pub use report::{Candidacy, LeaderReport, MemberReport, Question, Resignation, Support, padding};
+pub use report::{
+    Candidacy, LeaderReport, MemberReport, Question, Resignation, SnapshotProgress, Support,
+    padding,
+};
 
 use std::collections::VecDeque;
 use std::io::IoSlice;

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::core::{Cause, Profile, WrongClock};
+use crate::core::{Cause, Profile, Progress, WrongClock};
 use crate::wire::{Readiness, WireError, rare};
 
 /// The body of a request.
@@ -52,6 +52,11 @@ pub struct LeaderReport {
     pub failed_leaders: Option<u32>,
     /// Set while the leader is silent, because it has given up its term.
     pub resignation: Option<Resignation>,
+    /// The last entry in the snapshot of the leader. A member that receives it will need the entries after it.
+    pub snapshot_index: Option<u64>,
+    /// Each member that catches up, with the log index after which it needs the entries. This is no map, because numbers as keys
+    /// cannot be read within a [`Question`].
+    pub log_needs: Vec<(u64, u64)>,
 }
 
 /// The silence of a leader that lets the others elect.
@@ -106,6 +111,26 @@ pub struct MemberReport {
     pub probe_ms: u64,
     /// Set for a voter on trial.
     pub trial_padding: Option<String>,
+    /// The snapshot that it receives. Older releases report none.
+    pub snapshot: Option<SnapshotProgress>,
+}
+
+/// A snapshot on its way to a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SnapshotProgress {
+    /// The log index of its last entry.
+    pub index: u64,
+    /// The number of its bytes that the member has.
+    pub done: u64,
+    pub total: u64,
+}
+
+impl SnapshotProgress {
+    /// Returns this as the progress of a transfer from or to `peer`.
+    pub fn with(self, peer: u64) -> Progress {
+        let SnapshotProgress { done, total, .. } = self;
+        Progress { peer, done, total }
+    }
 }
 
 /// Response to the question whether a member can lead.
@@ -177,6 +202,7 @@ mod tests {
     fn each_question_is_told_from_the_others_and_read_by_older_releases() {
         let health = Question::Health(LeaderReport {
             causes: vec![Cause::DiskLow],
+            log_needs: vec![(3, 50)],
             ..LeaderReport::default()
         });
         for question in [Question::trial(), Question::VACANCY, health] {

@@ -164,7 +164,7 @@ pub async fn a_snapshot_counts_as_delivered_only_once_it_is_installed(serve: Ser
         sent = &mut first => panic!("the transfer ended before the installation: {sent:?}"),
         begun = wait.metrics(begun, "the installation begins") => drop(begun.unwrap()),
     }
-    first.abort();
+    snapshot.snapshot.transfers.give_up(|_, _| true);
     let again = send();
     for _ in 0..100 {
         say_hello(&node, 2).await.unwrap();
@@ -250,9 +250,11 @@ pub async fn no_entry_is_applied_before_a_snapshot_that_waits_for_another(serve:
     }
     let hung = node.disk.hang();
     node.log.save_vote(node.vote().unwrap(), Box::new(drop));
+    let transfers = older.snapshot.transfers.clone();
     let given_up = offer(&node, &leader, older);
     assert!(accepts(&node, 5, SOON).await);
     given_up.abort();
+    transfers.give_up(|_, _| true);
     // The node has these entries already. After the installation, the core pauses between the two requests, and applies what it can.
     for indexes in [6..7, 7..8] {
         node.raft

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_storage::Vote;
 use quorate_storage::state::{State, StateOptions};
 use quorate_storage::testing::{blank, log_id};
 
@@ -126,33 +127,56 @@ fn an_older_snapshot_does_not_take_the_place_of_a_newer_one() {
     assert_eq!(snapshots.last(), last);
 }
 
-#[tokio::test]
-async fn the_log_after_a_snapshot_is_kept_while_it_is_sent_and_for_a_moment_after() {
-    let transfers = Transfers::default();
-    assert_eq!(transfers.needs_after(), None);
-    let (far, near) = (transfers.send(2, 50, 100), transfers.send(3, 70, 100));
-    assert_eq!(transfers.needs_after(), Some(50));
-    far.lacks(80);
-    far.sent(30);
+/// Returns the manifest of a snapshot with one file of 100 bytes.
+fn manifest() -> SnapshotManifest {
+    SnapshotManifest {
+        cluster: None,
+        applied: Applied::default(),
+        files: vec![snapshot::FileEntry {
+            name: "outdated.sst".to_owned(),
+            size: 100,
+            hash: [1; 32],
+        }],
+    }
+}
+
+fn leader(node: u64) -> Vote {
+    Vote {
+        node,
+        ..Vote::default()
+    }
+}
+
+#[test]
+fn a_transfer_is_given_up_only_if_its_outdated_files_take_too_much_space() {
+    let root = tempfile::tempdir().unwrap();
+    let state = State::open(&root.path().join("state"), StateOptions::default()).unwrap();
+    let snapshots = open(root.path(), None);
+    apply(&state, 0);
+    let current = snapshots.make(&state).unwrap();
+    let transfers = snapshots.transfers();
+    let outdated = transfers.send(2, &manifest());
+    let shared = transfers.send(3, &current.snapshot.manifest);
+    outdated.lacks(80);
+    outdated.sent(30);
     assert_eq!(transfers.sending()[0].done, 50);
-    drop(far);
-    let needed = transfers.needs_after();
-    assert_eq!(needed, Some(70), "one that failed needs nothing");
-    near.delivered();
+    snapshots.give_up_outdated(100);
+    assert!(!outdated.given_up.is_cancelled());
+    snapshots.give_up_outdated(99);
+    assert!(outdated.given_up.is_cancelled());
+    snapshots.give_up_outdated(0);
+    assert!(!shared.given_up.is_cancelled());
+    drop((outdated, shared));
     assert_eq!(transfers.sending(), []);
-    assert_eq!(
-        transfers.needs_after(),
-        Some(70),
-        "replication has to go on from there"
-    );
 }
 
 #[tokio::test]
 async fn a_newer_transfer_takes_over_from_an_older_one() {
     let transfers = Transfers::default();
-    let first = transfers.receive(1, 50, 100).await;
+    let manifest = manifest();
+    let first = transfers.receive(leader(1), &manifest).await;
     assert!(!first.give_way.is_cancelled());
-    let second = transfers.receive(2, 60, 100);
+    let second = transfers.receive(leader(2), &manifest);
     let mut second = std::pin::pin!(second);
     assert!(
         futures_util::poll!(second.as_mut()).is_pending(),
@@ -161,6 +185,8 @@ async fn a_newer_transfer_takes_over_from_an_older_one() {
     assert!(first.give_way.is_cancelled());
     first.had(30);
     assert_eq!(transfers.receiving().unwrap().done, 30);
+    first.arriving(200);
+    assert_eq!(transfers.receiving().unwrap().done, 99, "with a header");
     drop(first);
     let second = second.await;
     assert!(!second.give_way.is_cancelled());
@@ -179,7 +205,7 @@ async fn staged_files_are_deleted_once_no_transfer_has_come_in_for_a_while() {
     let (long, none) = (Duration::from_secs(60), Duration::ZERO);
     snapshots.clear_abandoned(long).await.unwrap();
     assert!(staged.exists(), "a start tells nothing of when it came");
-    let receiving = snapshots.transfers().receive(2, 9, 100).await;
+    let receiving = snapshots.transfers().receive(leader(2), &manifest()).await;
     snapshots.clear_abandoned(none).await.unwrap();
     assert!(staged.exists(), "it comes in now");
     drop(receiving);

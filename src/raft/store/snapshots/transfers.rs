@@ -1,4 +1,4 @@
-//! Tracks snapshot transfers: their progress, and the part of the log that must be kept for them.
+//! Tracks snapshot transfers: their progress, and the snapshots that they keep on the disk.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,16 +7,14 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quorate_storage::{now, watch};
+use quorate_storage::snapshot::SnapshotManifest;
+use quorate_storage::{Vote, now, watch};
 use tokio::sync::OwnedMutexGuard;
 use tokio_util::sync::CancellationToken;
 
 use super::counters::TransferBytes;
 use crate::core::Progress;
-
-/// After a snapshot is delivered, the log entries that follow it are kept for at least this long. By then, replication has
-/// continued from the end of the snapshot.
-const GRACE: Duration = Duration::from_secs(5);
+use crate::wire::SnapshotProgress;
 
 /// The snapshot transfers of one node. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -27,8 +25,8 @@ pub struct Transfers {
 #[derive(Debug, Default)]
 struct Inner {
     next: AtomicU64,
-    sending: Mutex<BTreeMap<u64, Entry>>,
-    receiving: Mutex<Option<Entry>>,
+    sending: Mutex<BTreeMap<u64, Outgoing>>,
+    receiving: Mutex<Option<Incoming>>,
     /// Held by the incoming transfer, so that only one runs at a time.
     turn: Arc<tokio::sync::Mutex<()>>,
     /// Cancelled to end the incoming transfer when a newer one replaces it.
@@ -41,58 +39,71 @@ struct Inner {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct Outgoing {
     peer: u64,
-    /// Log index of the last entry in the snapshot.
-    last: u64,
-    done: Arc<AtomicU64>,
-    total: u64,
-    ended: Option<Instant>,
+    manifest: SnapshotManifest,
+    progress: SnapshotProgress,
+    given_up: CancellationToken,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Incoming {
+    /// The vote of the leader that began the transfer.
+    sender: Vote,
+    progress: SnapshotProgress,
+    /// The bytes of the next chunk that have arrived. On a slow link, a whole chunk takes longer than a stall.
+    partial: u64,
 }
 
 /// Record of an outgoing transfer. The transfer counts as running until this record is dropped.
 pub struct Sending {
     transfers: Transfers,
     number: u64,
-    done: Arc<AtomicU64>,
+    /// Cancelled when this transfer must end: see [`Transfers::give_up`].
+    pub given_up: CancellationToken,
 }
 
 /// Record of an incoming transfer. The transfer counts as running until this record is dropped.
 pub struct Receiving {
     transfers: Transfers,
-    done: Arc<AtomicU64>,
     /// Cancelled when this transfer must end, because a newer one replaces it.
     pub give_way: CancellationToken,
     _turn: OwnedMutexGuard<()>,
 }
 
 impl Transfers {
-    /// Records that a transfer to `peer` has started. Its snapshot has `total` bytes and ends at log index `last`.
-    pub fn send(&self, peer: u64, last: u64, total: u64) -> Sending {
+    /// Records that the transfer of the snapshot with `manifest` to `peer` has started.
+    pub fn send(&self, peer: u64, manifest: &SnapshotManifest) -> Sending {
         let number = self.inner.next.fetch_add(1, Relaxed);
-        let entry = Entry::new(peer, last, total);
-        let done = entry.done.clone();
-        self.inner.sending.lock().insert(number, entry);
+        let given_up = CancellationToken::new();
+        let outgoing = Outgoing {
+            peer,
+            manifest: manifest.clone(),
+            progress: begun(manifest),
+            given_up: given_up.clone(),
+        };
+        self.inner.sending.lock().insert(number, outgoing);
         Sending {
             transfers: self.clone(),
             number,
-            done,
+            given_up,
         }
     }
 
-    /// Records that a transfer from `peer` has started. Its snapshot has `total` bytes and ends at log index `last`. If an older
+    /// Records that the leader with the vote `sender` has started to send the snapshot with `manifest`. If an older
     /// incoming transfer is still running, tells it to end and waits until it has ended. The newer transfer has priority, because
     /// it comes from a newer leader, or from a leader that has given up the older transfer.
-    pub async fn receive(&self, peer: u64, last: u64, total: u64) -> Receiving {
+    pub async fn receive(&self, sender: Vote, manifest: &SnapshotManifest) -> Receiving {
         let give_way = CancellationToken::new();
         std::mem::replace(&mut *self.inner.give_way.lock(), give_way.clone()).cancel();
         let turn = self.inner.turn.clone().lock_owned().await;
-        let entry = Entry::new(peer, last, total);
-        let done = entry.done.clone();
-        *self.inner.receiving.lock() = Some(entry);
+        *self.inner.receiving.lock() = Some(Incoming {
+            sender,
+            progress: begun(manifest),
+            partial: 0,
+        });
         Receiving {
             transfers: self.clone(),
-            done,
             give_way,
             _turn: turn,
         }
@@ -112,31 +123,45 @@ impl Transfers {
         Some(turn)
     }
 
-    /// Returns the log index after which all entries must be kept for outgoing transfers. Returns `None` if there are no such
-    /// transfers.
-    pub fn needs_after(&self) -> Option<u64> {
-        let mut sending = self.inner.sending.lock();
-        sending.retain(|_, entry| {
-            entry
-                .ended
-                .is_none_or(|ended| now().duration_since(ended) < GRACE)
-        });
-        sending.values().map(|entry| entry.last).min()
+    /// Ends each outgoing transfer for whose peer and snapshot `is_unwanted` holds.
+    pub fn give_up(&self, is_unwanted: impl Fn(u64, &SnapshotManifest) -> bool) {
+        for outgoing in self.inner.sending.lock().values() {
+            if is_unwanted(outgoing.peer, &outgoing.manifest) {
+                outgoing.given_up.cancel();
+            }
+        }
     }
 
     /// Returns the progress of the latest running transfer to each peer.
     pub fn sending(&self) -> Vec<Progress> {
         let sending = self.inner.sending.lock();
-        let running = sending.values().filter(|entry| entry.ended.is_none());
-        let newest: BTreeMap<u64, Progress> = running
-            .map(|entry| (entry.peer, entry.progress()))
+        let newest: BTreeMap<u64, Progress> = sending
+            .values()
+            .map(|of| (of.peer, of.progress.with(of.peer)))
             .collect();
         newest.into_values().collect()
     }
 
+    /// Returns how much the latest running transfer to `peer` has written to its connection.
+    pub fn sent_to(&self, peer: u64) -> Option<SnapshotProgress> {
+        let sending = self.inner.sending.lock();
+        Some(sending.values().rfind(|of| of.peer == peer)?.progress)
+    }
+
     /// Returns the progress of the incoming transfer, if there is one.
     pub fn receiving(&self) -> Option<Progress> {
-        self.inner.receiving.lock().as_ref().map(Entry::progress)
+        let incoming = (*self.inner.receiving.lock())?;
+        Some(incoming.arrived().with(incoming.sender.node))
+    }
+
+    /// Returns the same for a health report.
+    pub fn received(&self) -> Option<SnapshotProgress> {
+        self.inner.receiving.lock().map(Incoming::arrived)
+    }
+
+    /// Returns the vote of the leader that began the incoming transfer.
+    pub fn sender(&self) -> Option<Vote> {
+        self.inner.receiving.lock().map(|of| of.sender)
     }
 
     /// Returns how many bytes of snapshot files this node has sent and received since it started.
@@ -163,21 +188,22 @@ impl Transfers {
     }
 }
 
-impl Entry {
-    fn new(peer: u64, last: u64, total: u64) -> Entry {
-        Entry {
-            peer,
-            last,
-            done: Arc::default(),
-            total,
-            ended: None,
-        }
+fn begun(manifest: &SnapshotManifest) -> SnapshotProgress {
+    SnapshotProgress {
+        index: manifest.applied.log_id.map_or(0, |last| last.index),
+        done: 0,
+        total: manifest.bytes(),
     }
-    fn progress(&self) -> Progress {
-        Progress {
-            peer: self.peer,
-            done: self.done.load(Relaxed),
-            total: self.total,
+}
+
+impl Incoming {
+    fn arrived(self) -> SnapshotProgress {
+        let SnapshotProgress { done, total, .. } = self.progress;
+        // The partial bytes include the header of their frame, and must not make the snapshot look complete.
+        let partial = self.partial.min(total.saturating_sub(done + 1));
+        SnapshotProgress {
+            done: done + partial,
+            ..self.progress
         }
     }
 }
@@ -185,44 +211,52 @@ impl Entry {
 impl Sending {
     /// Records that the receiver lacks `bytes` bytes of the snapshot.
     pub fn lacks(&self, bytes: u64) {
-        let sending = self.transfers.inner.sending.lock();
-        let total = sending.get(&self.number).map_or(0, |entry| entry.total);
-        self.done.store(total.saturating_sub(bytes), Relaxed);
+        self.change(|progress| progress.done = progress.total.saturating_sub(bytes));
     }
 
     /// Records that another `bytes` bytes were sent.
     pub fn sent(&self, bytes: u64) {
-        self.done.fetch_add(bytes, Relaxed);
+        self.change(|progress| progress.done += bytes);
         self.transfers.inner.bytes.sent.inc_by(bytes);
     }
 
-    /// Records that the peer has the whole snapshot.
-    pub fn delivered(self) {
-        if let Some(entry) = self.transfers.inner.sending.lock().get_mut(&self.number) {
-            entry.ended = Some(now());
+    fn change(&self, change: impl FnOnce(&mut SnapshotProgress)) {
+        if let Some(outgoing) = self.transfers.inner.sending.lock().get_mut(&self.number) {
+            change(&mut outgoing.progress);
         }
     }
 }
 
 impl Drop for Sending {
     fn drop(&mut self) {
-        let mut sending = self.transfers.inner.sending.lock();
-        // After a failed transfer, the log entries that follow its snapshot need not be kept. The next attempt sends the newest
-        // snapshot, and needs only the entries that follow that one.
-        sending.retain(|number, entry| *number != self.number || entry.ended.is_some());
+        self.transfers.inner.sending.lock().remove(&self.number);
     }
 }
 
 impl Receiving {
     /// Records that this node already had `bytes` bytes of the snapshot before the transfer.
     pub fn had(&self, bytes: u64) {
-        self.done.fetch_add(bytes, Relaxed);
+        self.change(|incoming| incoming.progress.done += bytes);
     }
 
-    /// Records that another `bytes` bytes have arrived.
+    /// Records that `bytes` bytes of the next chunk have arrived.
+    pub fn arriving(&self, bytes: u64) {
+        self.change(|incoming| incoming.partial = bytes);
+    }
+
+    /// Records that another chunk with `bytes` bytes is complete.
     pub fn received(&self, bytes: u64) {
-        self.done.fetch_add(bytes, Relaxed);
+        self.change(|incoming| {
+            incoming.progress.done += bytes;
+            incoming.partial = 0;
+        });
         self.transfers.inner.bytes.received.inc_by(bytes);
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Incoming)) {
+        if let Some(incoming) = self.transfers.inner.receiving.lock().as_mut() {
+            change(incoming);
+        }
     }
 }
 
