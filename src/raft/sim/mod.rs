@@ -19,6 +19,7 @@ pub(crate) mod invariants;
 pub(crate) mod net;
 pub(crate) mod node;
 pub(crate) mod runtime;
+pub(crate) mod space;
 pub(crate) mod state;
 pub(crate) mod trace;
 pub(crate) mod watched;
@@ -46,6 +47,7 @@ use crate::sim::invariants::Invariants;
 use crate::sim::net::clients::Fate;
 use crate::sim::net::{Door, Net};
 use crate::sim::node::{Node, Surroundings, member};
+use crate::sim::space::Bounds;
 use crate::sim::state::{Checkpoints, MemoryState};
 use crate::sim::trace::Trace;
 use crate::store::StateStore;
@@ -69,6 +71,8 @@ pub struct Setup {
     pub spares: usize,
     /// Settings of the logs.
     pub log: LogOptions,
+    /// Size of the disk of each node.
+    pub disk_bytes: u64,
     /// Settings of the nodes.
     pub options: Options,
     /// The release of all nodes.
@@ -90,6 +94,7 @@ impl Setup {
                 cache_bytes: 64 << 10,
                 ..LogOptions::default()
             },
+            disk_bytes: 1 << 30,
             options,
             release: Release::Current,
             trace: None,
@@ -105,6 +110,7 @@ pub struct World {
     tick_ms: u64,
     dice: Dice,
     invariants: Invariants,
+    bounds: Bounds,
     trace: Trace,
     dir: PathBuf,
 }
@@ -150,6 +156,7 @@ impl World {
                 now_ns: Arc::default(),
                 options: setup.options.clone(),
                 log: setup.log,
+                disk_bytes: setup.disk_bytes,
                 release: setup.release,
             },
             nodes: nodes.collect(),
@@ -157,6 +164,7 @@ impl World {
             tick_ms: 1,
             dice,
             invariants: Invariants::default(),
+            bounds: Bounds::default(),
             trace,
             dir,
         };
@@ -218,6 +226,13 @@ impl World {
                 (Some(fault), _) => return Err(format!("node {id} stopped: {fault}")),
                 (None, Some(running)) => self.invariants.look(id, running, &self.trace)?,
                 (None, None) => {}
+            }
+            match (&node.running, node.log_speed.max(node.state_speed)) {
+                (Some(running), Speed::Normal) => {
+                    self.bounds
+                        .look(id, running, self.around.log, now_ns / MS)?;
+                }
+                _ => self.bounds.excuse(id),
             }
         }
         Ok(())

@@ -15,13 +15,14 @@ use tokio::time::Instant;
 
 use crate::core::{Health, Member, Options, Profile, Status};
 use crate::handle::RaftHandle;
-use crate::health::{BootHistory, Clocks, PeerHealth, Space};
+use crate::health::{BootHistory, Clocks, PeerHealth};
 use crate::network::Network;
 use crate::peer::Peer;
 use crate::sim::dice::Dice;
 use crate::sim::disk::{Drive, STATE_SPEED, Speed};
 use crate::sim::net::io::Listener;
 use crate::sim::net::{Dialer, Door, Net, addr_of, clients, server};
+use crate::sim::space;
 use crate::sim::state::MemoryState;
 use crate::start::Parts;
 
@@ -37,6 +38,7 @@ pub(crate) struct Surroundings {
     pub(crate) now_ns: Arc<AtomicU64>,
     pub(crate) options: Options,
     pub(crate) log: LogOptions,
+    pub(crate) disk_bytes: u64,
     pub(crate) release: server::Release,
 }
 
@@ -197,6 +199,7 @@ impl Node {
             let true_ns = EPOCH_NS + now_ns.load(Ordering::Relaxed);
             true_ns.saturating_add_signed(ahead_ns.load(Ordering::Relaxed))
         };
+        let space = space::of_disk(around.disk_bytes, &log, &around.options);
         let boot = Boot {
             number: self.starts,
             nonce: self.starts,
@@ -208,7 +211,7 @@ impl Node {
         ));
         let health = PeerHealth::new(
             Clocks::around(Arc::new(wall)),
-            Space::endless(),
+            space,
             BootHistory::default(),
         );
         let network = Network::with_connect(dir.clone(), &around.options, health.clone(), dialer);

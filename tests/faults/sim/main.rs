@@ -19,6 +19,7 @@ mod distance;
 mod elections;
 mod extremes;
 mod faults;
+mod laggard;
 mod nemesis;
 mod observers;
 mod promises;

@@ -65,11 +65,21 @@ impl Nemesis {
         let Some((fault, lasts_ms)) = draw(stage, self.on.len()) else {
             return Ok(());
         };
+        self.begin(stage, fault, now_ms + lasts_ms)
+    }
+
+    /// Begins a fault that lasts until it is healed.
+    pub(crate) fn keep(&mut self, stage: &mut Stage, fault: Fault) -> Result<(), String> {
+        self.begin(stage, fault, u64::MAX)
+    }
+
+    fn begin(&mut self, stage: &mut Stage, fault: Fault, until_ms: u64) -> Result<(), String> {
+        let now_ms = stage.now_ms();
         stage.observers.note(now_ms, format_args!("{fault:?}"));
         self.on.push(InForce {
             number: stage.install(fault.name(), &fault.nodes()),
             fault,
-            until_ms: now_ms + lasts_ms,
+            until_ms,
         });
         self.enforce(stage)
     }

@@ -16,6 +16,7 @@ use quorate_test_support::random::Random;
 use super::Played;
 use super::clients::Client;
 use super::faults::{Fault, Link, target};
+use super::laggard::Laggard;
 use super::nemesis::Nemesis;
 use super::stage::{Stage, options};
 
@@ -40,15 +41,16 @@ pub(crate) fn play(seed: u64) -> Played {
     let mut setup = Setup::new(clocks.collect(), options());
     // Crashes then meet the sync mark in all its states.
     setup.log.witness_sync = Duration::from_millis(50);
+    let laggard = Laggard::draw(seed, &mut setup);
     let mut stage = match Stage::new(seed, random, setup) {
         Ok(stage) => stage,
         Err(why) => return Played::nothing(why),
     };
-    let outcome = perform(&mut stage);
+    let outcome = perform(&mut stage, laggard);
     stage.played(outcome, true)
 }
 
-fn perform(stage: &mut Stage) -> Result<(), String> {
+fn perform(stage: &mut Stage, laggard: Option<Laggard>) -> Result<(), String> {
     let ids = stage.world.ids();
     for id in &ids {
         let reader = Client::new(stage, Some(*id), true).reading();
@@ -59,6 +61,9 @@ fn perform(stage: &mut Stage) -> Result<(), String> {
     stage.pass(CALM_MS)?;
     stage.say(&Happening::Phase("faults".to_owned()));
     let mut nemesis = Nemesis::new(stage, 25)?;
+    if let Some(laggard) = laggard {
+        laggard.slow_down(stage, &mut nemesis)?;
+    }
     let until = stage.now_ms() + FAULTS_MS;
     while stage.now_ms() < until {
         nemesis.look(stage, draw)?;

@@ -428,6 +428,7 @@ pub(super) const CASES: &[Case] = &[
         By::Sim(Some("every-leader-fails"), 5),
         &["stable"],
     ),
+    case(Mutant::SlowMemberKeepsLog, By::Sim(None, 300), &[INVARIANT]),
 ];
 
 /// The findings of the simulation if acknowledged writes or votes are lost.
