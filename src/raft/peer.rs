@@ -168,7 +168,7 @@ impl Peer {
         match problem {
             // These refusals are normal. The first two occur after a start of this node, and the others after the peer has
             // given up its term or the connection, or after a change of the leader.
-            "gate" | "starting" | "resigned" | "superseded" | "write" | "receiving" => {
+            "gate" | "starting" | "resigned" | "silent" | "superseded" | "write" | "receiving" => {
                 tracing::debug!(peer = from, "{lane} refused: {reason}")
             }
             // The core of a stopping node ends before its listener does, so such refusals are normal, too.

@@ -176,6 +176,14 @@ impl Facts {
         (heard.leader == leader && is_recent).then_some(&heard.report)
     }
 
+    /// Returns whether the last report of `leader` has become too old after the moment `since`.
+    pub fn has_fallen_silent(&self, leader: u64, since: Instant, options: &Options) -> bool {
+        self.of_leader.as_ref().is_some_and(|heard| {
+            let expires = heard.received + times::report_age_max(options);
+            heard.leader == leader && (since..=now()).contains(&expires)
+        })
+    }
+
     /// Returns whether member `id` has recently answered this leader in time.
     pub fn is_prompt(&self, id: u64, options: &Options) -> bool {
         let answered = self.answered_promptly.get(&id);

@@ -63,7 +63,7 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
     let round_trip = context.health.counters.peers.round_trip(id);
     let round_trip = round_trip
         .unwrap_or_default()
-        .min(times::lease(&context.options) / 2);
+        .min(times::round_trip_max(&context.options));
     Observation {
         silence: contact::last_response(seen, id),
         causes,

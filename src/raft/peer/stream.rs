@@ -5,13 +5,13 @@
 //!
 //! The stream ends with the first append that this node refuses or that the core does not accept. If the core does not accept it,
 //! the response tells the sender how to continue. The stream also ends when a newer stream of the same peer replaces it, when the
-//! sender resigns, or when its removal from the cluster is committed. The last response always contains the reason.
+//! sender resigns or falls silent, or when its removal from the cluster is committed. The last response always contains the reason.
 
 use std::collections::VecDeque;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, Stream, StreamExt};
@@ -20,7 +20,7 @@ use openraft::raft::{AppendEntriesRequest, AppendResult};
 use parking_lot::Mutex;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
-use quorate_storage::{Vote, next_pulse};
+use quorate_storage::{Vote, next_pulse, now};
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
@@ -162,15 +162,13 @@ async fn respond(
     // The metrics of the core change with each entry, so waiting for them would wake this task twice as often.
     let mut check = pin!(sleep(Duration::ZERO));
     let mut out = BytesMut::new();
-    let mut last_seq = 0;
+    let (mut last_seq, began) = (0, now());
     loop {
         let next = tokio::select! {
             biased;
             () = &mut check => {
                 check.as_mut().reset(next_pulse(options.heartbeat).into());
-                let checked = server.metrics().and_then(|now| check_member(&now, header));
-                let checked = checked.and_then(|()| check_not_resigned(&server.context, header));
-                checked.map_err(|refusal| (last_seq, refusal))?;
+                check_sender(server, header, began).map_err(|refusal| (last_seq, refusal))?;
                 continue;
             }
             next = responses.next() => next,
@@ -196,6 +194,24 @@ async fn respond(
         }
         server.reported.recovered(header.from, "stream");
     }
+}
+
+/// Fails if the stream that `began` with `header` must end because of its sender.
+fn check_sender(server: &Peer, header: &Header, began: Instant) -> Result<(), Refusal> {
+    let (context, seen) = (&server.context, server.metrics()?);
+    check_member(&seen, header)?;
+    check_not_resigned(context, header)?;
+    // The appends of a dead leader also arrive from those buffers, but its health reports end. A leader that is alive opens another
+    // stream, which the same silence does not end.
+    let is_voter = seen.membership_config.voter_ids().any(|id| id == seen.id);
+    let facts = context.health.condition.lock();
+    if is_voter && facts.has_fallen_silent(header.from, began, &context.options) {
+        return Err(Refusal::new(
+            "silent",
+            "this leader sends no health reports",
+        ));
+    }
+    Ok(())
 }
 
 /// Fails if the sender has given up its leadership. Each append renews its lease, and those in the buffers of a slow network would
