@@ -82,7 +82,7 @@ impl<C: Connect> Link<C> {
                 self.kept = None;
             }
         }
-        self.shared.pool(self.target, &self.addr, lane)
+        self.shared.pools.get(self.target, &self.addr, lane)
     }
 
     /// Returns the time limit for one step of an exchange over `pool`.

@@ -50,7 +50,7 @@ use crate::core::{Member, Options, RaftStoredMembership, ReportedProblems, Types
 use crate::health::{PeerContext, PeerHealth};
 use crate::network::connect::{Connect, Lane, Tcp};
 use crate::network::link::Link;
-use crate::network::pool::{Limits, Pool};
+use crate::network::pool::{Limits, Pools};
 use crate::network::unary::{CallError, UnaryCall};
 use crate::wire;
 use crate::wire::{Call, Header, PeerResponse, Segments, rare};
@@ -76,18 +76,13 @@ pub struct Network<C = Tcp> {
 pub struct Shared<C> {
     dir: Arc<DataDir>,
     options: Options,
-    connect: C,
-    /// Blocking lock, held only for map operations and never across an await.
-    pools: Mutex<BTreeMap<PoolKey, Arc<Pool<C>>>>,
+    pools: Arc<Pools<C>>,
     reach: Reach,
     /// Health data of this node and of its peers. The links store the health data from the responses of peers here.
     health: PeerHealth,
     /// The context of the core, once that is built. The reference is weak to avoid a cycle, because the core holds the network.
     context: OnceLock<Weak<PeerContext>>,
 }
-
-/// The id and the address of a peer, and the purpose of the connections.
-type PoolKey = (u64, String, Lane);
 
 #[cfg(any(test, feature = "testing"))]
 impl Network<Tcp> {
@@ -109,8 +104,7 @@ impl<C: Connect> Network<C> {
             shared: Arc::new(Shared {
                 dir,
                 options: options.clone(),
-                connect,
-                pools: Mutex::default(),
+                pools: Arc::new(Pools::new(connect, times::lease(options))),
                 reach: Reach::new(times::lease(options)),
                 health,
                 context: OnceLock::new(),
@@ -136,10 +130,11 @@ impl<C: Connect> Network<C> {
 
     /// Returns a function that sends unary calls over the connections of this network.
     pub fn calls(&self) -> UnaryCall {
-        let shared = Arc::clone(&self.shared);
+        // The health data keep this function, so a reference to all of `shared` would be a cycle.
+        let (pools, options) = (Arc::clone(&self.shared.pools), self.shared.options.clone());
         Arc::new(move |(id, addr), call, body| {
-            let pool = shared.pool(id, &addr, Lane::Unary);
-            let limits = Limits::both(pool.limit().max(call_limit(&shared.options, call)));
+            let pool = pools.get(id, &addr, Lane::Unary);
+            let limits = Limits::both(pool.limit().max(call_limit(&options, call)));
             Box::pin(async move { Ok(pool.call(call, body, limits).await?.body) })
         })
     }
@@ -177,18 +172,6 @@ impl<C: Connect> Shared<C> {
         self.members()?.get_node(&id).cloned()
     }
 
-    /// Returns the connections for `lane` to node `id` at `addr`.
-    fn pool(&self, id: u64, addr: &str, lane: Lane) -> Arc<Pool<C>> {
-        let lease = times::lease(&self.options);
-        let create = || Pool::new(self.connect.only_to(id), addr, lane, lease);
-        let mut pools = self.pools.lock();
-        Arc::clone(
-            pools
-                .entry((id, addr.to_owned(), lane))
-                .or_insert_with(create),
-        )
-    }
-
     /// Keeps the [`SPARES`] of a voter ready, and closes the connections that are no longer used.
     fn tend_pools(&self) {
         let (me, members) = (
@@ -203,12 +186,11 @@ impl<C: Connect> Shared<C> {
             };
             let addr = self.dir.peer_addr(id, &member.peer_addr);
             for (lane, spares) in SPARES {
-                let pool = self.pool(id, &addr, lane);
+                let pool = self.pools.get(id, &addr, lane);
                 pool.keep_spares(spares, (Call::Level, &test));
             }
         }
-        let mut pools = self.pools.lock();
-        pools.retain(|_, pool| pool.close_unused() || Arc::strong_count(pool) > 1);
+        self.pools.close_unused();
     }
 
     /// Creates the header of a request to node `to` with the vote `vote`. The header cannot be created in advance, because there

@@ -6,7 +6,7 @@
 //! the pool. An attempt to connect, and an exchange that has begun, go on when their caller stops
 //! waiting, and their connection then serves the next caller.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -51,6 +51,41 @@ pub struct Answer {
     /// The request was not sent before this time.
     pub sent: Instant,
     pub body: Bytes,
+}
+
+/// All pools of a node.
+pub struct Pools<C> {
+    connect: C,
+    lease: Duration,
+    /// Blocking lock, held only for map operations and never across an await.
+    pools: Mutex<BTreeMap<PoolKey, Arc<Pool<C>>>>,
+}
+
+/// The id and the address of a peer, and the purpose of the connections.
+type PoolKey = (u64, String, Lane);
+
+impl<C: Connect> Pools<C> {
+    pub fn new(connect: C, lease: Duration) -> Pools<C> {
+        Pools {
+            connect,
+            lease,
+            pools: Mutex::default(),
+        }
+    }
+
+    /// Returns the connections for `lane` to node `id` at `addr`.
+    pub fn get(&self, id: u64, addr: &str, lane: Lane) -> Arc<Pool<C>> {
+        let create = || Pool::new(self.connect.only_to(id), addr, lane, self.lease);
+        let mut pools = self.pools.lock();
+        let pool = pools.entry((id, addr.to_owned(), lane));
+        Arc::clone(pool.or_insert_with(create))
+    }
+
+    /// Closes the connections that are no longer used, and forgets the empty pools.
+    pub fn close_unused(&self) {
+        let mut pools = self.pools.lock();
+        pools.retain(|_, pool| pool.close_unused() || Arc::strong_count(pool) > 1);
+    }
 }
 
 pub struct Pool<C> {
