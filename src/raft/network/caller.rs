@@ -10,7 +10,7 @@ use crate::core::Types;
 use crate::health::Ack;
 use crate::network::Shared;
 use crate::network::connect::Connect;
-use crate::network::pool::{Limits, Pool};
+use crate::network::pool::{CallLimits, Pool};
 use crate::network::unary::CallError;
 use crate::network::window::check_held;
 use crate::wire::append::ReceivedResponse;
@@ -23,7 +23,7 @@ pub struct Caller<C> {
     pub target: u64,
     /// The number of the call, which the response must repeat.
     pub seq: u64,
-    pub limits: Limits,
+    pub limits: CallLimits,
 }
 
 /// The response to an append.

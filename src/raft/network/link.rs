@@ -22,7 +22,7 @@ use crate::network::caller::Caller;
 use crate::network::connect::{Connect, Lane};
 use crate::network::heartbeats::Heartbeats;
 use crate::network::laggards::Passed;
-use crate::network::pool::{Limits, Pool};
+use crate::network::pool::{CallLimits, Pool};
 use crate::network::stream::{Session, StreamLink};
 use crate::network::unary::CallError;
 use crate::network::{Shared, call_limit, snapshot, stream};
@@ -108,7 +108,7 @@ impl<C: Connect> Link<C> {
             pool,
             target: self.target,
             seq: self.unary_seq,
-            limits: Limits::both(limit),
+            limits: CallLimits::both(limit),
         }
     }
 

@@ -50,7 +50,7 @@ use crate::core::{Member, Options, RaftStoredMembership, ReportedProblems, Types
 use crate::health::{PeerContext, PeerHealth};
 use crate::network::connect::{Connect, Lane, Tcp};
 use crate::network::link::Link;
-use crate::network::pool::{Limits, Pools};
+use crate::network::pool::{CallLimits, Pools};
 use crate::network::unary::{CallError, UnaryCall};
 use crate::wire;
 use crate::wire::{Call, Header, PeerResponse, Segments, rare};
@@ -134,7 +134,7 @@ impl<C: Connect> Network<C> {
         let (pools, options) = (Arc::clone(&self.shared.pools), self.shared.options.clone());
         Arc::new(move |(id, addr), call, body| {
             let pool = pools.get(id, &addr, Lane::Unary);
-            let limits = Limits::both(pool.limit().max(call_limit(&options, call)));
+            let limits = CallLimits::both(pool.limit().max(call_limit(&options, call)));
             Box::pin(async move { Ok(pool.call(call, body, limits).await?.body) })
         })
     }

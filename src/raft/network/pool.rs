@@ -29,16 +29,16 @@ const CLOSED_AFTER: Duration = Duration::from_secs(30);
 
 /// The time limits of one call.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct CallLimits {
     /// How long the call waits for a connection. Nothing is sent after that.
     pub connection: Duration,
     /// How long the peer may need for the response.
     pub response: Duration,
 }
 
-impl Limits {
-    pub fn both(limit: Duration) -> Limits {
-        Limits {
+impl CallLimits {
+    pub fn both(limit: Duration) -> CallLimits {
+        CallLimits {
             connection: limit,
             response: limit,
         }
@@ -154,7 +154,7 @@ impl<C: Connect> Pool<C> {
         self: &Arc<Self>,
         call: Call,
         body: Bytes,
-        limits: Limits,
+        limits: CallLimits,
     ) -> Result<Answer, CallError> {
         let deadline = now() + limits.connection;
         loop {

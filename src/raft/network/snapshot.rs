@@ -44,7 +44,7 @@ struct Line<Io> {
     stall: Duration,
 }
 
-/// Limits the rate of a transfer.
+/// CallLimits the rate of a transfer.
 struct Pace {
     rate: u64,
     due: Instant,

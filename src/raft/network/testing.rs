@@ -33,7 +33,7 @@ use crate::core::{Member, Options, times};
 use crate::fixtures::{log_options, state_options};
 use crate::health::{PeerContext, PeerHealth};
 use crate::network::call_limit;
-use crate::network::pool::{Limits, Pool};
+use crate::network::pool::{CallLimits, Pool};
 use crate::peer::Peer;
 use crate::store::{FlushGate, LogStore, Marks, Raft, Snapshots, StateMachine};
 use crate::wire::Call;
@@ -69,7 +69,7 @@ fn patient_options() -> Options {
 /// Sends one call to the node at `addr`, within the time limit of the default options.
 pub async fn unary_call(addr: &str, call: Call, body: Bytes) -> Result<Bytes, CallError> {
     let pool = Pool::new(Tcp::default(), addr, Lane::Unary, times::lease(&options()));
-    let limits = Limits::both(call_limit(&options(), call));
+    let limits = CallLimits::both(call_limit(&options(), call));
     Ok(pool.call(call, body, limits).await?.body)
 }
 

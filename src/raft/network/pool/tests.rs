@@ -51,7 +51,7 @@ fn pool() -> (Arc<Pool<Scripted>>, Peer) {
 }
 
 async fn call(pool: &Arc<Pool<Scripted>>) -> Result<Bytes, CallError> {
-    let answer = pool.call(Call::Level, Bytes::new(), Limits::both(PATIENCE));
+    let answer = pool.call(Call::Level, Bytes::new(), CallLimits::both(PATIENCE));
     Ok(answer.await?.body)
 }
 
@@ -155,7 +155,7 @@ async fn a_refusal_reaches_the_caller() {
 async fn a_timeout_closes_the_connection_and_doubles_the_limit() {
     let lease = Duration::from_millis(200);
     let (pool, mut peer) = pool_with(lease);
-    let limits = Limits {
+    let limits = CallLimits {
         connection: PATIENCE,
         response: pool.limit(),
     };
