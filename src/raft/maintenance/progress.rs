@@ -138,9 +138,9 @@ impl ProgressWatch {
         } else {
             Duration::ZERO
         };
-        // Behind narrow links, a commit is no progress: it only comes later than the one before.
+        // Behind narrow links, a late commit is no progress, so the stall goes on.
         facts.uncommitted = if facts.has_narrow_links {
-            uncommitted.max(facts.commit_wait)
+            (facts.uncommitted + passed).max(facts.commit_wait)
         } else {
             uncommitted
         };

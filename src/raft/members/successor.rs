@@ -160,6 +160,9 @@ pub fn judge(candidate: Candidate<'_>, leader: Leader) -> Ability {
             "the disk of node {node} is too slow for a transfer"
         ));
     }
+    if leader.reason == Reason::Priority && support.is_some_and(|of| of.is_distant) {
+        return Ability::Unfit(format!("node {node} is too far from a majority"));
+    }
     let is_current = fitness == Fitness::Current;
     if !(is_current || (fitness.counts() && leader.reason == Reason::Leaving)) {
         return Ability::Behind(fitness.describe(node));

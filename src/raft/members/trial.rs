@@ -180,7 +180,9 @@ impl Trial {
         let mut support = Support {
             voters: BTreeSet::from([me]),
             forwarders: BTreeSet::from([me]),
+            is_distant: false,
         };
+        let mut near = BTreeSet::from([me]);
         let began = now();
         let mut until = began + times::trial(options);
         while !suffices(&support, &voter_sets, leader)
@@ -189,6 +191,9 @@ impl Trial {
             let Some(report) = response.filter(|report| is_in_time(began, report, options)) else {
                 continue;
             };
+            if round_trip(began, &report) <= times::round_trip_max(options) {
+                near.insert(id);
+            }
             if !report.causes.contains(&Cause::DiskHangs) {
                 support.voters.insert(id);
             }
@@ -199,6 +204,7 @@ impl Trial {
                 until = until.min(last_call(began, times::quick_trial(options)));
             }
         }
+        support.is_distant = !is_quorum(&voter_sets, |id| near.contains(&id));
         support
     }
 
@@ -274,9 +280,14 @@ impl Trial {
     }
 }
 
-/// Returns whether a voter that was asked at `began` has answered a trial within a lease, apart from the time of its probe.
+/// Returns whether a voter that was asked at `began` has answered a trial within a lease.
 pub fn is_in_time(began: Instant, report: &MemberReport, options: &Options) -> bool {
-    now() - began <= times::lease(options) + Duration::from_millis(report.probe_ms)
+    round_trip(began, report) <= times::lease(options)
+}
+
+/// Returns how long that voter has needed, apart from the time of its probe.
+fn round_trip(began: Instant, report: &MemberReport) -> Duration {
+    (now() - began).saturating_sub(Duration::from_millis(report.probe_ms))
 }
 
 /// Returns until when a poll that `began` at that time waits for the remaining responses, now that it has enough for a decision. They

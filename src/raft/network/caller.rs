@@ -6,7 +6,7 @@ use std::time::Instant;
 use openraft::raft::{AppendEntriesRequest, AppendResult};
 use quorate_storage::{Vote, now};
 
-use crate::core::Types;
+use crate::core::{RaftVote, Types, convert};
 use crate::health::Ack;
 use crate::network::Shared;
 use crate::network::connect::Connect;
@@ -61,6 +61,16 @@ impl<C: Connect> Caller<C> {
         let health = &self.shared.health;
         health.hear(self.target, answer.sent, received.signs);
         Ok((answer.sent, received))
+    }
+
+    /// Exchanges a message that has no effect on the peer.
+    pub async fn ping(&self, vote: &RaftVote) -> Result<(), CallError> {
+        let put = |header: &Header, out: &mut Segments| header.encode(out);
+        match self.call(Call::Level, convert::vote(vote), put).await {
+            // The first release does not know the request, but has answered it.
+            Ok(_) | Err(CallError::Unsupported) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Sends an append. However late its response is, it confirms this leader as of the time when the request was sent.

@@ -14,6 +14,9 @@
 //! Openraft thus takes the response to an earlier heartbeat for that to its present one, and considers it up to a round trip newer
 //! than it is. That only lets a leader accept writes, which still need a majority to be committed. Reads count each response from
 //! the time when its own request was sent: see [`crate::health::contact`].
+//!
+//! Each heartbeat that arrives keeps the peer from electing another leader, even if this one can no longer hear it. If the recent
+//! round trips do not explain a missing response, the next heartbeat is therefore sent only after the peer has answered a ping.
 
 use std::time::{Duration, Instant};
 
@@ -23,6 +26,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout_at;
 
 use crate::core::Types;
+use crate::health::gauges::Peak;
 use crate::network::caller::{Appended, Caller};
 use crate::network::connect::Connect;
 use crate::network::unary::CallError;
@@ -30,11 +34,17 @@ use crate::network::unary::CallError;
 /// With this many heartbeats under way, the peer is probably gone. Each further one costs a connection, so they become rare.
 const UNDER_WAY_MAX: usize = 8;
 
+/// A round trip explains a late response for this many leases.
+const ROUND_TRIP_KEPT_FOR: u32 = 4;
+
 /// The heartbeats of one leader to one peer.
 pub struct Heartbeats {
     /// Each task returns the number of its call with the outcome.
     under_way: JoinSet<(u64, Result<Appended, CallError>)>,
     last_sent: Instant,
+    /// When the first heartbeat after the last response was sent.
+    unanswered_since: Option<Instant>,
+    round_trip: Peak,
     /// The age up to which the response to an earlier heartbeat counts.
     age_max: Duration,
 }
@@ -44,6 +54,8 @@ impl Heartbeats {
         Heartbeats {
             under_way: JoinSet::new(),
             last_sent: now(),
+            unanswered_since: None,
+            round_trip: Peak::default(),
             age_max,
         }
     }
@@ -64,13 +76,25 @@ impl Heartbeats {
         let (own, began) = (caller.seq, now());
         if self.under_way.len() < UNDER_WAY_MAX || began - self.last_sent >= self.age_max / 2 {
             self.last_sent = began;
-            let sending = async move { (own, caller.append(request).await) };
-            self.under_way.spawn(sending);
+            let unanswered = began - *self.unanswered_since.get_or_insert(began);
+            let is_overdue = unanswered > self.round_trip.get() * 2;
+            let sending = async move {
+                if is_overdue {
+                    caller.ping(&request.vote).await?;
+                }
+                caller.append(request).await
+            };
+            self.under_way.spawn(async move { (own, sending.await) });
         }
         let (mut confirmed, mut failure) = (None, None);
         let until = (began + interval).into();
         while let Ok(Some(Ok((seq, outcome)))) = timeout_at(until, self.under_way.join_next()).await
         {
+            if let Ok(Appended { sent, .. }) = &outcome {
+                self.unanswered_since = None;
+                let window = self.age_max * ROUND_TRIP_KEPT_FOR;
+                self.round_trip.note(now() - *sent, now(), window);
+            }
             match outcome {
                 Ok(Appended { result, .. }) if seq == own => return Some(Ok(result)),
                 Ok(Appended { sent, result }) => match result {

@@ -80,6 +80,8 @@ pub struct Support {
     pub voters: BTreeSet<u64>,
     /// The voters that could forward requests to it.
     pub forwarders: BTreeSet<u64>,
+    /// Set if it has a majority only with voters whose round trip is longer than the election times allow.
+    pub is_distant: bool,
 }
 
 /// Report of a member to its leader.

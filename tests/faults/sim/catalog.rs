@@ -46,6 +46,11 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         elections::silent_leader,
     ),
     (
+        "deaf-leader",
+        "a leader that hears nobody stops renewing its lease, although it has spare connections",
+        elections::deaf_leader,
+    ),
+    (
         "restarted-voter",
         "a restarted voter neither votes nor stands before its vote gate opens",
         elections::restarted_voter,

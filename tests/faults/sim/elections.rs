@@ -74,6 +74,25 @@ pub(super) fn silent_leader(seed: u64) -> Played {
     })
 }
 
+pub(super) fn deaf_leader(seed: u64) -> Played {
+    played(seed, |stage, [leader, second, third]| {
+        let ways = vec![(second, leader), (third, leader)];
+        set(stage, &[Fault::Links(ways, Link::Cut)])?;
+        stage.pass(LEASE_MS + QUIET_MS)?;
+        expect(
+            stage,
+            0,
+            "the leases of the followers have ended",
+            |stage| {
+                let views = [second, third].map(|id| stage.world.view(id));
+                let mut ages = views.into_iter().map(|view| view?.0.last_contact);
+                ages.all(|age| age > Some(Duration::from_millis(LEASE_MS)))
+            },
+        )?;
+        expect_successor(stage, 1_000, leader)
+    })
+}
+
 pub(super) fn restarted_voter(seed: u64) -> Played {
     // With another lease than the default, no promise to the first release hides the vote gate.
     let options = Options {

@@ -153,7 +153,7 @@ impl Promises {
         self.wrong_since.retain(|what, _| wrong.contains(what));
         for what in wrong {
             let since_ms = *self.wrong_since.entry(what.clone()).or_insert(now_ms);
-            note_wrong_probe(stage, since_ms, what);
+            self.note_wrong_probe(stage, since_ms, what);
         }
         Ok(())
     }
@@ -188,7 +188,7 @@ impl Promises {
                 stage.observers.write_through(&stage.world, id);
             }
             let what = format_args!("node {id} is ready, but serves no write");
-            note_wrong_probe(stage, since_ms.max(self.has_entries_ms), what);
+            self.note_wrong_probe(stage, since_ms.max(self.has_entries_ms), what);
         }
     }
 
@@ -262,10 +262,15 @@ impl Promises {
             }
         }
     }
-}
 
-fn note_wrong_probe(stage: &mut Stage, since_ms: u64, what: impl Display) {
-    let wrong_ms = stage.now_ms() - since_ms;
-    let what = format_args!("{what} for {wrong_ms} ms after {since_ms} ms");
-    stage.extremes.note(Measure::WrongProbeMs, wrong_ms, what);
+    /// On a bad network, a probe may be wrong for as long as the writes may stop.
+    fn note_wrong_probe(&self, stage: &mut Stage, since_ms: u64, what: impl Display) {
+        let measure = match self.outage {
+            Measure::DistantOutageMs | Measure::WeakDistantOutageMs => self.outage,
+            _ => Measure::WrongProbeMs,
+        };
+        let wrong_ms = stage.now_ms() - since_ms;
+        let what = format_args!("{what} for {wrong_ms} ms after {since_ms} ms");
+        stage.extremes.note(measure, wrong_ms, what);
+    }
 }

@@ -28,6 +28,8 @@ const WATCHED_MS: u64 = 60_000;
 const OPERATOR_MS: u64 = 10_000;
 /// The time in which the observers write once through each member.
 const ROUND_MS: u64 = 2_000;
+/// The longest pause of a process that is not healthy.
+const LONG_PAUSE_MS: u64 = 2_000;
 /// The slowest disk that counts as working.
 const TOLERABLE: Speed = Speed::Slow(260, 300);
 
@@ -38,7 +40,7 @@ const KINDS: [Kind; 21] = [
     |id, _, _| Fault::Kill(id),
     |id, _, _| Fault::Kill(id),
     |id, _, _| Fault::Power(vec![id]),
-    |id, _, _| Fault::Pauses(vec![id], 2_000),
+    |id, _, _| Fault::Pauses(vec![id], LONG_PAUSE_MS),
     |id, _, all| Fault::around(id, all, Link::Cut),
     |id, other, _| Fault::around(id, &[other], Link::Cut),
     |id, other, _| Fault::Links(vec![(id, other)], Link::Cut),
@@ -126,8 +128,14 @@ fn perform(stage: &mut Stage, kinds: &[Kind]) -> Result<(), String> {
     // A new leader needs time to learn which of its own links fail.
     let leaders = stage.leaders;
     promises.watch(stage, FAILOVER_MS)?;
-    // A link at the limit of the lease comes and goes, so a change that is right at one moment can be wrong at the next.
-    let flaps = |fault: &&Fault| matches!(fault, Fault::Links(_, Link::Late(_)));
+    // A node with long pauses, or with links at the limit of the lease, comes and goes. A change that is right at one moment can
+    // then be wrong at the next.
+    let flaps = |fault: &&Fault| {
+        matches!(
+            fault,
+            Fault::Links(_, Link::Late(_)) | Fault::Pauses(_, LONG_PAUSE_MS)
+        )
+    };
     if stage.leaders == leaders && !nemesis.faults().iter().any(flaps) {
         change_members(stage);
     }

@@ -208,3 +208,22 @@ fn only_a_stalled_leader_resigns_for_a_voter_that_catches_up() {
     assert!(resigns(HUNG));
     assert!(!resigns(Reason::Failure(Cause::Unreachable)));
 }
+
+#[test]
+fn a_priority_is_not_worth_a_transfer_to_a_distant_voter() {
+    let report = MemberReport {
+        support: Some(Support {
+            is_distant: true,
+            ..Support::default()
+        }),
+        ..MemberReport::default()
+    };
+    let is_able = |reason| {
+        matches!(
+            judged(Fitness::Current, &[], &report, reason),
+            Ability::Able(_)
+        )
+    };
+    assert!(!is_able(Reason::Priority));
+    assert!(is_able(HUNG));
+}
