@@ -103,6 +103,19 @@ s3_server() {
 # kubernetes_folder: prints the folder with kubeadm and the control plane of Kubernetes.
 kubernetes_folder() { conda_tool kubernetes-server=1.34; }
 
+# mdbook_program: prints the path of mdBook. Debian 12 has no package of it, and its settings change between minor versions.
+mdbook_program() {
+  local version=0.5.2 folder
+  if [[ $(mdbook --version 2>/dev/null) == "mdbook v${version%.*}."* ]]; then
+    command -v mdbook
+  elif has micromamba && folder=$(conda_tool "mdbook=$version"); then
+    say "$folder/mdbook"
+  else
+    folder=$(cached_tool mdbook "cargo $version" progress "compiling mdBook" 300 cargo install --locked "mdbook@$version" --root) || return
+    say "$folder/bin/mdbook"
+  fi
+}
+
 # grpc_python FILE ARGUMENT...: runs Python with grpcio and the helpers of tests/clients/grpc_calls.py.
 grpc_python() {
   local tools
