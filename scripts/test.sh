@@ -119,6 +119,10 @@ area_steps() {
     'tests/postgres/closed-month.sh'
   program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
     'tests/undo/undo.sh'
+  program_step guides 1 '' "the examples of the other guides print what the manual shows" \
+    'tests/install/manual.sh guides'
+  step site 1 setup "the site of the manual is built with all pages and working links, and its routes are those of the API" \
+    'tests/install/site-check.sh'
   program_step playground 1 '' "the tour of replication in the terminal" \
     'tests/install/playground-check.sh'
   program_step migration 1 '' "keys and leases move from a real etcd and back" \
@@ -162,7 +166,7 @@ release_steps() {
     'tests/install/package-check.sh'
   optimized_step rust-client 1 '' "a program outside the checkout that depends on the Rust client" \
     'tests/install/rust-client.sh'
-  optimized_step recipes 1 build "the commands of the pages on clients, changes and backups" \
+  optimized_step recipes 1 build "the commands of the pages on clients, changes, backups and undo" \
     "$RECIPES; tests/clients/client-check.sh Manual; tests/postgres/postgres.sh; tests/backups/backups.sh WholeCluster; tests/undo/undo.sh OneNode"
   lint_step documentation build "the documentation of the source" \
     "RUSTDOCFLAGS='--deny warnings' cargo doc --document-private-items --no-deps --locked"
@@ -226,11 +230,11 @@ tier release release_steps
 area consensus 'slow-units clusters scenarios half-failures zones simulation distant-faults' 'src/raft src/net src/node src/node.rs src/config'
 area durability 'slow-units damage disk-errors power-cuts full-disks simulation closed-month' 'src/storage src/machine'
 area backups 'slow-units backups' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
-area HTTP 'slow-units description clusters closed-month' 'src/http'
+area HTTP 'slow-units description clusters closed-month guides' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
 area console 'browser' 'src/http/console'
 area clients 'slow-units clients clusters' 'src/client tests/openapi.json'
-area 'command line' 'slow-units clusters journals postgres closed-month undo playground' 'src/cli src/interchange'
+area 'command line' 'slow-units clusters journals postgres closed-month undo playground guides' 'src/cli src/interchange'
 area packages 'packages kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
 area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/lint .ruff.toml'
 area shell 'scripts' '*.sh'
@@ -256,11 +260,14 @@ area 'tests of the description' 'description long-clients' 'tests/compat/schemat
 area 'tests of etcd' 'etcd migration etcd-checks' 'tests/compat/etcd* tests/compat/migration.sh tests/compat/bump_revision.py benches/compare/peers.sh'
 area 'tests of locks' 'locks patroni' 'tests/compat/locks.* tests/compat/patroni* benches/compare/etcd'
 area 'tests of Kubernetes' 'control-plane many-objects' 'tests/compat/kubernetes* tests/compat/bump_revision.py'
-area 'tests of the installation' 'packages kubernetes playground rust-client dependencies bootstrap first-demo from-source packaged' \
+area 'tests of the installation' 'packages kubernetes playground rust-client dependencies bootstrap first-demo from-source packaged guides site' \
   'tests/install scripts/demo.sh scripts/playground.sh scripts/bootstrap.sh'
 area fuzzer 'fault-lints fuzz-examples fuzzing' 'tests/fuzz'
 area 'load generators' 'generator etcd-clients' 'benches/compare'
-area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md'
+area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md docs/undo.md'
+area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
+  docs/migration.md docs/operations.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md'
+area site 'site' 'README.md docs benches/README.md src/client/README.md scripts/site scripts/site.sh tests/openapi.json'
 
 # A first build is much faster without the files for incremental builds.
 export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}

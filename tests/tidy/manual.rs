@@ -1,5 +1,6 @@
 //! The manual (`README.md` and `docs/`): the first page is short, everything that is named exists, and the text is no diary.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -99,14 +100,15 @@ impl Page {
     }
 }
 
-/// `README.md`, the pages in `docs/`, and that of the benchmarks.
+/// `README.md`, the pages in `docs/` and its reference, and that of the benchmarks.
 fn manual() -> Vec<Page> {
-    let docs = fs::read_dir(root().join("docs")).expect("a folder of pages");
-    let docs = docs.map(|entry| entry.expect("an entry").file_name());
-    let mut pages: Vec<String> = docs
-        .map(|name| format!("docs/{}", name.to_string_lossy()))
-        .filter(|path| path.ends_with(".md"))
-        .collect();
+    let mut pages = Vec::new();
+    for folder in ["docs", "docs/reference"] {
+        let entries = fs::read_dir(root().join(folder)).expect("a folder of pages");
+        let names = entries.map(|entry| entry.expect("an entry").file_name());
+        let paths = names.map(|name| format!("{folder}/{}", name.to_string_lossy()));
+        pages.extend(paths.filter(|path| path.ends_with(".md")));
+    }
     pages.extend(["README.md", "benches/README.md"].map(str::to_owned));
     pages.sort();
     pages.iter().map(|path| Page::read(path)).collect()
@@ -214,6 +216,22 @@ fn dates(page: &Page) -> Vec<String> {
         .collect()
 }
 
+/// Alerts that only the page or only the rules for Prometheus have.
+fn alerts(page: &Page) -> Vec<String> {
+    let rules = fs::read_to_string(root().join("src/cli/alerts.yml")).expect("the rules");
+    let defined = rules.lines().map(str::trim);
+    let defined: BTreeSet<&str> = defined
+        .filter_map(|line| line.strip_prefix("- alert: "))
+        .collect();
+    let is_alert =
+        |word: &&str| word.starts_with("Quorate") && word.chars().all(char::is_alphabetic);
+    let named: BTreeSet<&str> = page.text.split('`').filter(is_alert).collect();
+    defined
+        .symmetric_difference(&named)
+        .map(|name| format!("{}: differs from the rules in {name}", page.path))
+        .collect()
+}
+
 /// Every complaint of `rule` about a page in `docs/` with this text.
 fn about(rule: fn(&Page) -> Vec<String>, text: &str) -> Vec<String> {
     rule(&Page::new("docs/sample.md", text))
@@ -275,6 +293,14 @@ fn every_item_that_the_manual_names_is_in_its_file() {
         assert_eq!(about(items, broken).len(), 1, "{broken}");
     }
     assert_clean(&about(items, "`src/main.rs` (`main`), `src/lib.rs` or `a`"));
+}
+
+#[test]
+fn every_alert_has_its_first_step_in_the_manual() {
+    let page = Page::read("docs/troubleshooting.md");
+    assert_clean(&alerts(&page));
+    let renamed = page.text.replace("`QuorateNodeDown`", "`QuorateGone`");
+    assert_eq!(about(alerts, &renamed).len(), 2);
 }
 
 #[test]

@@ -264,7 +264,7 @@ fn the_areas_of_the_project_select_their_steps() {
         machine.shell("scripts/test.sh changed --list")
     };
     for page in ["README.md", "docs/tour.md", "docs/clients.md"] {
-        assert_eq!(due_after(page), "No step is due.\n", "{page}");
+        assert_eq!(listed(&due_after(page)), ["site"], "{page}");
     }
     let consensus = [
         "scenarios",

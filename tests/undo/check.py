@@ -130,7 +130,7 @@ class OneNode(Books):
         second = self.wrong(self.pay("ann", "shop", 321))
         self.assertRaisesRegex(OSError, "exceeds_credits", self.wrong, self.pay("ann", "shop", 1))
         times = self.time_of(first), self.time_of(self.wrong(self.pay("bank", "ann", 4000)))
-        page = (testbed.ROOT / "docs/backups.md").read_text()
+        page = (testbed.ROOT / "docs/undo.md").read_text()
         manual = re.findall(r"^quorate undo --author \S+ --from \S+ --to \S+(.*)", page, re.MULTILINE)
         show, post = (self.command(*flags.split(), period=times) for flags in manual)
         before = self.balances()
