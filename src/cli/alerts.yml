@@ -123,13 +123,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "At this rate the disk of {{ $labels.instance }} is full within a day."
-          action: "Enlarge the disk, move period files away, or shorten the window (`quorate history`)."
+          action: "Enlarge the disk, move period files away, or keep fewer old changes (`quorate history set`)."
       - alert: QuorateCutLate
         expr: quorate_history_backlog_bytes > 4 * 2^30
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "The journal of {{ $labels.instance }} exceeds its window by {{ $value }} bytes."
+          summary: "The journal of {{ $labels.instance }} has {{ $value }} bytes of old changes that should have left it."
           action: "Look for `cannot close` in the log of the node. After an upgrade, run `quorate upgrade finish`."
       - alert: QuorateMemoryHigh
         expr: process_resident_memory_bytes > 1.5 * quorate_memory_budget_bytes

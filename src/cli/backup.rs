@@ -60,7 +60,7 @@ backup goes to standard output. It is then complete only if the command ends wit
         /// Replace FILE if it exists, after the backup is complete.
         #[arg(long)]
         force: bool,
-        /// Leave out the period files. Balances, limits and ids stay exact without them.
+        /// Leave out the period files, which hold old transfers. Balances, limits and ids stay exact without them.
         #[arg(long)]
         live: bool,
         #[command(flatten)]

@@ -189,7 +189,7 @@ impl Leader {
 /// Finish an upgrade of the nodes.
 #[derive(Debug, Subcommand)]
 pub enum Upgrade {
-    /// Accept the requests that only the new version knows.
+    /// End the upgrade now, so that the cluster accepts the requests of the new version.
     #[command(after_help = "Example:
   quorate upgrade finish
 

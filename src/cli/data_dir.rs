@@ -400,7 +400,7 @@ fn preview(remains: &Remains) -> RecoveryPreview<'_> {
     }
 }
 
-/// Export the applied log.
+/// Print the writes that a node has executed, from its log.
 #[derive(Debug, Subcommand)]
 pub enum Log {
     /// Print every applied command in order, with its result.
@@ -415,7 +415,7 @@ ends with the last command that was applied before the export began.
 Each command, and each transfer of a batch, is a line of JSON: index and term of its entry, `op`
 (idempotency key or transfer id), `f` (put, delete, ledger, account, transfer), `key`, `value`,
 `expect`, `result` (true: done, false: refused), `code` (reason of a refusal), and `dup` for a
-repetition. Once a part of the journal is closed, the export begins after it, and repetitions and some
+repetition. Once old entries have left the journal, the export begins after them, and repetitions and some
 refusals have no `result`.
 To learn the results, the export builds a copy of the state below $TMPDIR (default: /tmp), and removes it
 at the end. If it cannot create a directory there, it keeps the copy in memory.

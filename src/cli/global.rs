@@ -61,7 +61,7 @@ pub struct Global {
     /// Time for the first attempt, after which the request is repeated. It doubles with each attempt [default: 2s].
     #[arg(long, global = true, hide_short_help = true, env = "QUORATE_ATTEMPT_TIMEOUT", value_name = "TIMEOUT", value_parser = duration)]
     attempt_timeout: Option<Duration>,
-    /// Read level [default: leader].
+    /// How current a read must be [default: leader].
     #[arg(
         short,
         long,

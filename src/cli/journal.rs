@@ -13,7 +13,7 @@ use super::import::ImportJournal;
 use super::output::Result;
 use export::Export;
 
-/// Exchange journals with hledger, ledger and beancount.
+/// Import and export the plain-text books of hledger, ledger and beancount.
 #[derive(Debug, Subcommand)]
 pub enum Journal {
     /// Post the transactions of a journal.

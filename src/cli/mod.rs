@@ -105,7 +105,7 @@ enum Command {
     Restore(backup::Restore),
     #[command(subcommand)]
     Etcd(etcd::Etcd),
-    /// Export the applied log.
+    /// Print the writes that a node has executed, from its log.
     #[command(subcommand)]
     Log(data_dir::Log),
     #[command(subcommand)]
@@ -134,7 +134,7 @@ enum Command {
     /// Post and show transactions: several postings, all or none.
     #[command(subcommand)]
     Transaction(ledger::Transaction),
-    /// Exchange journals with hledger, ledger and beancount.
+    /// Import and export the plain-text books of hledger, ledger and beancount.
     #[command(subcommand)]
     Journal(journal::Journal),
     Undo(undo::Undo),

@@ -43,32 +43,32 @@ fn retention_text(retention: &RetentionBody) -> String {
     ])
 }
 
-/// Show or set how long the journal keeps old values of keys, and transfers before they move to period files.
+/// Show or set how long nodes keep old values of keys, and when old transfers move to files.
 #[derive(Debug, Subcommand)]
 pub enum History {
-    /// Show the window of the journal, and how far it is closed.
+    /// Show the limits of the journal, the store of recent changes, and up to where its entries have left it.
     #[command(after_help = "Example:\n  quorate history show")]
     Show,
-    /// Change the window for the whole cluster. An entry stays in the journal while it is within all three limits.
+    /// Change the limits of the journal for the whole cluster. An entry stays in the journal while it is within all three limits.
     #[command(
         arg_required_else_help = true,
         after_help = "Examples:
   quorate history set --age 1h
   quorate history set --age forever
 
-Limits that are not named stay as they are. A larger window brings nothing back that was already closed.
+Limits that are not named stay as they are. A higher limit brings no entry back that has already left the journal.
 
-Entries leave the journal in groups. A cut waits until the journal is twice as large as a limit allows, or 256 MiB larger. It also waits
-for at least 10,000 entries or 64 KiB outside the window, or until an entry is too old by the setting cut_every (1 hour)."
+Entries leave the journal in groups. The cluster waits until the journal is twice as large as a limit allows, or 256 MiB larger. It also waits
+for at least 10,000 entries or 64 KiB beyond the limit, or until an entry is too old by the setting cut_every (1 hour)."
     )]
     Set {
-        /// Maximum age of an entry, such as 24h or 7d. With `forever`, nothing is closed.
+        /// Maximum age of an entry, such as 24h or 7d. With `forever`, no entry leaves the journal.
         #[arg(long, value_name = "TIME")]
         age: Option<String>,
         /// Maximum number of later log entries.
         #[arg(long, value_name = "N")]
         entries: Option<u32>,
-        /// Maximum size of the later part of the journal, such as 1GiB.
+        /// Maximum size of the entries that stay in the journal, such as 1GiB.
         #[arg(long, value_name = "SIZE")]
         bytes: Option<String>,
     },
@@ -102,7 +102,7 @@ impl History {
     }
 }
 
-/// List the files with the transfers that have left the journal.
+/// List the period files, to which a node moves old transfers.
 #[derive(Debug, Subcommand)]
 pub enum Period {
     /// List the period files of the first endpoint that answers, and where that node has found them.

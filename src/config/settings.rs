@@ -261,7 +261,7 @@ settings! {
     STORAGE: witness_sync, Time(10, 10 * SEC), base.log.witness_sync;
         "Sync interval of the witness file, which records the end of the log; after a power failure it is at most this old"
     STORAGE: seal_journal_bytes, Bytes(16 * KIB, 64 * GIB), base.state.seal_journal_bytes;
-        "Journal size between two seals; a start replays up to twice this much"
+        "Size of the new changes after which a node writes their index and the balances to disk; a start replays up to twice this much"
     STORAGE: state_cache_bytes, Bytes(MIB, 1024 * GIB), base.state.cache_bytes;
         "Memory for cached keys, leases, account ids and blocks of the state"
     STORAGE: accounts_cache_bytes, Bytes(KIB, 256 * GIB), base.state.accounts_bytes;
@@ -269,9 +269,9 @@ settings! {
     STORAGE: id_filter_bytes, Bytes(8 * MIB, 4 * GIB), id_filter_bytes;
         "Maximum memory for the filter that shows that a transfer id is new; with less than a byte for each id, batches with random ids become gradually slower"
     STORAGE: history_dirs, List("DIR,DIR..."), base.raft.history_dirs, unset "only the folder periods in the data directory";
-        "Folders to which period files were moved"
+        "Folders to which you have moved period files, which hold old transfers"
     STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), base.raft.cut_every;
-        "Minimum time between two cuts of the journal for its age; `quorate history` sets the window"
+        "Minimum time between two removals of old changes because of their age; `quorate history set` chooses that age"
 
     STORAGE: disk_low_bytes, Bytes(0, 1024 * GIB), base.raft.space.low_bytes;
         "Free disk space below which a leader hands over to a voter with more, or else accepts only deletes; at most 15 per cent of the disk, 0B for never"
@@ -373,7 +373,7 @@ settings! {
     STOPPING: stop_drain, Time(0, 600 * SEC), base.stop.drain;
         "Maximum wait for answers in progress"
     STOPPING: stop_shutdown, Time(SEC, 3600 * SEC), base.stop.shutdown;
-        "Maximum wait for consensus to stop and the state to be sealed"
+        "Maximum wait for replication to stop and the state to be written to disk"
 }
 
 /// Returns the example file: every setting with its description, default and bounds, commented out.

@@ -47,7 +47,7 @@ pub struct RestoreOptions {
     /// Begin with the full backup at this log index, if a later one is damaged.
     #[arg(long, value_name = "INDEX")]
     full: Option<u64>,
-    /// Leave out the period files. Balances, limits and ids stay exact without them.
+    /// Leave out the period files, which hold old transfers. Balances, limits and ids stay exact without them.
     #[arg(long)]
     live: bool,
 }

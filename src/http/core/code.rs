@@ -117,7 +117,7 @@ codes! {
         "Send the request again, or ask another node.";
     HistoryCompacted "history_compacted" GONE false
         "The node no longer has these changes of keys"
-        "The changes have left the window of the journal. A watch or a read of the past needs \"oldest_index\" or a later index."
+        "The node no longer keeps changes that are so old. A watch or a read of the past needs \"oldest_index\" or a later index."
         "List the keys again, and watch them since the index of the list.";
     StateForgotten "state_forgotten" GONE false
         "The node no longer has this state of the ledger"
@@ -262,7 +262,7 @@ codes! {
     LedgerMismatch "ledger_mismatch" UNPROCESSABLE_ENTITY false
         "The accounts belong to two ledgers"
         "The two accounts belong to different ledgers, which can have different assets."
-        "Move value between ledgers with a chain of linked transfers, one in each ledger.";
+        "Move value between ledgers with a transaction that has one posting in each ledger.";
     AmountOverflow "amount_overflow" UNPROCESSABLE_ENTITY false
         "A balance would pass 2^128 - 1"
         "A sum of debits or credits would exceed 2^128 - 1."
@@ -304,13 +304,13 @@ codes! {
         "Each token can own 1,000,000 leases at a time. Clients without a token share this number."
         "End leases that are no longer needed, or give single keys a `ttl` instead.";
     WrongKind "wrong_kind" UNPROCESSABLE_ENTITY false
-        "The step does not fit the earlier transfer"
+        "The capture, void or refund does not fit the earlier transfer"
         "Only a hold can be captured or voided, only money that has moved can be refunded, and a refused transfer cannot be changed."
         "GET /v1/transfers/{id} shows what the earlier transfer did. The id remains free.";
     ExceedsRemaining "exceeds_remaining" UNPROCESSABLE_ENTITY false
         "Less is left of the earlier transfer"
-        "All steps of one transfer together must not exceed its amount."
-        "\"remaining\" is the amount that is left. Without an amount, a step takes all of it. The id remains free.";
+        "All captures or refunds of one transfer together must not exceed its amount."
+        "\"remaining\" is the amount that is left. Without an amount, a capture or a refund takes all of it. The id remains free.";
     HoldEnded "hold_ended" UNPROCESSABLE_ENTITY false
         "The hold has ended"
         "The hold was captured or voided, or has expired. \"ended\" says which."

@@ -480,7 +480,7 @@ const FIELDS: &[(&str, &str)] = &[
     ),
     (
         "expires_at",
-        "The time from which the token is not valid. Absent if it never expires.",
+        "The time at which the token or the hold expires. Absent if it never does.",
     ),
     (
         "fingerprint",
