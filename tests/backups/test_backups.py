@@ -221,7 +221,7 @@ class BadDeployment(Case):
 
 
 class AfterRestore(Case):
-    """The promises of docs/backups.md about a restored cluster."""
+    """The promises of docs/reference/backups.md about a restored cluster."""
 
     def setUp(self):
         super().setUp()

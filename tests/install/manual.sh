@@ -111,11 +111,13 @@ $(grep '^[<>]' "$WORK/difference")"
   say "$file: all commands did what it says"
 }
 
-PROGRAMS=$PWD/target/bin
+CHECKOUT=$PWD
 for file in "$@"; do
   # Only the README says how its reader gets the program, and only its reader works in the checkout.
-  if [[ $file != README.md ]]; then
-    PATH=$PROGRAMS:$PATH
+  if [[ $file == README.md ]]; then
+    cd "$CHECKOUT"
+  else
+    PATH=$CHECKOUT/target/bin:$PATH
     cd "$(mktemp --directory "$WORK/page.XXXXXX")"
   fi
   progress "running the commands of $file" 90 run "$file"

@@ -89,7 +89,7 @@ impl Bounds {
     }
 }
 
-/// Returns the bound in `docs/operations.md`. It shares no code with the node, so that it can contradict it.
+/// Returns the bound in `docs/reference/operations.md`. It shares no code with the node, so that it can contradict it.
 fn stated_bound(options: &Options, log: LogOptions) -> u64 {
     let for_members = SNAPSHOT_BYTES.max(options.queue_bytes_max) as u64;
     let regular = options.snapshots.log_bytes + options.snapshots.log_keep_bytes;

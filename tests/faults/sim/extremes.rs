@@ -1,4 +1,4 @@
-//! The worst values that runs have reached, and their limits in `docs/operations.md`.
+//! The worst values that runs have reached, and their limits in `docs/reference/operations.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;

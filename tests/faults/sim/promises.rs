@@ -1,4 +1,4 @@
-//! The promises of `docs/operations.md` for a cluster with a healthy majority.
+//! The promises of `docs/reference/operations.md` for a cluster with a healthy majority.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
