@@ -237,13 +237,16 @@ impl ProgressWatch {
             let fitness = overview::fitness(&self.context, seen, id);
             if fitness.counts() {
                 // A heartbeat that gets through now and then is no progress.
-                return contact::matched(seen, id).is_some() && !has_narrow_links;
+                return contact::matched(seen, id).is_some();
             }
             fitness.advances() && !mutants::on(Mutant::SnapshotIsStall)
         };
+        // A voter that catches up fills its own link, so a failed test counts only if the commit does not need that voter.
+        let counts = |id| id == seen.id || overview::fitness(&self.context, seen, id).counts();
+        let is_held_by_links = || has_narrow_links && is_quorum(configs, counts);
         uncommitted >= times::stall(options)
             && is_quorum(configs, has_contact)
-            && !is_quorum(configs, |id| id == seen.id || advances(id))
+            && (is_held_by_links() || !is_quorum(configs, |id| id == seen.id || advances(id)))
             && !mutants::on(Mutant::ContactIsProgress)
     }
 
