@@ -80,7 +80,12 @@ impl Heartbeats {
             let is_overdue = unanswered > self.round_trip.get() * 2;
             let sending = async move {
                 if is_overdue {
+                    let was_silent = caller.shared.health.silence.is_on();
                     caller.ping(&request.vote).await?;
+                    // The leader may have lost its majority while it waited.
+                    if caller.shared.health.silence.is_on() && !was_silent {
+                        return Err(CallError::Timeout(now() - began));
+                    }
                 }
                 caller.append(request).await
             };

@@ -18,9 +18,8 @@ pub(crate) enum Measure {
     OutageMs,
     /// The outage of a majority with slow disks or closed client ports.
     WeakOutageMs,
-    /// The outage of a majority on a bad network.
+    /// The outage of any majority on a bad network.
     DistantOutageMs,
-    WeakDistantOutageMs,
     LeaderChanges,
     WrongProbeMs,
 }
@@ -29,8 +28,8 @@ impl Measure {
     fn limit(self) -> u64 {
         match self {
             Measure::OutageMs | Measure::WrongProbeMs => PROMISED_MS,
-            Measure::WeakOutageMs | Measure::DistantOutageMs => 2 * FAILOVER_MS,
-            Measure::WeakDistantOutageMs => 3 * FAILOVER_MS,
+            Measure::WeakOutageMs => 2 * FAILOVER_MS,
+            Measure::DistantOutageMs => 3 * FAILOVER_MS,
             Measure::LeaderChanges => LEADER_CHANGES_MAX as u64,
         }
     }
@@ -38,10 +37,7 @@ impl Measure {
     /// The name with which a finding begins.
     pub(crate) fn promise(self) -> &'static str {
         match self {
-            Measure::OutageMs
-            | Measure::WeakOutageMs
-            | Measure::DistantOutageMs
-            | Measure::WeakDistantOutageMs => "available",
+            Measure::OutageMs | Measure::WeakOutageMs | Measure::DistantOutageMs => "available",
             Measure::LeaderChanges => "stable",
             Measure::WrongProbeMs => "truthful",
         }

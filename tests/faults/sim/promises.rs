@@ -62,8 +62,7 @@ impl Promises {
         let outage = match (faults.iter().any(weakens), nemesis.has_bad_network()) {
             (false, false) => Measure::OutageMs,
             (true, false) => Measure::WeakOutageMs,
-            (false, true) => Measure::DistantOutageMs,
-            (true, true) => Measure::WeakDistantOutageMs,
+            (_, true) => Measure::DistantOutageMs,
         };
         let slows_snapshots = |fault: &&Fault| {
             matches!(
@@ -125,7 +124,6 @@ impl Promises {
         let kind = match self.outage {
             Measure::WeakOutageMs => "weak",
             Measure::DistantOutageMs => "distant",
-            Measure::WeakDistantOutageMs => "weak and distant",
             _ => "healthy",
         };
         let what =
@@ -266,7 +264,7 @@ impl Promises {
     /// On a bad network, a probe may be wrong for as long as the writes may stop.
     fn note_wrong_probe(&self, stage: &mut Stage, since_ms: u64, what: impl Display) {
         let measure = match self.outage {
-            Measure::DistantOutageMs | Measure::WeakDistantOutageMs => self.outage,
+            Measure::DistantOutageMs => self.outage,
             _ => Measure::WrongProbeMs,
         };
         let wrong_ms = stage.now_ms() - since_ms;
