@@ -140,12 +140,6 @@ impl Calendars {
         })
     }
 
-    /// Returns the date of a transfer if that day is closed.
-    pub fn closed_date_of(&self, transfer: &TransferBody) -> Option<Day> {
-        let (date, closed) = (self.date_of(transfer), self.close_of(transfer)?);
-        (date < closed.before).then_some(date)
-    }
-
     /// Returns true if `ledger` has stored sums for all days before `end`.
     pub fn has_sums(&self, ledger: &str, end: Day) -> bool {
         self.closes.get(ledger).is_some_and(|&closed| {

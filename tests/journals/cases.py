@@ -176,7 +176,8 @@ class Cases(unittest.TestCase):
         self.assertIn("only in their date", done.stderr)
         # The manual undoes a transaction in this way.
         club = done.stderr.split('"club" (')[1].split(")")[0]
-        run(QUORATE, "transfer", "refund", club, "--id", f"{club}.reversed")
+        date = json.loads(run(QUORATE, "transfer", "show", club, "-o", "json").stdout)["date"]
+        run(QUORATE, "transfer", "refund", club, "--id", f"{club}.reversed", "--metadata", f"date={date}")
         self.assertEqual(export().stdout.count("club"), 1)
 
     def test_ledger_is_read_with_its_automatic_postings(self):

@@ -217,12 +217,10 @@ impl Entries<'_> {
                     self.write(posted)?;
                 }
             }
-            // On open days, the beginning of the period can lie between the two.
             Decided::Cancelled(pair) => {
                 for posted in &pair {
-                    self.openings.subtract(posted, |transfer| {
-                        !calendars.closed_date_of(transfer).is_some_and(is_early)
-                    });
+                    self.openings
+                        .subtract(posted, |transfer| !is_early(calendars.date_of(transfer)));
                 }
             }
         }

@@ -53,11 +53,11 @@ fn total(posted: &Posted) -> u128 {
     amounts.fold(0, u128::saturating_add)
 }
 
-/// Returns true if `pair` changes no balance on any closed day, and none over all open days together.
+/// Returns true if `pair` changes no balance on any day. The journal of a month must not depend on whether it is closed.
 fn cancels_out(pair: &[Posted; 2], calendars: &Calendars) -> bool {
-    let mut changes: BTreeMap<(&str, Option<Day>), u128> = BTreeMap::new();
+    let mut changes: BTreeMap<(&str, Day), u128> = BTreeMap::new();
     for transfer in pair.iter().flat_map(|posted| &posted.transfers) {
-        let day = calendars.closed_date_of(transfer);
+        let day = calendars.date_of(transfer);
         let debited = changes.entry((&transfer.debit_account, day)).or_default();
         *debited = debited.wrapping_sub(transfer.amount);
         let credited = changes.entry((&transfer.credit_account, day)).or_default();
