@@ -39,12 +39,20 @@ impl Number {
         matches!(self, Number::Decimal(text) if decimal::places(text) == 3 && text.ends_with('0') && !text.starts_with('0'))
     }
 
-    /// Returns the amount for a request that the node converts.
-    pub fn to_amount(&self) -> Result<Amount> {
-        self.to_amount_in(None)
+    /// Returns the amount for a request that the node converts. Only an ambiguous number awaits its `unit`.
+    pub async fn to_amount(
+        &self,
+        unit: impl Future<Output = Result<Option<Unit>>>,
+    ) -> Result<Amount> {
+        let unit = if self.is_ambiguous() {
+            unit.await?
+        } else {
+            None
+        };
+        self.to_amount_in(unit.as_ref())
     }
 
-    /// Does the same, but accepts an ambiguous number if `unit` has all its places.
+    /// Does the same with a `unit` that is at hand. An ambiguous number is refused unless that has all its places.
     pub fn to_amount_in(&self, unit: Option<&Unit>) -> Result<Amount> {
         match self {
             Number::Whole(minor) => Ok(Amount::minor_units(*minor)),
@@ -90,7 +98,7 @@ mod tests {
 
     #[test]
     fn a_point_that_may_separate_thousands_does_not_reach_the_node() {
-        let is_sent = |text: &str| Number::Decimal(text.to_owned()).to_amount().is_ok();
+        let is_sent = |text: &str| Number::Decimal(text.to_owned()).to_amount_in(None).is_ok();
         assert!(!is_sent("5.000") && !is_sent("12.500"));
         assert!(is_sent("5.00") && is_sent("0.250") && is_sent("5.125"));
     }

@@ -259,13 +259,18 @@ fn csv_cells(value: &Value) -> Cells {
         "keep",
         "of_id",
         "part_of",
+        "skipped",
     ];
     let mut cells = flat(value);
     cells.retain(|(name, _)| !newer.contains(&name.as_str()));
+    // A close has always had a time zone, but a ledger has not.
+    if value.get("scale").is_some() {
+        cells.retain(|(name, _)| name != "time_zone");
+    }
     // Other objects than transfers have always had some of these fields.
     if value.get("debit_account").is_some() {
         cells.retain(|(name, _)| {
-            !["name", "role", "date", "dispute", "reversal"].contains(&name.as_str())
+            !["name", "role", "date", "dispute", "chargeback", "reversal"].contains(&name.as_str())
         });
         // The column must equal an `id`, or a join would find nothing.
         if let Some((_, of)) = cells.iter_mut().find(|(name, _)| name == "of") {

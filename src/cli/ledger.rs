@@ -13,21 +13,24 @@ mod transfer;
 
 use clap::{Subcommand, ValueEnum};
 use quorate_client::accounts::{AccountTerms, Freeze, freeze_ask};
+use quorate_client::api::ledgers::LedgerBody;
+use quorate_client::books::{LedgerClose, time_zone_ask};
 use quorate_client::ledgers::{Change, Limits, NewLedger, path};
-use quorate_client::{Amount, Answer, AsOf, Ask, Key, Repeat};
+use quorate_client::{Amount, Answer, Ask, Key, Repeat};
+use quorate_machine::zone::Zone;
 use serde::Serialize;
 
 use super::Global;
 use super::amount::Number;
 use super::arguments::{check_once, checked_id};
 use super::changes::{Pairs, pair};
-use super::format::{Format, decode, footer, print_record};
+use super::format::{Format, decode, footer, print_record, record_lines};
 use super::import::CreateAll;
 use super::list::{Length, list, list_with};
-use super::output::Result;
-use super::past::{ClosedDays, Past, ZoneOption};
+use super::output::{Result, hint};
+use super::past::{ClosedDays, Past, zone};
 use super::statement::Statement;
-use super::unit::Unit;
+use super::unit::{Unit, account_unit, ledger_unit};
 use close::Close;
 use create::create;
 use sum::Sum;
@@ -38,7 +41,9 @@ pub use transfer::Transfer;
 #[derive(Debug, Subcommand)]
 pub enum Ledger {
     /// Create a ledger. Repeating the command is harmless.
-    #[command(after_help = "Example:\n  quorate ledger create usd --asset USD --scale 2")]
+    #[command(
+        after_help = "Example:\n  quorate ledger create usd --asset USD --scale 2 --time-zone America/New_York"
+    )]
     Create {
         /// Id of the ledger.
         #[arg(value_parser = checked_id)]
@@ -49,6 +54,23 @@ pub enum Ledger {
         /// Decimal places of the minor unit: 2 for amounts such as 12.50.
         #[arg(long, default_value_t = 2)]
         scale: u8,
+        /// The time zone in which the days of the ledger begin, for ever [default: UTC, until the ledger gets one].
+        #[arg(long, value_name = "NAME", value_parser = zone)]
+        time_zone: Option<Zone>,
+    },
+    /// Give a ledger that has no time zone one. This cannot be undone.
+    #[command(after_help = "Example:
+  quorate ledger set usd --time-zone America/New_York
+
+Transfers without an own date then count on their day of posting in this zone, also the earlier ones.
+The token needs the scope ledger:freeze.")]
+    Set {
+        /// Id of the ledger.
+        #[arg(value_parser = checked_id)]
+        id: String,
+        /// The time zone in which the days of the ledger begin.
+        #[arg(long, value_name = "NAME", value_parser = zone)]
+        time_zone: Zone,
     },
     /// List ledgers by id.
     #[command(after_help = "Example:\n  quorate ledger list --all -o csv")]
@@ -73,10 +95,31 @@ impl Ledger {
     /// Runs the command.
     pub async fn run(self, global: &Global) -> Result {
         match self {
-            Ledger::Create { id, asset, scale } => {
+            Ledger::Create {
+                id,
+                asset,
+                scale,
+                time_zone,
+            } => {
                 let fields = &NewLedger { id, asset, scale };
-                let answer = create(global, ("ledger", &fields.id), fields, &fields.ask()).await?;
+                let ask = fields.ask_in(time_zone.map(Zone::name));
+                let answer = create(global, ("ledger", &fields.id), fields, &ask).await?;
                 print_record(global.output, &answer, layout::new_ledger);
+                if decode(&answer).is_ok_and(|body: LedgerBody| body.time_zone.is_none()) {
+                    hint(&format!(
+                        "its days are in UTC until it has a time zone: quorate ledger set {} --time-zone NAME",
+                        fields.id
+                    ));
+                }
+            }
+            Ledger::Set { id, time_zone } => {
+                let answer = global.ask(&time_zone_ask(&id, time_zone.name())).await?;
+                print_record(global.output, &answer, |days: &LedgerClose| {
+                    record_lines(&[
+                        ("ledger", days.ledger.clone()),
+                        ("time zone", days.time_zone.clone()),
+                    ])
+                });
             }
             Ledger::List { amount } => {
                 list(global, &global.read("/v1/ledgers"), layout::LEDGERS, amount).await?;
@@ -208,17 +251,14 @@ pub enum Account {
         visible_alias = "get",
         after_help = "Examples:
   quorate account show users:alice -c follower
-  quorate account show users:alice --at 2026-02-01"
+  quorate account show users:alice --at 2026-02-01 --by date"
     )]
     Show {
         /// Id of the account.
         #[arg(value_parser = checked_id)]
         id: String,
-        /// Show the balance right before this time or date.
-        #[arg(long, value_name = "TIME")]
-        at: Option<String>,
         #[command(flatten)]
-        zone: ZoneOption,
+        past: Past,
     },
     /// Print the statement of an account: its balance at first, each transfer, and its balance at last.
     #[command(after_help = "Examples:
@@ -264,7 +304,8 @@ impl Account {
                     terms = terms.metadata(name, value);
                 }
                 if let Some(limit) = &credit_limit {
-                    terms = terms.credit_limit(limit.to_amount()?);
+                    terms =
+                        terms.credit_limit(limit.to_amount(ledger_unit(global, &ledger)).await?);
                 }
                 let answer = create(global, ("account", &id), &terms, &terms.ask()).await?;
                 warn_of_limit(credit_limit.as_ref(), &answer);
@@ -310,9 +351,8 @@ impl Account {
                 .await
                 .map(drop)
             }
-            Account::Show { id, at, zone } => {
-                let as_of = at.map_or(AsOf::Now, |time| AsOf::Before(time.as_str().into()));
-                let ask = zone.of(as_of.of(global.read(&format!("/v1/accounts/{id}"))));
+            Account::Show { id, past } => {
+                let ask = past.of(global.read(&format!("/v1/accounts/{id}")));
                 let answer = global.ask(&ask).await?;
                 print_record(global.output, &answer, layout::account);
                 footer(&answer);
@@ -357,10 +397,13 @@ async fn change_account(
         #[serde(skip_serializing_if = "Option::is_none")]
         credit_limit: Option<Amount>,
     }
-    let body = Body {
+    let mut body = Body {
         change,
-        credit_limit: credit_limit.map(Number::to_amount).transpose()?,
+        credit_limit: None,
     };
+    if let Some(limit) = credit_limit {
+        body.credit_limit = Some(limit.to_amount(account_unit(global, id)).await?);
+    }
     let ask = Ask::patch(path("accounts", id, ""), &body, Repeat::ByKey(Key::make()));
     let answer = global.ask(&ask).await?;
     warn_of_limit(credit_limit, &answer);

@@ -51,12 +51,13 @@ impl Past {
 /// Selects the time zone of days.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ZoneOption {
-    /// The time zone in which days begin, such as Europe/Berlin [default: UTC; for the dates in a closed ledger, that of its close].
+    /// The time zone in which days begin, such as Europe/Berlin [default: UTC; for dates, that of the ledger].
     #[arg(long, value_name = "NAME", value_parser = zone)]
     pub time_zone: Option<Zone>,
 }
 
-fn zone(name: &str) -> Result<Zone, &'static str> {
+/// Parses the name of a time zone.
+pub fn zone(name: &str) -> Result<Zone, &'static str> {
     Zone::parse(name).ok_or("not a time zone such as Europe/Berlin")
 }
 
@@ -74,6 +75,26 @@ impl ZoneOption {
     }
 }
 
+/// Reads the time zone and the last close of `ledger`. Returns `None` if the nodes refuse the request.
+async fn read_close(global: &Global, ledger: &str) -> Result<Option<LedgerClose>> {
+    let (client, ask) = (
+        global.client()?,
+        global.read(&path("ledgers", ledger, "/close")),
+    );
+    match global.try_ask(&client, &ask).await {
+        Ok(answer) => decode(&answer).map(Some),
+        Err(Error::Rejection(_)) => Ok(None),
+        Err(error) => Err(Failure::of(error, &client)),
+    }
+}
+
+/// Returns whether `ledger` has its time zone, so that no day of posting can move any more.
+pub async fn has_time_zone(global: &Global, ledger: &str) -> Result<bool> {
+    let close = read_close(global, ledger).await?;
+    // Older nodes say nothing, and fix the time zone only with a close.
+    Ok(close.is_some_and(|close| close.has_time_zone || close.before.is_some()))
+}
+
 /// The closed days of a ledger.
 #[derive(Clone, Copy, Debug)]
 pub struct ClosedDays {
@@ -88,18 +109,12 @@ impl ClosedDays {
     /// Reads the closed days of `ledger`. A new ledger has none, and neither has a node that is too
     /// old to know the request.
     pub async fn read(global: &Global, ledger: &str) -> Result<Option<ClosedDays>> {
-        let (client, ask) = (
-            global.client()?,
-            global.read(&path("ledgers", ledger, "/close")),
-        );
-        let close: LedgerClose = match global.try_ask(&client, &ask).await {
-            Ok(answer) => decode(&answer)?,
-            Err(Error::Rejection(_)) => return Ok(None),
-            Err(error) => return Err(Failure::of(error, &client)),
+        let Some(close) = read_close(global, ledger).await? else {
+            return Ok(None);
         };
         let zone = Zone::parse(&close.time_zone).ok_or_else(|| {
             Failure::refused(format!(
-                "{ledger} is closed in the time zone {}, which needs a newer program",
+                "{ledger} has the time zone {}, which needs a newer program",
                 close.time_zone
             ))
         })?;

@@ -122,8 +122,24 @@ async fn transfer_unit(global: &Global, transfer: &TransferBody) -> Option<Unit>
     None
 }
 
+/// Reads the unit of the ledger `id`. Returns `None` if the nodes refuse the request.
+pub async fn ledger_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
+    let client = global.client()?;
+    match global
+        .try_ask(
+            &client,
+            &Ask::read(format!("/v1/ledgers/{id}"), Level::Leader),
+        )
+        .await
+    {
+        Ok(answer) => Ok(Some(Unit::of_ledger(&decode(&answer)?))),
+        Err(Error::Rejection(_)) => Ok(None),
+        Err(error) => Err(Failure::of(error, &client)),
+    }
+}
+
 /// Reads the unit of the account `id`. Returns `None` if the nodes refuse the request.
-async fn account_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
+pub async fn account_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
     let client = global.client()?;
     // Any node can provide the unit, because it never changes. But a follower may not know a new
     // account yet.

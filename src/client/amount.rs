@@ -64,6 +64,12 @@ pub enum Quantity {
     Available,
     /// The available money, but at most this amount.
     AvailableUpTo(Amount),
+    /// All that the credit account owes: its debits, less its credits and the money that is held for it.
+    Owed,
+    /// What is owed, but at most this amount.
+    OwedUpTo(Amount),
+    /// The available money, but at most what is owed.
+    AvailableUpToOwed,
 }
 
 impl From<Amount> for Quantity {
@@ -82,6 +88,15 @@ impl Serialize for Quantity {
             Quantity::AvailableUpTo(max) => {
                 fields.serialize_entry("amount", "available")?;
                 fields.serialize_entry("max_amount", max)?;
+            }
+            Quantity::Owed => fields.serialize_entry("amount", "owed")?,
+            Quantity::OwedUpTo(max) => {
+                fields.serialize_entry("amount", "owed")?;
+                fields.serialize_entry("max_amount", max)?;
+            }
+            Quantity::AvailableUpToOwed => {
+                fields.serialize_entry("amount", "available")?;
+                fields.serialize_entry("max_amount", "owed")?;
             }
         }
         fields.end()

@@ -82,7 +82,33 @@ pub fn close_ask(ledger: &str, before: &str, time_zone: Option<&str>) -> Ask {
     )
 }
 
+/// Builds the request that gives a ledger its time zone.
+#[doc(hidden)]
+pub fn time_zone_ask(ledger: &str, time_zone: &str) -> Ask {
+    #[derive(Serialize)]
+    struct Body<'a> {
+        time_zone: &'a str,
+    }
+    Ask::put_json(
+        path("ledgers", ledger, "/time-zone"),
+        &Body { time_zone },
+        Repeat::ById,
+    )
+}
+
 impl Client {
+    /// Gives a ledger without a time zone this one, for ever. [`Client::get_close`] reads it.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn set_time_zone(
+        &self,
+        ledger: &str,
+        time_zone: &str,
+    ) -> Result<Written<LedgerClose>, Error> {
+        self.write(&time_zone_ask(ledger, time_zone)).await
+    }
+
     /// Adds up the debits and credits of a period, by groups of accounts and by code. Returns `None`
     /// if the ledger does not exist.
     ///
@@ -104,8 +130,8 @@ impl Client {
         self.find(&ask, "ledger_not_found").await
     }
 
-    /// Closes all days before the day `before` for ever, and waits until their sums are stored. The
-    /// first close fixes the time zone, by default to UTC. The timeout applies to each repetition of
+    /// Closes all days before the day `before` for ever, and waits until their sums are stored. A
+    /// ledger without a time zone gets `time_zone`, by default UTC. The timeout applies to each repetition of
     /// the request, so the call lasts as long as the cluster answers.
     ///
     /// # Errors

@@ -272,7 +272,7 @@ impl Events {
         self
     }
 
-    /// Adds the event `close` to a feed. Call it before the first [`Events::next`].
+    /// Adds the events `close` and `time_zone` to a feed. Call it before the first [`Events::next`].
     pub fn with_closes(mut self) -> Events {
         self.ask = self.ask.header("prefer", "closes");
         self

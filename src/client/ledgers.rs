@@ -38,12 +38,42 @@ impl NewLedger {
     /// enough for safe retries, because the cluster stores a refusal only under an idempotency key. Without a stored
     /// refusal, the client could not prove that an earlier attempt was not applied.
     pub fn ask(&self) -> Ask {
-        Ask::post("/v1/ledgers", self, Repeat::ByKey(Key::make()))
+        self.ask_in(None)
+    }
+
+    /// Does the same for a ledger with this time zone.
+    #[doc(hidden)]
+    pub fn ask_in(&self, time_zone: Option<&str>) -> Ask {
+        #[derive(Serialize)]
+        struct Body<'a> {
+            #[serde(flatten)]
+            ledger: &'a NewLedger,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            time_zone: Option<&'a str>,
+        }
+        let body = Body {
+            ledger: self,
+            time_zone,
+        };
+        Ask::post("/v1/ledgers", &body, Repeat::ByKey(Key::make()))
     }
 }
 
 impl Client {
-    /// Creates a ledger, or finds the existing one with the same fields.
+    /// Creates a ledger whose days begin at midnight in `time_zone`, such as `Europe/Berlin`, or finds the existing one with
+    /// the same fields.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn create_ledger_in(
+        &self,
+        new: &NewLedger,
+        time_zone: &str,
+    ) -> Result<Written<Created<Ledger>>, Error> {
+        self.write(&new.ask_in(Some(time_zone))).await
+    }
+
+    /// Does the same as [`Client::create_ledger_in`] without a time zone. The dates of its transfers move when the ledger gets one.
     ///
     /// # Errors
     /// See [`Error`].

@@ -77,6 +77,7 @@ mod call;
 mod change;
 pub mod cluster;
 pub mod events;
+mod kinds;
 pub mod kv;
 pub mod leases;
 pub mod ledgers;

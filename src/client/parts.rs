@@ -123,6 +123,27 @@ impl Split {
     }
 }
 
+/// What a bank charges the payee for a chargeback.
+#[derive(Clone, Debug, Serialize)]
+#[must_use]
+pub struct BankFee(Part);
+
+impl BankFee {
+    /// Creates a fee of this `amount` that `account` receives.
+    pub fn new(account: &str, amount: Amount) -> BankFee {
+        BankFee(Part {
+            amount: Some(amount),
+            ..Part::to(account)
+        })
+    }
+
+    /// Sets the code of the fee's posting.
+    pub fn code(mut self, code: u32) -> BankFee {
+        self.0.code = Some(code);
+        self
+    }
+}
+
 /// The role of a posting that is a part of a payment, or the refund of such a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

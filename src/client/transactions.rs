@@ -2,11 +2,10 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::{Duration, SystemTime};
 
 use quorate_machine::id::named_transfer;
-use quorate_machine::kinds::{Kind, Status};
+use quorate_machine::kinds::Kind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -14,133 +13,16 @@ use super::amount::{Amount, Quantity};
 use super::answer::{Created, Error, Read, Written};
 use super::batch::BatchResults;
 use super::change::Change;
+pub use super::kinds::{Dispute, TransferKind, TransferStatus};
 use super::pages::Rows;
-pub use super::parts::{Fee, Remainder, Role, Split};
+pub use super::parts::{BankFee, Fee, Remainder, Role, Split};
 use super::paths::path;
 use super::request::{Ask, Key, Repeat};
 use super::time::{Time, duration_text, system_time};
 use super::{Client, Level};
+use crate::api::problem::InvalidPart;
+pub use crate::api::transfers::SkippedPosting;
 use crate::api::transfers::{BalancesAfter, PostedBody, TransferBody};
-
-/// The kind of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum TransferKind {
-    /// Reserves money.
-    Hold,
-    /// Moves held money.
-    Capture,
-    /// Releases held money.
-    Void,
-    /// Moves money back.
-    Refund,
-    /// A kind that only a newer node knows.
-    #[serde(other)]
-    Other,
-}
-
-impl TransferKind {
-    fn name(self) -> &'static str {
-        let mut known = Kind::ALL.into_iter();
-        let known = known.find(|kind| TransferKind::of(*kind) == Some(self));
-        known.map_or("other", Kind::name)
-    }
-
-    fn from_name(name: &str) -> TransferKind {
-        Kind::named(name)
-            .and_then(TransferKind::of)
-            .unwrap_or(TransferKind::Other)
-    }
-
-    /// Converts the kind that a node uses. An ordinary transfer has none here.
-    #[doc(hidden)]
-    pub fn of(kind: Kind) -> Option<TransferKind> {
-        match kind {
-            Kind::Transfer => None,
-            Kind::Hold => Some(TransferKind::Hold),
-            Kind::Capture => Some(TransferKind::Capture),
-            Kind::Void => Some(TransferKind::Void),
-            Kind::Refund => Some(TransferKind::Refund),
-        }
-    }
-}
-
-/// The status of a transfer. It is displayed as its name in the API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum TransferStatus {
-    /// The transfer is posted. A hold has one of the statuses of its own instead.
-    Posted,
-    /// The transfer was refused, and its id stays refused.
-    Refused,
-    /// The hold is open.
-    Held,
-    /// A capture has ended the hold.
-    Captured,
-    /// A void has ended the hold.
-    Voided,
-    /// The hold has ended by itself.
-    Expired,
-    /// A status that only a newer node knows.
-    Other,
-}
-
-impl TransferStatus {
-    fn from_name(name: &str) -> TransferStatus {
-        Status::named(name).map_or(TransferStatus::Other, TransferStatus::of)
-    }
-
-    /// Converts the status that a node uses.
-    #[doc(hidden)]
-    pub fn of(status: Status) -> TransferStatus {
-        match status {
-            Status::Posted => TransferStatus::Posted,
-            Status::Held => TransferStatus::Held,
-            Status::Captured => TransferStatus::Captured,
-            Status::Voided => TransferStatus::Voided,
-            Status::Expired => TransferStatus::Expired,
-            Status::Refused => TransferStatus::Refused,
-        }
-    }
-}
-
-impl fmt::Display for TransferStatus {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut known = Status::ALL.into_iter();
-        let known = known.find(|status| TransferStatus::of(*status) == *self);
-        f.pad(known.map_or("other", Status::name))
-    }
-}
-
-/// The state of the dispute about a chargeback.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Dispute {
-    /// Some of the money has not come back.
-    Open,
-    /// Nothing is left of the chargeback.
-    Won,
-    /// A state that only a newer node knows.
-    Other,
-}
-
-impl Dispute {
-    fn name(self) -> &'static str {
-        match self {
-            Dispute::Open => "open",
-            Dispute::Won => "won",
-            Dispute::Other => "other",
-        }
-    }
-
-    fn from_name(name: &str) -> Dispute {
-        let mut known = [Dispute::Open, Dispute::Won].into_iter();
-        known
-            .find(|state| state.name() == name)
-            .unwrap_or(Dispute::Other)
-    }
-}
 
 /// One posting of [`TransactionTerms`]. A node refuses an option that does not fit the kind.
 #[derive(Clone, Debug, Serialize)]
@@ -172,6 +54,12 @@ pub struct NewPosting {
     reversal: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     optional: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    chargeback: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bank_fee: Option<BankFee>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dispute: Option<&'static str>,
 }
 
 /// The accounts of a posting.
@@ -203,6 +91,9 @@ impl NewPosting {
             force: false,
             reversal: false,
             optional: false,
+            chargeback: None,
+            bank_fee: None,
+            dispute: None,
         }
     }
 
@@ -245,9 +136,33 @@ impl NewPosting {
         NewPosting::of_earlier(TransferKind::Refund, of)
     }
 
-    /// Takes the `chargeback` back, as a forced [reversal](NewPosting::reversal).
+    /// Lets a bank take the payment `of` back, whatever the payee has. This opens a dispute. The token needs the scope `ledger:force`.
+    pub fn chargeback(of: &str) -> NewPosting {
+        NewPosting {
+            chargeback: Some(true),
+            ..NewPosting::refund(of)
+        }
+    }
+
+    /// Lets the payee of a [chargeback](NewPosting::chargeback) pay `fee` in the same transaction. A win does not return it.
+    pub fn bank_fee(mut self, fee: BankFee) -> NewPosting {
+        self.bank_fee = Some(fee);
+        self
+    }
+
+    /// Says that a forced refund is no chargeback, or that a reversal withdraws a wrong one.
+    pub fn no_chargeback(mut self) -> NewPosting {
+        self.chargeback = Some(false);
+        self
+    }
+
+    /// Takes the `chargeback` back, so that its payment can be refunded again. It is refused for any other refund, and once the
+    /// dispute is lost.
     pub fn win_dispute(chargeback: &str) -> NewPosting {
-        NewPosting::refund(chargeback).reversal().force()
+        NewPosting {
+            dispute: Some(Dispute::Won.name()),
+            ..NewPosting::refund(chargeback).reversal().force()
+        }
     }
 
     /// Lets the refund of a refund make the payment refundable again, with its fee and splits.
@@ -256,7 +171,7 @@ impl NewPosting {
         self
     }
 
-    /// Lets the transaction skip this posting of available money if there is none.
+    /// Lets the transaction skip this posting of available or owed money if there is none.
     pub fn optional(mut self) -> NewPosting {
         self.optional = true;
         self
@@ -370,6 +285,17 @@ impl TransactionTerms {
         }
     }
 
+    /// Returns the transaction for a leader of release 0.1.6, which knows a win only as a forced reversal.
+    #[doc(hidden)]
+    pub fn with_plain_wins(&self) -> TransactionTerms {
+        let mut terms = self.clone();
+        terms
+            .postings
+            .iter_mut()
+            .for_each(|posting| posting.dispute = None);
+        terms
+    }
+
     /// Returns the fields of the request, or null if it posts more than one transfer.
     #[doc(hidden)]
     pub fn transfer_fields(&self) -> Value {
@@ -383,6 +309,7 @@ impl TransactionTerms {
                 if posting.fee.is_none()
                     && posting.splits.is_empty()
                     && posting.name.is_none()
+                    && posting.bank_fee.is_none()
                     && !posting.optional =>
             {
                 Some(Single {
@@ -396,6 +323,35 @@ impl TransactionTerms {
     }
 }
 
+/// Returns whether `error` shows that the leader needs [`TransactionTerms::with_plain_wins`].
+#[doc(hidden)]
+pub fn lacks_wins(error: &Error) -> bool {
+    let Error::Rejection(rejection) = error else {
+        return false;
+    };
+    let mut parts = rejection.problem.errors.iter().map(InvalidPart::of);
+    parts.any(|part| {
+        part.code == "unknown_field" && part.pointer.is_some_and(|at| at.ends_with("/dispute"))
+    })
+}
+
+/// Builds the request that ends the dispute about a chargeback as lost.
+#[doc(hidden)]
+pub fn lose_ask(chargeback: &str) -> Ask {
+    #[derive(Serialize)]
+    struct Body {
+        dispute: &'static str,
+    }
+    let body = Body {
+        dispute: Dispute::Lost.name(),
+    };
+    Ask::put_json(
+        path("transfers", chargeback, "/dispute"),
+        &body,
+        Repeat::ById,
+    )
+}
+
 /// A transaction, as it is now. A single transfer is a transaction with one posting.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "PostedBody")]
@@ -407,6 +363,8 @@ pub struct TransactionState {
     /// the next ones `o77/2`, `o77/3` and so on. A refused transaction has only its first posting
     /// and the one that caused the refusal.
     pub postings: Vec<TransferState>,
+    /// In the response to a write: the postings that a step stood for, but has left out.
+    pub skipped: Vec<SkippedPosting>,
 }
 
 impl TransactionState {
@@ -422,14 +380,15 @@ impl TryFrom<PostedBody> for TransactionState {
     type Error = String;
 
     fn try_from(body: PostedBody) -> Result<TransactionState, String> {
-        let id = match &body {
-            PostedBody::Transfer(transfer) => transfer.id.clone(),
-            PostedBody::Transaction(transaction) => transaction.id.clone(),
+        let (id, skipped) = match &body {
+            PostedBody::Transfer(transfer) => (transfer.id.clone(), transfer.skipped.clone()),
+            PostedBody::Transaction(whole) => (whole.id.clone(), whole.skipped.clone()),
         };
         let postings = postings_of(body).into_iter().map(TransferState::try_from);
         Ok(TransactionState {
             id,
             postings: postings.collect::<Result<_, _>>()?,
+            skipped,
         })
     }
 }
@@ -667,7 +626,7 @@ impl TransferQuery {
         self
     }
 
-    /// Only chargebacks, open or won.
+    /// Only chargebacks, in any state.
     pub fn chargebacks(mut self) -> TransferQuery {
         self.dispute = Some("any");
         self
@@ -790,7 +749,18 @@ impl Client {
         &self,
         terms: &TransactionTerms,
     ) -> Result<Written<Created<TransactionState>>, Error> {
-        self.write(&terms.ask()).await
+        match self.write(&terms.ask()).await {
+            Err(error) if lacks_wins(&error) => self.write(&terms.with_plain_wins().ask()).await,
+            result => result,
+        }
+    }
+
+    /// Ends the dispute about a chargeback as lost. No money moves. The token needs the scope `ledger:force`.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn lose_dispute(&self, chargeback: &str) -> Result<Written<TransactionState>, Error> {
+        self.write(&lose_ask(chargeback)).await
     }
 
     /// Posts transactions with up to 8,190 postings in all, in order and in one request. The
@@ -806,9 +776,21 @@ impl Client {
         struct Body<'a> {
             transactions: &'a [TransactionTerms],
         }
-        let (body, repeat) = (Body { transactions }, Repeat::ByKey(Key::make()));
-        self.write(&Ask::post("/v1/transactions/batch", &body, repeat))
-            .await
+        let ask = |transactions: &[TransactionTerms]| {
+            Ask::post(
+                "/v1/transactions/batch",
+                &Body { transactions },
+                Repeat::ByKey(Key::make()),
+            )
+        };
+        match self.write(&ask(transactions)).await {
+            Err(error) if lacks_wins(&error) => {
+                let older =
+                    Vec::from_iter(transactions.iter().map(TransactionTerms::with_plain_wins));
+                self.write(&ask(&older)).await
+            }
+            result => result,
+        }
     }
 
     /// Reads a posted or refused transaction. Returns `None` if no transaction has this id.

@@ -33,6 +33,8 @@ pub enum Need {
 
 pub const READ_LEDGER: Need = Need::Some(Scope::Ledger, Access::Read);
 pub const WRITE_LEDGER: Need = Need::Some(Scope::Ledger, Access::Write);
+/// Permission to force transfers of some accounts.
+pub const FORCE_LEDGER: Need = Need::Some(Scope::Force, Access::Write);
 pub const READ_KEYS: Need = Need::Some(Scope::Keys, Access::Read);
 pub const WRITE_KEYS: Need = Need::Some(Scope::Keys, Access::Write);
 pub const READ_ALL_LEDGERS: Need = Need::Whole(&[(Scope::Ledger, Access::Read)]);
@@ -296,7 +298,7 @@ impl Caller {
             Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) => {
                 self.check_keys(command)
             }
-            Command::CreateLedger(_) => ledger(""),
+            Command::CreateLedger(_) | Command::CreateLedgerInZone { .. } => ledger(""),
             Command::CreateAccount(account) | Command::CreateAccountWithCredit { account, .. } => {
                 ledger(account.id)
             }
@@ -313,6 +315,8 @@ impl Caller {
                 self.check_start(Scope::Freeze, Access::Write, &freeze.account)
             }
             Command::Close(_) => self.check_start(Scope::Freeze, Access::Write, ""),
+            // The endpoint has checked the accounts of the chargebacks.
+            Command::Dispute(_) => self.check(FORCE_LEDGER),
             Command::Change(change) => match change.of {
                 ChangeOf::Account { id, .. } => ledger(id),
                 // A token that may spend from an account must not give credit to that account.

@@ -4,8 +4,8 @@ use crate::admin::{backup, backup_policy, cluster, faults, pages, replication, r
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
 use crate::ledger::{
-    account_reads, batch, changes, closes, freezes, ledgers, statement, sums, transaction_list,
-    transactions, transfer_list, transfers, turnover,
+    account_reads, batch, changes, closes, disputes, freezes, ledgers, statement, sums,
+    transaction_list, transactions, transfer_list, transfers, turnover,
 };
 use crate::routes::Routes;
 use crate::watch::events;
@@ -24,6 +24,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(transaction_list::routes())
         .merge(statement::routes())
         .merge(turnover::routes())
+        .merge(disputes::routes())
         .merge(freezes::routes())
         .merge(closes::routes())
         .merge(keys::routes(limits))

@@ -8,7 +8,7 @@ use quorate_machine::entry::{Entry, assemble};
 use quorate_machine::fuzzing::FuzzTarget;
 use quorate_machine::{
     BATCH_LEN_MAX, Change, ChangeOf, Command, KEY_LEN_MAX, KeyCommand, KvPut, ModIndex, NewAccount,
-    NewLedger, Op, metadata,
+    Op, metadata,
 };
 use quorate_net::tls::names::Owner;
 use quorate_raft::Lineage;
@@ -110,12 +110,8 @@ fn json(bytes: &[u8]) {
             }
         }
         b'2' => {
-            if let Ok((id, asset, scale)) = read_object(body, ledgers::new_ledger) {
-                check_command(Command::CreateLedger(NewLedger {
-                    id: &id,
-                    asset: &asset,
-                    scale,
-                }));
+            if let Ok(draft) = read_object(body, ledgers::new_ledger) {
+                check_command(draft.command());
             }
         }
         b'3' => drop(cluster::members(body)),

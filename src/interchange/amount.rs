@@ -210,7 +210,7 @@ impl Decimal {
             let wrong = format!("{text:?} has {have} decimal places, the ledger has {scale}");
             if self.is_ambiguous {
                 format!(
-                    "{wrong}. If the mark separates thousands, write {}",
+                    "{wrong}. If the mark separates thousands, write {}.00",
                     self.digits
                 )
             } else {
@@ -224,7 +224,8 @@ impl Decimal {
         let grouped: String = text.chars().filter(char::is_ascii_digit).collect();
         Wrong {
             detail: format!(
-                "{text:?} may be {grouped} or a decimal number. Write it without a mark for thousands"
+                "{text:?} may be {grouped} or a decimal number. Write it without a mark for thousands: {grouped}.00 is in the \
+                 unit of the asset, and {grouped} in minor units"
             ),
             remedy: None,
         }
@@ -367,6 +368,6 @@ mod tests {
             assert!(minor(text, scale).is_err(), "{text} at {scale}");
         }
         let refused = minor("1.234", 2).unwrap_err();
-        assert!(refused.ends_with("thousands, write 1234"), "{refused}");
+        assert!(refused.ends_with("thousands, write 1234.00"), "{refused}");
     }
 }

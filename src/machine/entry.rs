@@ -28,7 +28,7 @@ pub const RULES: u8 = 2;
 /// needs ([`Command::level`], [`crate::since`]). A release that adds commands adds one to this
 /// number. An entry that names a higher version than the state has raises the version of the state
 /// ([`switch`]). A node that does not know this version must be upgraded to apply the entry.
-pub const CLUSTER_VERSION: u8 = 6;
+pub const CLUSTER_VERSION: u8 = 7;
 /// Maximum size of an entry in bytes (4 MiB). The leader checks this limit before it proposes an entry. Decoding does
 /// not check it, because a committed entry must be applied even if it is larger.
 pub const ENTRY_LEN_MAX: usize = 4 << 20;

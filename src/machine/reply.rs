@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::commands::kinds::Dispute;
 use super::commands::{
     Balance, Done, Ending, KeyResult, KvMeta, ModIndex, TransferRecord, refusal, text_key,
 };
@@ -272,6 +273,32 @@ pub enum Rejection {
     },
     /// The fee and the splits of a payment are more than the payment.
     PartsExceedPayment,
+    /// Nothing is left of a payment, and its fee or its splits must not return without it.
+    OnlyPartsLeft {
+        /// The reason why they must not.
+        obstacle: Obstacle,
+    },
+    /// The dispute about the chargeback has ended.
+    DisputeEnded {
+        /// The way in which it has ended.
+        how: Dispute,
+    },
+    /// The ledger exists with another time zone, or without one.
+    OtherTimeZone,
+}
+
+/// The reason why the refund of a payment must not return only its parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Obstacle {
+    /// The request is no return of a kept fee: a split is left, or the request is a step of a dispute.
+    NoKeptFee,
+    /// A dispute about the payment is open.
+    OpenDispute,
+    /// The payer has paid again with the transfer at this position, or with a posting of the refused transaction.
+    Repayment(Option<Position>),
+    /// The payment has too many chargebacks and repayments to examine them.
+    ManyClaims,
 }
 
 /// The limit of an account that a refused transfer would have exceeded.
@@ -394,6 +421,9 @@ impl Rejection {
             | Rejection::AccountFrozen { .. }
             | Rejection::DateClosed { .. }
             | Rejection::PartsExceedPayment
+            | Rejection::OnlyPartsLeft { .. }
+            | Rejection::DisputeEnded { .. }
+            | Rejection::OtherTimeZone
             | Rejection::LeaseNotFound
             | Rejection::LeaseExists
             | Rejection::DuplicateKey
@@ -482,14 +512,17 @@ impl Rejection {
             Rejection::IdempotencyKeyReused { .. } => "idempotency_key_reused",
             Rejection::IdempotencyKeysFull => "idempotency_keys_full",
             Rejection::WrongKind => "wrong_kind",
-            Rejection::ExceedsRemaining { .. } => "exceeds_remaining",
+            Rejection::ExceedsRemaining { .. } | Rejection::OnlyPartsLeft { .. } => {
+                "exceeds_remaining"
+            }
+            Rejection::DisputeEnded { .. } => "dispute_ended",
             Rejection::HoldEnded { .. } => "hold_ended",
             Rejection::AccountClosed { .. } => "account_closed",
             Rejection::AccountNotFound => "account_not_found",
             Rejection::TransferNotFound => "transfer_not_found",
             Rejection::MetadataTooLarge => "metadata_too_large",
             Rejection::LeaseNotFound => "lease_not_found",
-            Rejection::LeaseExists => "exists_with_different_fields",
+            Rejection::LeaseExists | Rejection::OtherTimeZone => "exists_with_different_fields",
             Rejection::DuplicateKey => "duplicate_key",
             Rejection::TxnTooLarge => "txn_too_large",
             Rejection::Compacted => "history_compacted",

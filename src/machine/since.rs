@@ -78,3 +78,14 @@ pub(crate) const FEE_ROUNDED_ALONE: u8 = 6;
 pub(crate) const PARTS_PASS_CLOSED: u8 = 6;
 /// The storage uses long transfer ids as keys without hashing them, so they keep their order.
 pub const WHOLE_ID_KEYS: u8 = 6;
+
+/// A posting sees the reversals that come before it in its transaction.
+pub(crate) const POSTINGS_IN_ORDER: u8 = 7;
+/// A refund moves no part without its payment, and a capture leaves out no expired ledger.
+pub const WHOLE_STEPS: u8 = 7;
+/// Chargebacks are stated and listed with their payments, and disputes can be lost.
+pub const DISPUTES: u8 = 7;
+/// Sweeps of what the credit account owes.
+pub const OWED_AMOUNTS: u8 = 7;
+/// A ledger can have a time zone before its first close.
+pub const LEDGER_ZONES: u8 = 7;

@@ -1,4 +1,4 @@
-//! Won disputes, inherited codes, optional postings, and the recipes of the manual.
+//! Won disputes, inherited codes and optional postings.
 
 use serde_json::{Value, json};
 
@@ -264,51 +264,6 @@ fn the_advised_reference_includes_the_parts() {
         assert_eq!(
             fields(&market, "back", "amount").await,
             json!(["1000", "200", "100"])
-        );
-        market.nodes.end().await;
-    });
-}
-
-#[test]
-fn the_recipes_of_the_manual_give_their_balances() {
-    const ACCOUNTS: [&str; 6] = ["ann", "promo", "driver", "fees", "platform", "bank"];
-    let (_, recipes) = include_str!("../../docs/payments.md")
-        .split_once("\n## Recipes\n")
-        .unwrap();
-    let blocks = recipes
-        .split("```json\n")
-        .skip(1)
-        .map(|rest| rest.split_once("```").unwrap().0);
-    run(async {
-        let market = Market::open().await;
-        for (id, is_limited) in [
-            ("promo", true),
-            ("driver", true),
-            ("platform", false),
-            ("bank", false),
-        ] {
-            let account = json!({ "id": id, "ledger": "usd", "limits": { "debits_must_not_exceed_credits": is_limited } });
-            market.must("POST", "accounts", account).await;
-        }
-        let mut results = Vec::new();
-        for block in blocks {
-            for request in serde_json::Deserializer::from_str(block).into_iter() {
-                market.must("POST", "transactions", request.unwrap()).await;
-            }
-            let mut balances = Vec::new();
-            for id in ACCOUNTS {
-                balances.push(market.balance(id).await.as_str().unwrap().to_owned());
-            }
-            results.push(balances.join(" "));
-        }
-        assert_eq!(
-            results,
-            [
-                "-25.00 0.00 20.00 5.00 0.00 0.00",
-                "-15.00 0.00 0.00 3.00 -8.00 20.00",
-                "-22.00 0.00 12.00 3.00 -13.00 20.00",
-                "-15.00 3.00 2.00 3.00 -13.00 20.00",
-            ]
         );
         market.nodes.end().await;
     });

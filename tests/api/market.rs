@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate::config::Config;
+use quorate_machine::entry::CLUSTER_VERSION;
 use serde_json::{Value, json};
 
 use crate::nodes::{Answer, Nodes};
@@ -31,14 +33,21 @@ pub(crate) fn with(mut object: Value, mut more: Value) -> Value {
     object
 }
 
+fn configure(config: &mut Config, cluster_version: u8) {
+    config.raft.level = cluster_version;
+    config.require_tokens = true;
+    config.raft.cut_every = Duration::from_secs(1);
+}
+
 impl Market {
     /// Only the sellers `s:books` and `s:bikes` have a limit.
     pub(crate) async fn open() -> Market {
-        let nodes = Nodes::formed_with(1, |config| {
-            config.require_tokens = true;
-            config.raft.cut_every = Duration::from_secs(1);
-        })
-        .await;
+        Market::open_at(CLUSTER_VERSION).await
+    }
+
+    /// Opens the market on a node that knows only this cluster version, until [`Market::restart`].
+    pub(crate) async fn open_at(cluster_version: u8) -> Market {
+        let nodes = Nodes::formed_with(1, |config| configure(config, cluster_version)).await;
         let admin = create(&nodes, None, "admin", &["admin"]).await;
         let market = Market {
             nodes,
@@ -64,6 +73,13 @@ impl Market {
                 .await;
         }
         market
+    }
+
+    /// Restarts the node, which then knows the newest cluster version.
+    pub(crate) async fn restart(&mut self) {
+        self.nodes
+            .restart_with(1, |config| configure(config, CLUSTER_VERSION))
+            .await;
     }
 
     /// Continues with a new token.
@@ -177,7 +193,7 @@ impl Market {
             .await;
         self.must("PUT", "history", json!({ "age": "forever" }))
             .await;
-        self.nodes.restart(1).await;
+        self.restart().await;
     }
 
     pub(crate) async fn delete_period_files(&self) {

@@ -4,9 +4,10 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_machine::closes::{Boundary, CloseCommand, ClosedRow, DaySum, Opening};
 use quorate_machine::day::{Day, DayStart};
+use quorate_machine::disputes::{Claim, DisputeCommand};
 use quorate_machine::entry::{self, Entry};
 use quorate_machine::idempotency::fingerprint;
-use quorate_machine::notes::{Label, Role};
+use quorate_machine::notes::{Label, Role, Source, Statement};
 use quorate_machine::postings::{Posting, PostingTerms, Share, Tie};
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, Change, ChangeOf, ChangeRecord, Changed, Command,
@@ -192,6 +193,15 @@ fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
                 .copied(),
         }),
         Command::Close(close(&ids[0], numbers)),
+        Command::CreateLedgerInZone {
+            ledger: NewLedger {
+                id: &ids[0],
+                asset: "USD",
+                scale: 2,
+            },
+            time_zone: &ids[1],
+        },
+        Command::Dispute(dispute(numbers)),
         batch.clone(),
         once(batch),
         once(Command::KvDelete(KvDelete {
@@ -210,12 +220,32 @@ fn terms(name: &str, numbers: &Numbers, which: usize) -> PostingTerms {
             is_forced: drawn & 64 != 0,
             is_reversal: drawn & 8 != 0,
             is_optional: drawn & 16 != 0,
+            statement: [
+                Statement::Chargeback,
+                Statement::NoChargeback,
+                Statement::Win,
+            ]
+            .get(drawn % 5)
+            .copied(),
+            source: [Source::Available, Source::Owed, Source::AvailableAndOwed][drawn % 7 % 3],
         },
         tie: [Tie::First, Tie::Sibling, Tie::Part][drawn / 3 % 3],
         share: Share {
             size: numbers.account[which] >> (drawn % 64),
             rounds_up: drawn & 128 != 0,
         },
+    }
+}
+
+fn dispute(numbers: &Numbers) -> DisputeCommand {
+    let [payment, at] = [0, 1].map(|which| Position {
+        index: numbers.account[which],
+        record: numbers.small[which].into(),
+    });
+    if numbers.small[7].is_multiple_of(2) {
+        DisputeCommand::Lose(vec![payment, at])
+    } else {
+        DisputeCommand::Recall(vec![Claim { payment, at }])
     }
 }
 
@@ -256,7 +286,11 @@ fn close(time_zone: &str, numbers: &Numbers) -> CloseCommand {
         },
         time_zone.to_owned(),
     );
-    match numbers.small[7] % 4 {
+    match numbers.small[7] % 5 {
+        4 => CloseCommand::FixZone {
+            ledger: code,
+            time_zone,
+        },
         0 => CloseCommand::Begin {
             ledger: code,
             boundary,

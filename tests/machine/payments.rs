@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use quorate_machine::closes::{Boundary, CloseCommand};
 use quorate_machine::day::Day;
+use quorate_machine::disputes::DisputeCommand;
 use quorate_machine::entry::{self, Entry};
 use quorate_machine::notes::{self, ByPosition, Label, Note};
 use quorate_machine::postings::{self, PostingTerms, Share, Tie, WHOLE_SHARE};
@@ -19,8 +20,8 @@ use crate::history::assert_rebuilds;
 use crate::market::draw::{Dealer, Dice};
 use crate::market::model::Market;
 use crate::market::{
-    ACCOUNTS, Deal, Kind, LEDGER, Order, Part, Posting, Receipt, Role, Rules, Side, Subject, Sweep,
-    Transaction, posting_id,
+    ACCOUNTS, Deal, Kind, LEDGER, Order, Part, Posting, Receipt, Role, Rules, Side, Source,
+    Statement, Subject, Sweep, Transaction, posting_id,
 };
 
 /// Number of deals in a history.
@@ -143,7 +144,18 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
         is_forced: order.force,
         is_reversal: order.reversal,
         is_optional: order.sweep == Some(Sweep::Optional),
+        statement: None,
+        source: match order.source {
+            Source::Available => notes::Source::Available,
+            Source::Owed => notes::Source::Owed,
+            Source::Both => notes::Source::AvailableAndOwed,
+        },
     };
+    let statement = order.statement.map(|said| match said {
+        Statement::Chargeback => notes::Statement::Chargeback,
+        Statement::NoChargeback => notes::Statement::NoChargeback,
+        Statement::Win => notes::Statement::Win,
+    });
     let mut group = Vec::new();
     for payment in model.payments(order) {
         for (place, earlier) in payment.iter().enumerate() {
@@ -173,7 +185,10 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
                 (Tie::Part, 0)
             };
             let terms = PostingTerms {
-                label: label(earlier.name.clone(), earlier.role),
+                label: Label {
+                    statement: statement.filter(|_| place == 0),
+                    ..label(earlier.name.clone(), earlier.role)
+                },
                 tie,
                 share: Share::default(),
             };
@@ -324,6 +339,15 @@ pub(crate) fn apply(store: &mut Memory, model: &Market, deal: &Deal) -> Receipt 
             execute(store, Command::Change(Change { of, metadata: "" }))
         }
         Deal::Close(date) => execute(store, close(date, 0)),
+        Deal::Lose(id) => {
+            let find = |place| {
+                store
+                    .find_transfer(&posting_id(id, place))
+                    .expect("memory does not fail")
+            };
+            let postings = (0..).map_while(find).collect();
+            execute(store, Command::Dispute(DisputeCommand::Lose(postings)))
+        }
         Deal::Redate { id, date } => {
             let original = dated(&model.request(id).expect("it was posted").date);
             execute(store, change(&format!("{id}/*"), &original, &dated(date)))
@@ -342,7 +366,7 @@ fn spoil(deal: &mut Deal, dice: &mut Dice<'_>) {
         match (dice(30), request.orders[0].parts.first_mut()) {
             (0, Some(part)) => part.fixed += 20,
             (1, _) => "2000-01-01".clone_into(&mut request.date),
-            (2..8, _) => request.orders[0].reversal = false,
+            (2..8, _) => (request.orders[0].reversal, request.orders[0].statement) = (false, None),
             _ => {}
         }
     }
@@ -416,6 +440,7 @@ fn the_drawn_deals_meet_every_refusal() {
         "account_closed",
         "account_frozen",
         "date_closed",
+        "dispute_ended",
         "exceeds_credits",
         "exceeds_debits",
         "exceeds_remaining",
@@ -583,5 +608,25 @@ fn reversals_and_optional_postings_need_cluster_version_6() {
             ..Label::default()
         };
         assert_eq!(Command::Postings(vec![plain, second]).level(), due);
+    }
+}
+
+#[test]
+fn statements_and_owed_amounts_need_cluster_version_7() {
+    let stating = Label {
+        statement: Some(notes::Statement::NoChargeback),
+        ..Label::default()
+    };
+    let owing = Label {
+        source: notes::Source::Owed,
+        ..Label::default()
+    };
+    for label in [stating, owing] {
+        let terms = PostingTerms {
+            label,
+            ..PostingTerms::default()
+        };
+        let posting = requested(["bank:eur", "ann:eur"], 1, 0, Step::Transfer, terms);
+        assert_eq!(Command::Postings(vec![posting]).level(), 7);
     }
 }

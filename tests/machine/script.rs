@@ -298,13 +298,14 @@ fn show_balance(balance: &Balance) -> String {
 fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
     let name = match command {
         Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. }) => key,
-        Command::CreateLedger(new) => new.id,
+        Command::CreateLedger(new) | Command::CreateLedgerInZone { ledger: new, .. } => new.id,
         Command::CreateAccount(new) | Command::CreateAccountWithCredit { account: new, .. } => {
             new.id
         }
         Command::Transfers(_) | Command::Postings(_) => "",
         Command::Freeze(freeze) => &freeze.account,
         Command::Close(_) => "close",
+        Command::Dispute(_) => "dispute",
         Command::Change(change) => match change.of {
             ChangeOf::Account { id, .. }
             | ChangeOf::Transfer { id, .. }

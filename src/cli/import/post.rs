@@ -24,6 +24,7 @@ use crate::cli::format::{
     Column, Csv, Format, WithJson, cells_of, decode, fields, optional, show, tabulate,
 };
 use crate::cli::output::{Exit, Failure, Progress, Result, note, print};
+use crate::cli::unit::{Unit, ledger_unit};
 
 /// Maximum size of a batch as JSON, in bytes. It is below the limit that a node has by default, which is 8 MiB.
 const BATCH_BYTES_MAX: usize = 7 << 20;
@@ -334,11 +335,10 @@ impl CreateAll {
         }
         warn_of_state(&file, "frozen", "freeze", |row| row.is_frozen);
         warn_of_state(&file, "closed", "close", |row| row.is_closed);
-        let accounts: Vec<_> = file
-            .rows
-            .into_iter()
-            .map(|row| terms(row.terms))
-            .collect::<Result<_>>()?;
+        let (mut accounts, mut units) = (Vec::with_capacity(file.rows.len()), BTreeMap::new());
+        for row in file.rows {
+            accounts.push(terms(global, &mut units, row.terms).await?);
+        }
         let asks = accounts
             .into_iter()
             .map(|(id, terms)| (id, create_account(&terms)));
@@ -368,8 +368,12 @@ fn warn_of_state(
     }
 }
 
-/// Returns the id and the fields of the account in `row`.
-fn terms(row: CreditAccount) -> Result<(String, AccountTerms)> {
+/// Returns the id and the fields of the account in `row`. `units` has the ledgers that were read for earlier rows.
+async fn terms(
+    global: &Global,
+    units: &mut BTreeMap<String, Option<Unit>>,
+    row: CreditAccount,
+) -> Result<(String, AccountTerms)> {
     let account = row.account;
     let limits = Limits {
         debits_must_not_exceed_credits: account.debits_must_not_exceed_credits,
@@ -383,7 +387,14 @@ fn terms(row: CreditAccount) -> Result<(String, AccountTerms)> {
     }
     if let Some(limit) = row.credit_limit {
         let number: Number = limit.to_string().parse().map_err(Failure::usage)?;
-        terms = terms.credit_limit(number.to_amount()?);
+        if number.is_ambiguous() && !units.contains_key(&account.ledger) {
+            units.insert(
+                account.ledger.clone(),
+                ledger_unit(global, &account.ledger).await?,
+            );
+        }
+        let unit = units.get(&account.ledger).and_then(Option::as_ref);
+        terms = terms.credit_limit(number.to_amount_in(unit)?);
     }
     Ok((account.id, terms))
 }

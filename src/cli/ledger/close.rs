@@ -11,15 +11,15 @@ use crate::cli::Global;
 use crate::cli::arguments::checked_id;
 use crate::cli::format::{optional, record_lines, tell};
 use crate::cli::output::{Failure, Result, hint, note};
-use crate::cli::past::{ClosedDays, ZoneOption};
+use crate::cli::past::{ClosedDays, ZoneOption, has_time_zone};
 
 /// Close a ledger up to a day. This cannot be undone.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:
-  quorate ledger close usd --before 2026-02-01 --time-zone Europe/Berlin
+  quorate ledger close usd --before 2026-02-01
 
 No money moves with an earlier date any more. The command waits until the sums of the closed days are stored, which can take longer
-than --timeout. If it is interrupted, repeat it. The first close fixes the time zone. Without --time-zone, it takes UTC:
+than --timeout. If it is interrupted, repeat it. A ledger without a time zone gets that of --time-zone, or else UTC:
 at a terminal after a question, and otherwise with a warning. The token needs the scope ledger:freeze.")]
 pub struct Close {
     /// Id of the ledger.
@@ -37,7 +37,7 @@ impl Close {
     pub async fn run(self, global: &Global) -> Result {
         let (client, zone) = (global.client()?, self.zone.time_zone.map(Zone::name));
         let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
-        if zone.is_none() && can_ask && ClosedDays::read(global, &self.id).await?.is_none() {
+        if zone.is_none() && can_ask && !has_time_zone(global, &self.id).await? {
             confirm_utc(&self.id)?;
         }
         global.explain(

@@ -80,7 +80,7 @@ struct Differing {
 fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&Unit>) -> String {
     // A read does not show a fee, a maximum or the original credit limit as they were sent.
     if sent.is_null()
-        || sent["amount"] == "available"
+        || ["available", "owed"].contains(&sent["amount"].as_str().unwrap_or_default())
         || [sent, existing]
             .iter()
             .any(|object| !object["credit_limit"].is_null())
@@ -95,7 +95,7 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
     let inherits_code = sent["code"].is_null() && !sent["of"].is_null();
     if names
         .iter()
-        .any(|name| name == "linked" || (name == "code" && inherits_code))
+        .any(|name| name == "linked" || name == "time_zone" || (name == "code" && inherits_code))
     {
         return String::new();
     }

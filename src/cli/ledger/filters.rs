@@ -77,6 +77,7 @@ enum ListedSide {
 enum ListedDispute {
     Open,
     Won,
+    Lost,
     Any,
 }
 
@@ -132,6 +133,7 @@ impl Filters {
         query = match self.dispute {
             Some(ListedDispute::Open) => query.dispute(Dispute::Open),
             Some(ListedDispute::Won) => query.dispute(Dispute::Won),
+            Some(ListedDispute::Lost) => query.dispute(Dispute::Lost),
             Some(ListedDispute::Any) => query.chargebacks(),
             None => query,
         };

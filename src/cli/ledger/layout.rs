@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_client::answer::{Created, Existence};
-use quorate_client::api::ledgers::{AccountBody, Ledger, Limits};
+use quorate_client::api::ledgers::{AccountBody, Ledger, LedgerBody, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::kinds::Kind;
 use quorate_machine::{decimal, id};
@@ -29,7 +29,11 @@ pub const LEDGERS: &[Column<Ledger>] = &[
 ];
 
 /// Describes a ledger.
-pub fn ledger(ledger: &Ledger, closed: Option<ClosedDays>) -> String {
+pub fn ledger(LedgerBody { ledger, time_zone }: &LedgerBody, closed: Option<ClosedDays>) -> String {
+    // Older nodes name the time zone only with the close.
+    let time_zone = time_zone
+        .as_deref()
+        .or(closed.map(|closed| closed.zone.name()));
     let is_unfinished = closed.is_some_and(|closed| !closed.is_complete);
     let unit = Unit::of_ledger(ledger);
     record_lines(&[
@@ -43,10 +47,7 @@ pub fn ledger(ledger: &Ledger, closed: Option<ClosedDays>) -> String {
             "closed before",
             optional(closed.map(|closed| closed.before)),
         ),
-        (
-            "time zone",
-            optional(closed.map(|closed| closed.zone.name())),
-        ),
+        ("time zone", optional(time_zone)),
         (
             "close",
             optional(is_unfinished.then_some("not complete: repeat `quorate ledger close`")),
@@ -55,12 +56,14 @@ pub fn ledger(ledger: &Ledger, closed: Option<ClosedDays>) -> String {
 }
 
 /// Describes a ledger that the command has created.
-pub fn new_ledger(created: &Created<Ledger>) -> String {
+pub fn new_ledger(created: &Created<LedgerBody>) -> String {
+    let LedgerBody { ledger, time_zone } = &created.row;
     record_lines(&[
-        ("ledger", created.row.id.clone()),
+        ("ledger", ledger.id.clone()),
         ("result", result(created.existence)),
-        ("asset", created.row.asset.clone()),
-        ("scale", nonzero(created.row.scale)),
+        ("asset", ledger.asset.clone()),
+        ("scale", nonzero(ledger.scale)),
+        ("time zone", optional(time_zone.as_ref())),
     ])
 }
 

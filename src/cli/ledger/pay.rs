@@ -1,5 +1,5 @@
 //! The commands that post one payment: `quorate transfer send`, `hold`, `capture`, `void`,
-//! `refund` and `win-dispute`.
+//! `refund`, `chargeback` and `win-dispute`. `lose-dispute` is here too, although it moves no money.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use quorate_client::api::transfers::{PostedBody, TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::request::new_key;
 use quorate_client::transactions::{
-    Fee, NewPosting, Remainder, Split, TransactionTerms, postings_of,
+    BankFee, Fee, NewPosting, Remainder, Split, TransactionTerms, lacks_wins, lose_ask, postings_of,
 };
 use quorate_client::{Amount, Answer, Ask, Error, Level, Quantity};
 use quorate_machine::{decimal, id};
@@ -24,7 +24,7 @@ use crate::cli::arguments::{check_once, checked_id, checked_reference, duration,
 use crate::cli::changes::pair;
 use crate::cli::format::decode;
 use crate::cli::output::{Failure, Result};
-use crate::cli::unit::{Unit, UnitCache};
+use crate::cli::unit::{Unit, UnitCache, account_unit};
 
 /// The commands that post one payment.
 #[derive(Debug, Subcommand)]
@@ -35,6 +35,7 @@ pub enum Pay {
   quorate transfer send --debit users:alice --credit shops:bob --amount 12.50 --fee 2.9%+0.30 --fee-account fees
   quorate transfer send --debit users:alice --credit shops:bob --amount 19.99 --split author=50% --split courier=3.00
   quorate transfer send --debit shops:bob --credit bank --amount available --max-amount 500.00
+  quorate transfer send --debit users:alice --credit loans:alice --amount owed
 
 An amount without a decimal point is read as minor units, with a warning. With the same --id, a repetition moves nothing twice.
 Without --id, the command generates one and prints it.")]
@@ -90,7 +91,7 @@ Without --id, the command generates one and prints it.")]
     #[command(after_help = "Examples:
   quorate transfer refund order-77-paid --amount 15.00
   quorate transfer refund cart-paid/books
-  quorate transfer refund order-77-paid --force --keep-fee
+  quorate transfer refund order-77-paid --force --no-chargeback
   quorate transfer refund wrong-refund --reversal
 
 A refund returns the same fraction of the fee and of each split. order-77-paid/fee and cart-paid/books.fee return only a fee.")]
@@ -103,8 +104,27 @@ A refund returns the same fraction of the fee and of each split. order-77-paid/f
         /// Take back a wrong refund, so that its payment can be refunded again.
         #[arg(long)]
         reversal: bool,
+        /// Say that a forced refund is no chargeback, or that a reversal withdraws a wrong one.
+        #[arg(long)]
+        no_chargeback: bool,
         #[command(flatten)]
         force: Force,
+        #[command(flatten)]
+        labels: Labels,
+    },
+    /// Let a bank take a payment back, whatever the payee has. This opens a dispute.
+    #[command(mut_arg("of", |of| of.help("Id of the payment")), after_help = "Example:
+  quorate transfer chargeback order-77-paid --id chargeback-77 --keep-fee --bank-fee 15.00 --bank-fee-account bank
+
+The token needs the scope ledger:force. The dispute ends with `quorate transfer win-dispute` or `lose-dispute`.")]
+    Chargeback {
+        #[command(flatten)]
+        part: Part,
+        /// Leave the fee of the payment where it is.
+        #[arg(long)]
+        keep_fee: bool,
+        #[command(flatten)]
+        bank_fee: BankFeeOptions,
         #[command(flatten)]
         labels: Labels,
     },
@@ -112,7 +132,7 @@ A refund returns the same fraction of the fee and of each split. order-77-paid/f
     #[command(mut_arg("of", |of| of.help("Id of the chargeback")), after_help = "Example:
   quorate transfer win-dispute chargeback-77 --id won-77
 
-This is a refund with --reversal and --force, so it needs the scope ledger:force.
+The fee of the bank stays paid. The token needs the scope ledger:force.
 `quorate transaction list --dispute open` lists the chargebacks.")]
     WinDispute {
         #[command(flatten)]
@@ -120,6 +140,30 @@ This is a refund with --reversal and --force, so it needs the scope ledger:force
         #[command(flatten)]
         labels: Labels,
     },
+    /// End the dispute about a chargeback as lost. No money moves.
+    #[command(after_help = "Example:
+  quorate transfer lose-dispute chargeback-77
+
+The token needs the scope ledger:force. Repeating the command is harmless.")]
+    LoseDispute {
+        /// Id of the chargeback.
+        #[arg(value_parser = checked_reference)]
+        of: String,
+    },
+}
+
+/// The fee of the bank for a chargeback.
+#[derive(Debug, Args)]
+pub struct BankFeeOptions {
+    /// What the bank charges the payee for the chargeback.
+    #[arg(long, value_name = "AMOUNT", requires = "bank_fee_account")]
+    bank_fee: Option<Number>,
+    /// Id of the account that gets the fee of the bank.
+    #[arg(long, value_name = "ACCOUNT", value_parser = checked_id, requires = "bank_fee")]
+    bank_fee_account: Option<String>,
+    /// The code of its posting.
+    #[arg(long, value_name = "CODE", requires = "bank_fee")]
+    bank_fee_code: Option<u32>,
 }
 
 /// The fields that every payment has.
@@ -145,28 +189,30 @@ pub struct Between {
     /// Id of the account to credit.
     #[arg(long, value_parser = checked_id)]
     credit: String,
-    /// The amount, such as 12.50, or `available` for all money of the debit account that is not held.
+    /// The amount, such as 12.50, `available` for all money of the debit account that is not held, or `owed` for all that the credit account owes.
     #[arg(long, value_parser = wanted, allow_negative_numbers = true, required_unless_present = "minor_units")]
     amount: Option<Wanted>,
     /// The amount in minor units, such as cents.
     #[arg(long, value_name = "N", conflicts_with = "amount")]
     minor_units: Option<u128>,
-    /// The most that `--amount available` takes.
-    #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
-    max_amount: Option<Number>,
+    /// The most that `--amount available` or `owed` takes: a number, or the other one of the two words.
+    #[arg(long, value_name = "AMOUNT", value_parser = wanted, allow_negative_numbers = true)]
+    max_amount: Option<Wanted>,
 }
 
 #[derive(Clone, Debug)]
 enum Wanted {
     Exact(Number),
     Available,
+    Owed,
 }
 
 fn wanted(text: &str) -> Result<Wanted, &'static str> {
-    if text == "available" {
-        return Ok(Wanted::Available);
+    match text {
+        "available" => Ok(Wanted::Available),
+        "owed" => Ok(Wanted::Owed),
+        number => number.parse().map(Wanted::Exact),
     }
-    text.parse().map(Wanted::Exact)
 }
 
 /// An earlier transfer, or a part of it.
@@ -186,7 +232,7 @@ pub struct Part {
 /// The option that forces a payment.
 #[derive(Debug, Args)]
 pub struct Force {
-    /// Ignore limits, freezes and closed accounts, as a chargeback must. It needs the scope ledger:force.
+    /// Ignore limits, freezes and closed accounts. It needs the scope ledger:force.
     #[arg(long)]
     force: bool,
 }
@@ -269,7 +315,7 @@ impl Pay {
             } => {
                 let quantity = cashier.quantity(&between).await?;
                 let transfer = NewPosting::transfer(&between.debit, &between.credit, quantity);
-                (cashier.with_parts(force.of(transfer), parts)?, labels)
+                (cashier.with_parts(force.of(transfer), parts).await?, labels)
             }
             Pay::Hold {
                 between,
@@ -294,13 +340,14 @@ impl Pay {
                 if keep {
                     capture = capture.keep();
                 }
-                (cashier.with_parts(force.of(capture), parts)?, labels)
+                (cashier.with_parts(force.of(capture), parts).await?, labels)
             }
             Pay::Void { of, labels } => (NewPosting::void(&of), labels),
             Pay::Refund {
                 part,
                 keep_fee,
                 reversal,
+                no_chargeback,
                 force,
                 labels,
             } => {
@@ -311,7 +358,27 @@ impl Pay {
                 if reversal {
                     refund = refund.reversal();
                 }
+                if no_chargeback {
+                    refund = refund.no_chargeback();
+                }
                 (force.of(refund), labels)
+            }
+            Pay::Chargeback {
+                part,
+                keep_fee,
+                bank_fee,
+                labels,
+            } => {
+                let mut chargeback = cashier.part(NewPosting::chargeback(&part.of), part).await?;
+                if keep_fee {
+                    chargeback = chargeback.keep_fee();
+                }
+                (cashier.with_bank_fee(chargeback, bank_fee).await?, labels)
+            }
+            Pay::LoseDispute { of } => {
+                let answer = global.ask(&lose_ask(&of)).await?;
+                print_transaction(global, &mut cashier.units, &answer).await;
+                return Ok(());
             }
             Pay::WinDispute { part, labels } => (
                 cashier
@@ -351,14 +418,41 @@ struct Cashier<'a> {
 }
 
 impl Cashier<'_> {
+    /// Returns the value of `option`, which is in the ledger of `account`.
+    async fn amount(
+        &mut self,
+        option: &'static str,
+        number: &Number,
+        account: &str,
+    ) -> Result<Amount> {
+        self.numbers.push((option, number.clone()));
+        number.to_amount(account_unit(self.global, account)).await
+    }
+
     async fn quantity(&mut self, between: &Between) -> Result<Quantity> {
         let amount = match (&between.amount, &between.max_amount) {
             (Some(Wanted::Available), None) => return Ok(Quantity::Available),
-            (Some(Wanted::Available), Some(max)) => {
-                self.numbers.push(("--max-amount", max.clone()));
-                return Ok(Quantity::AvailableUpTo(max.to_amount()?));
+            (Some(Wanted::Owed), None) => return Ok(Quantity::Owed),
+            (Some(Wanted::Available), Some(Wanted::Owed))
+            | (Some(Wanted::Owed), Some(Wanted::Available)) => {
+                return Ok(Quantity::AvailableUpToOwed);
             }
-            (_, Some(_)) => return Err(Failure::usage("--max-amount needs --amount available")),
+            (Some(source @ (Wanted::Available | Wanted::Owed)), Some(Wanted::Exact(max))) => {
+                let max = self.amount("--max-amount", max, &between.debit).await?;
+                return Ok(if matches!(source, Wanted::Owed) {
+                    Quantity::OwedUpTo(max)
+                } else {
+                    Quantity::AvailableUpTo(max)
+                });
+            }
+            (Some(Wanted::Available | Wanted::Owed), Some(_)) => {
+                return Err(Failure::usage("--max-amount must differ from --amount"));
+            }
+            (_, Some(_)) => {
+                return Err(Failure::usage(
+                    "--max-amount needs --amount available or owed",
+                ));
+            }
             (Some(Wanted::Exact(number)), None) => {
                 self.numbers.push(("--amount", number.clone()));
                 let mut unit = None;
@@ -383,12 +477,7 @@ impl Cashier<'_> {
             (None, Some(minor)) => return Ok(whole.amount(Amount::minor_units(minor))),
             (None, None) => return Ok(whole),
         };
-        let unit = if number.is_ambiguous() {
-            self.certain_unit(&part.of).await?
-        } else {
-            None
-        };
-        let amount = number.to_amount_in(unit.as_ref())?;
+        let amount = number.to_amount(self.certain_unit(&part.of)).await?;
         if let Number::Decimal(text) = &number {
             self.decimal = Some((text.clone(), UnitSource::Earlier(part.of)));
         }
@@ -396,15 +485,36 @@ impl Cashier<'_> {
         Ok(whole.amount(amount))
     }
 
-    fn with_parts(&mut self, mut posting: NewPosting, options: PartOptions) -> Result<NewPosting> {
+    async fn with_bank_fee(
+        &mut self,
+        chargeback: NewPosting,
+        options: BankFeeOptions,
+    ) -> Result<NewPosting> {
+        let (Some(number), Some(account)) = (options.bank_fee, options.bank_fee_account) else {
+            return Ok(chargeback);
+        };
+        let mut fee = BankFee::new(
+            &account,
+            self.amount("--bank-fee", &number, &account).await?,
+        );
+        if let Some(code) = options.bank_fee_code {
+            fee = fee.code(code);
+        }
+        Ok(chargeback.bank_fee(fee))
+    }
+
+    async fn with_parts(
+        &mut self,
+        mut posting: NewPosting,
+        options: PartOptions,
+    ) -> Result<NewPosting> {
         for (account, price) in options.splits {
             let mut split = Split::to(&account);
             if let Some(share) = price.share {
                 split = split.share(&share);
             }
             if let Some(number) = price.fixed {
-                split = split.amount(number.to_amount()?);
-                self.numbers.push(("--split", number));
+                split = split.amount(self.amount("--split", &number, &account).await?);
             }
             posting = posting.split(split);
         }
@@ -419,8 +529,7 @@ impl Cashier<'_> {
             });
         }
         if let Some(number) = price.fixed {
-            fee = fee.amount(number.to_amount()?);
-            self.numbers.push(("--fee", number));
+            fee = fee.amount(self.amount("--fee", &number, &account).await?);
         }
         if let Some(code) = options.fee_code {
             fee = fee.code(code);
@@ -475,10 +584,13 @@ impl Cashier<'_> {
             for (name, value) in &labels.metadata {
                 terms = terms.metadata(name, value);
             }
-            (
-                terms.transfer_fields(),
-                global.try_ask(&client, &terms.ask()).await,
-            )
+            let mut sent = global.try_ask(&client, &terms.ask()).await;
+            if sent.as_ref().is_err_and(lacks_wins) {
+                sent = global
+                    .try_ask(&client, &terms.with_plain_wins().ask())
+                    .await;
+            }
+            (terms.transfer_fields(), sent)
         };
         let (mut fields, mut sent) = send(posting.clone()).await;
         if sent.as_ref().is_err_and(refuses_amount)

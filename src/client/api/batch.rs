@@ -93,7 +93,7 @@ pub struct BatchRow<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::small, required = false)]
     pub seq: Option<u32>,
-    /// The minor units that were moved or held for the amount `available`. For a transaction, they
+    /// The minor units that were moved or held for the amount `available` or `owed`. For a transaction, they
     /// belong to its first such posting.
     #[serde(
         default,
@@ -102,6 +102,29 @@ pub struct BatchRow<'a> {
     )]
     #[schema(schema_with = schema::minor_units, required = false)]
     pub amount: Option<u128>,
+    /// The postings that `of` stood for, but that got no step. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<SkippedPosting>,
+}
+
+/// A posting that a step for its whole transaction has left out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SkippedPosting {
+    /// The `id` of the posting.
+    #[schema(schema_with = schema::transfer_id)]
+    pub id: String,
+    /// Its name, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
+}
+
+impl SkippedPosting {
+    #[doc(hidden)]
+    pub fn new(id: String, name: Option<String>) -> SkippedPosting {
+        SkippedPosting { id, name }
+    }
 }
 
 impl<'a> BatchRow<'a> {
@@ -119,6 +142,7 @@ impl<'a> BatchRow<'a> {
             refused_index: None,
             seq: None,
             amount: None,
+            skipped: Vec::new(),
         }
     }
 }
@@ -141,6 +165,7 @@ fn refusals() -> Object {
         "wrong_kind",
         "exceeds_remaining",
         "hold_ended",
+        "dispute_ended",
         "chain_open",
         "chain_failed",
     ])

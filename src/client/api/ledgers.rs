@@ -54,6 +54,19 @@ pub struct Ledger {
     pub created_index: u64,
 }
 
+/// A ledger with its time zone.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = LedgerWithZone)]
+#[doc(hidden)]
+pub struct LedgerBody {
+    #[serde(flatten)]
+    pub ledger: Ledger,
+    /// The time zone in which the days of the ledger begin. Absent until it is fixed, and the days are in UTC meanwhile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub time_zone: Option<String>,
+}
+
 impl From<LedgerRow> for Ledger {
     fn from(row: LedgerRow) -> Ledger {
         Ledger {

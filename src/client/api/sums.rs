@@ -145,6 +145,9 @@ pub struct LedgerClose {
     pub before: Option<String>,
     /// The time zone of the days.
     pub time_zone: String,
+    /// True once the ledger has its time zone for ever. Until then, its days are in UTC.
+    #[serde(default)]
+    pub has_time_zone: bool,
     /// True once the sums of all closed days are stored, so that reports need none of their transfers.
     pub complete: bool,
 }
@@ -158,6 +161,16 @@ pub struct CloseEvent {
     pub before: String,
     pub time_zone: String,
     /// The days that were open until the close.
+    pub days: Vec<DayTimes>,
+}
+
+/// The data of the event `time_zone`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct ZoneEvent {
+    pub ledger: String,
+    pub time_zone: String,
+    /// The days from the creation of the ledger until this event.
     pub days: Vec<DayTimes>,
 }
 

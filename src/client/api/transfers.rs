@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::schema::Object;
 
 use super::answer::{Existence, created_or_exists};
-pub use super::batch::{BatchFate, Summary};
+pub use super::batch::{BatchFate, SkippedPosting, Summary};
 use super::ledgers::Sums;
 use super::{schema, text};
 
@@ -115,8 +115,12 @@ pub struct TransferBody {
     /// True for a refund that has taken back a refund and made its payment refundable again. Absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reversal: bool,
-    /// For a chargeback: `won` once all its money has come back. Only in the list of transactions, and in reads with
-    /// `Prefer: disputes` or the parameter `dispute`.
+    /// Whether a forced refund is a chargeback. Present if its request has stated this, and wherever `dispute` can be.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub chargeback: Option<bool>,
+    /// For a chargeback that is not withdrawn: `open`, until it is `lost`, or `won` because all its money has come back. Only in
+    /// the feed, in the list of transactions, and in reads with `Prefer: disputes` or the parameter `dispute`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = disputes, required = false)]
     pub dispute: Option<Cow<'static, str>>,
@@ -149,6 +153,9 @@ pub struct TransferBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::time, required = false)]
     pub expires_at: Option<String>,
+    /// In the response to a write: the postings that `of` stood for, but that got no step. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<SkippedPosting>,
     /// The log index of this write, or the applied index of this read. Absent in lists, where each page has one index.
     #[serde(
         default,
@@ -193,7 +200,11 @@ fn statuses() -> Object {
 }
 
 fn disputes() -> Object {
-    schema::one_of(&[Dispute::Open.name(), Dispute::Won.name()])
+    schema::one_of(&[
+        Dispute::Open.name(),
+        Dispute::Won.name(),
+        Dispute::Lost.name(),
+    ])
 }
 
 fn roles() -> Object {
@@ -230,6 +241,9 @@ pub struct TransactionBody {
     pub metadata: Option<BTreeMap<String, String>>,
     /// The postings as transfers. If the transaction was refused, these are the first posting and the one that caused the refusal.
     pub postings: Vec<TransferBody>,
+    /// In the response to a write: the postings that `of` stood for, but that got no step. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<SkippedPosting>,
     /// The log time of the transaction.
     #[schema(schema_with = schema::time)]
     pub created_at: String,

@@ -315,6 +315,10 @@ codes! {
         "The hold has ended"
         "The hold was captured or voided, or has expired. \"ended\" says which."
         "Post an ordinary transfer instead. The limits of the account then apply again.";
+    DisputeEnded "dispute_ended" UNPROCESSABLE_ENTITY false
+        "The dispute has ended"
+        "A dispute ends once, as won or as lost. \"ended\" says which."
+        "If it was marked as lost by mistake, take the chargeback back with a forced reversal.";
     NothingPosted "nothing_posted" UNPROCESSABLE_ENTITY false
         "No transfer of the batch was posted"
         "The ledger refused every transfer of the batch, and the request has on_refusal=error."

@@ -393,6 +393,9 @@ impl From<Rejection> for Problem {
             Rejection::ExceedsRemaining { remaining } => {
                 problem.with("remaining", remaining.to_string())
             }
+            Rejection::OnlyPartsLeft { .. } => problem.with("remaining", "0"),
+            Rejection::DisputeEnded { how } => problem.with("ended", how.name()),
+            Rejection::OtherTimeZone => problem.with("fields", vec!["time_zone"]),
             Rejection::DateClosed { before } => problem.with("closed_before", before.to_string()),
             Rejection::HoldEnded { how } => problem.with("ended", how.name()),
             Rejection::IdempotencyKeyReused { index, time_ns } => problem
@@ -465,6 +468,7 @@ pub fn describe_refusal(rejection: &Rejection) -> String {
         Rejection::DateClosed { before } => {
             format!("the ledger is closed for dates before {before}")
         }
+        Rejection::DisputeEnded { how } => format!("the dispute is already {}", how.name()),
         Rejection::PartsExceedPayment => {
             "the fee and the splits are more than the payment".to_owned()
         }

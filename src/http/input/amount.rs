@@ -14,6 +14,8 @@ const EXACT_MAX: u64 = (1 << 53) - 1;
 const DIGITS_MAX: usize = 39;
 /// Text of [`TransferAmount::Available`].
 pub const AVAILABLE: &str = "available";
+/// Text of [`TransferAmount::Owed`].
+pub const OWED: &str = "owed";
 
 /// An amount as the client has sent it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,12 +28,14 @@ pub enum SentAmount {
     },
 }
 
-/// The field `amount` of a transfer.
+/// The field `amount` or `max_amount` of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransferAmount {
     Fixed(SentAmount),
     /// All that the debit account has available.
     Available,
+    /// All that the credit account owes.
+    Owed,
 }
 
 impl SentAmount {

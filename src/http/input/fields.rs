@@ -19,7 +19,7 @@ use utoipa::openapi::schema::{
 };
 
 use crate::core::{Code, DURATION_UNITS, Place, Problems, parse_duration};
-use crate::input::amount::{AVAILABLE, SentAmount, TransferAmount};
+use crate::input::amount::{AVAILABLE, OWED, SentAmount, TransferAmount};
 use crate::input::json::{Pairs, Value};
 
 /// Describes a valid id.
@@ -311,19 +311,20 @@ impl<'v, 'a> Fields<'v, 'a> {
         parsed.map_err(|detail| self.wrong(name, detail)).ok()
     }
 
-    /// Takes an optional amount that can also be `available`.
+    /// Takes an optional amount that can also be `available` or `owed`.
     #[inline]
     pub fn transfer_amount(&mut self, name: &str) -> Option<TransferAmount> {
         let schema = || {
             Schema::OneOf(
                 SentAmount::schema()
-                    .item(schema::one_of(&[AVAILABLE]))
+                    .item(schema::one_of(&[AVAILABLE, OWED]))
                     .build(),
             )
         };
         // A program whose amount is null by mistake must not move everything that is left.
         let parsed = match &self.take_any(name, false, schema)? {
             Value::Text(text) if text == AVAILABLE => Ok(TransferAmount::Available),
+            Value::Text(text) if text == OWED => Ok(TransferAmount::Owed),
             value => SentAmount::parse(name, value).map(TransferAmount::Fixed),
         };
         parsed.map_err(|detail| self.wrong(name, detail)).ok()

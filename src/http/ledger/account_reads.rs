@@ -20,9 +20,8 @@ use crate::core::{
     ApiError, ClientRequest, Code, EarlierState, METADATA, Params, Permitted, READ_PARAMS, Range,
     ReadTerms, Response, Result, Rules, list_params,
 };
-use crate::ledger::dates::describe_zone;
 use crate::ledger::ledgers::{ACCOUNTS, account_body};
-use crate::ledger::past::{self, CUTOFF, Cutoff, MOMENT, Past, in_time};
+use crate::ledger::past::{self, CUTOFF, Cutoff, Past, in_time};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -73,7 +72,7 @@ pub fn routes() -> Routes {
             "GET /v1/accounts/{id}",
             Rules::read(READ_LEDGER),
             show_account,
-            describe_zone(past::describe(about("getAccount", "Get an account", "The answer includes the balance.")))
+            Cutoff::describe(about("getAccount", "Get an account", "The answer includes the balance."))
                 .reads()
                 .sends(&["Quorate-Metadata-Index"])
                 .path("id", "The account.", schema::id())
@@ -198,32 +197,37 @@ impl Report {
         cutoff: Cutoff,
         page: Option<u64>,
     ) -> Result<(Permitted, Report)> {
-        let (mut permit, mut past) = past::permit(app, terms, cutoff.moment, page).await?;
-        if let Some(id) = &query.ledger {
-            // A ledger that is newer than the moment has an empty list, so it is looked up in the present.
-            let read = |view: &View| {
-                Ok(view
-                    .ledger(id)?
-                    .map(|row| row.map(|_| cutoff.closed_state(view, id))))
-            };
-            let (closed, present) = permit.for_attempt().single_here(read)?;
-            let closed =
-                closed.ok_or_else(|| ApiError::absent(Code::LedgerNotFound, id, &present))??;
-            // A list that began before the close stays at its log index.
-            if let Some(closed) = closed
-                && page.is_none_or(|page| page == closed.index)
-            {
-                (permit, past) = (permit.of(EarlierState::Report(closed.index)), Some(closed));
-            }
+        let (mut permit, past) = past::permit(app, terms, cutoff.moment, page).await?;
+        let ledger = query.ledger.clone();
+        let mut report = Report {
+            query,
+            cutoff,
+            past,
+        };
+        if let Some(id) = ledger {
+            permit = report.use_close(permit, &id, page)?;
         }
-        Ok((
-            permit,
-            Report {
-                query,
-                cutoff,
-                past,
-            },
-        ))
+        Ok((permit, report))
+    }
+
+    /// Lets the report show the state at the close of the ledger `id`, if one covers its days.
+    fn use_close(&mut self, permit: Permitted, id: &str, page: Option<u64>) -> Result<Permitted> {
+        // A ledger that is newer than the moment has an empty list, so it is looked up in the present.
+        let read = |view: &View| {
+            Ok(view
+                .ledger(id)?
+                .map(|row| row.map(|_| self.cutoff.closed_state(view, id))))
+        };
+        let (closed, present) = permit.for_attempt().single_here(read)?;
+        let closed =
+            closed.ok_or_else(|| ApiError::absent(Code::LedgerNotFound, id, &present))??;
+        // A list that began before the close stays at its log index.
+        let Some(closed) = closed.filter(|closed| page.is_none_or(|page| page == closed.index))
+        else {
+            return Ok(permit);
+        };
+        self.past = Some(closed);
+        Ok(permit.of(EarlierState::Report(closed.index)))
     }
 
     /// Returns the field `final`. A list that selects by later metadata can change with it.
@@ -260,12 +264,12 @@ impl Report {
 
 async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(ACCOUNTS)?;
-    let mut params = call.params(&[READ_PARAMS, &MOMENT].concat());
+    let mut params = call.params(&[READ_PARAMS, &CUTOFF].concat());
     let terms = call.read_terms(&mut params);
-    let moment = past::moment(&mut params);
+    let cutoff = Cutoff::read(&mut params);
     params.problems.finish()?;
     call.check_access(Scope::Ledger, Access::Read, &id)?;
-    if moment.is_none() {
+    if cutoff.moment.is_none() {
         let (account, shown) = app
             .permit(terms)
             .await?
@@ -281,14 +285,13 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         ids: Some([id.to_string()].into()),
         ..AccountQuery::default()
     };
-    let cutoff = Cutoff {
-        moment,
-        span: None,
-        code: None,
-    };
-    let (permit, report) = Box::pin(Report::begin(app, terms, query, cutoff, None)).await?;
+    let (permit, mut report) = Box::pin(Report::begin(app, terms, query, cutoff, None)).await?;
     app.take_turn(call).await?;
     let (present, _) = permit.for_attempt().single_here(|view| view.account(&id))?;
+    let permit = match &present {
+        Some(account) => report.use_close(permit, &account.ledger, None)?,
+        None => permit,
+    };
     let (mut page, shown) = permit
         .ledger(move |reading, _| report.page(reading, None, 1, terms.deadline))
         .await?;

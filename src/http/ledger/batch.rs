@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::time::Instant;
 
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
-use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, Summary};
+use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, SkippedPosting, Summary};
 use quorate_client::api::schema;
 use quorate_interchange::{Amount, Format, Options, Transfer, Unreadable};
 use quorate_machine::{Fault, Rejection, Reply, TransferResult, reply};
@@ -24,7 +24,8 @@ use crate::core::{
 use crate::idempotency::{Terms, WRITE_PARAMS, write};
 use crate::input::fields::{self, Fields};
 use crate::input::json::{Pairs, Value, read_list};
-use crate::ledger::draft::{Draft, command, drop_skipped, find_units, place_in_request, warning};
+use crate::ledger::draft::warnings::{skipped_in, warning};
+use crate::ledger::draft::{Draft, command, drop_skipped, find_units, place_in_request};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::scales;
@@ -139,17 +140,46 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
-    let moved = available_amounts(app, &drafts, results).await?;
-    let warning = warning(&drafts);
+    let moved = swept_amounts(app, &drafts, results).await?;
+    let skipped = find_skipped(
+        &drafts,
+        results,
+        (0..drafts.len()).map(|place| place..place + 1),
+    );
+    let warning = warning(&drafts, &all_of(&skipped));
     let mut results = explain(app, call, written.index, &mut drafts, results).await?;
+    for (place, postings) in skipped {
+        results.results[place].skipped = postings;
+    }
     for (place, amount) in moved {
         results.results[place].amount = Some(amount);
     }
     Ok(conclude(&results, must_post, &written)?.warn(warning))
 }
 
-/// Returns the place and the amount of each transfer in `drafts` that took what was available.
-async fn available_amounts(
+/// Returns the place among `spans` of each transaction whose steps have left out postings, and these postings.
+fn find_skipped(
+    drafts: &[Draft<'_>],
+    results: &[TransferResult],
+    spans: impl Iterator<Item = Range<usize>>,
+) -> Vec<(usize, Vec<SkippedPosting>)> {
+    let of_spans = spans.map(|span| skipped_in(&drafts[span.clone()], &results[span]));
+    of_spans
+        .enumerate()
+        .filter(|(_, skipped)| !skipped.is_empty())
+        .collect()
+}
+
+fn all_of(skipped: &[(usize, Vec<SkippedPosting>)]) -> Vec<SkippedPosting> {
+    skipped
+        .iter()
+        .flat_map(|(_, postings)| postings)
+        .cloned()
+        .collect()
+}
+
+/// Returns the place and the amount of each transfer in `drafts` that took what was available or owed.
+async fn swept_amounts(
     app: &Shared,
     drafts: &[Draft<'_>],
     results: &[TransferResult],
@@ -157,7 +187,7 @@ async fn available_amounts(
     let wanted: Vec<_> = drafts
         .iter()
         .enumerate()
-        .filter(|(_, draft)| draft.takes_available())
+        .filter(|(_, draft)| draft.is_sweep())
         .filter_map(|(place, draft)| {
             Some((place, results[place].position()?, draft.id.to_string()))
         })
@@ -288,10 +318,11 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         return Err(ApiError::refused(&written));
     };
     drop(turn);
+    let skipped = find_skipped(&drafts, results, spans_of(&drafts).into_iter());
     let results = &drop_skipped(&mut drafts, results);
     // The node has added postings, and the state machine has skipped some.
     let spans = spans_of(&drafts);
-    let moved = available_amounts(app, &drafts, results).await?;
+    let moved = swept_amounts(app, &drafts, results).await?;
     // A transaction has the result of the posting that caused its refusal, or else that of its first posting.
     let is_cause = |place: &usize| matches!(results[*place], TransferResult::Refused(why) if why != Rejection::ChainFailed);
     let places = spans
@@ -306,7 +337,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             place_in_request(chain, place - span.start),
         )
     }));
-    let warning = warning(&drafts);
+    let warning = warning(&drafts, &all_of(&skipped));
     // The places ascend, so no swap moves a later one of these postings.
     for (which, place) in places.iter().enumerate() {
         drafts.swap(which, *place);
@@ -329,6 +360,9 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     for (place, amount) in moved {
         let which = spans.partition_point(|span| span.end <= place);
         explained.results[which].amount.get_or_insert(amount);
+    }
+    for (which, postings) in skipped {
+        explained.results[which].skipped = postings;
     }
     Ok(conclude(&explained, must_post, &written)?.warn(warning))
 }

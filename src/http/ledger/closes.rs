@@ -1,4 +1,4 @@
-//! The endpoints that close a ledger up to a day: see [`quorate_machine::closes`].
+//! The endpoints that fix the time zone of a ledger, and close it up to a day: see [`quorate_machine::closes`].
 //!
 //! Adding up a large ledger takes longer than a request may, so a task does it. The client repeats
 //! its request until the close is complete, which also makes a new leader continue the work.
@@ -29,7 +29,7 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::dates::day_schema;
+use crate::ledger::dates::{ZONE_WANTED, day_schema, read_zone};
 use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::in_time;
 use crate::listener::Phase;
@@ -45,10 +45,31 @@ pub fn routes() -> Routes {
     let about = |id, summary, description| {
         Operation::new(id, "ledgers", summary, description).path("id", "The ledger.", schema::id())
     };
+    let for_ever = || {
+        Rules::write(
+            Need::Whole(&[(Scope::Freeze, Access::Write)]),
+            Repeat::ByState,
+        )
+        .audited()
+    };
     Routes::default()
         .route(
+            "PUT /v1/ledgers/{id}/time-zone",
+            for_ever(),
+            fix_zone,
+            about(
+                "setTimeZone",
+                "Give a ledger its time zone",
+                "For a ledger that was created without one, and has no close. Transfers without an own date then count on their day of \
+                 posting in this zone, also the earlier ones. This cannot be undone. A repeated request changes nothing.",
+            )
+            .waits()
+            .takes(describe(read_new_zone), json!({ "time_zone": "Europe/Berlin" }))
+            .answers::<Indexed<LedgerClose>>(200, "The time zone and the last close."),
+        )
+        .route(
             "PUT /v1/ledgers/{id}/close",
-            Rules::write(Need::Whole(&[(Scope::Freeze, Access::Write)]), Repeat::ByState).audited(),
+            for_ever(),
             close,
             about(
                 "closeLedger",
@@ -81,15 +102,46 @@ fn read(fields: &mut Fields<'_, '_>) -> (Day, Option<Zone>) {
             day_schema,
             |text| Day::parse(text).is_some(),
         );
-    let zone = fields
-        .about("The time zone of the days. The first close fixes it, without this field to UTC and with a warning.")
-        .parsed(
-            "time_zone",
-            schema::text,
-            "a time zone such as \"Europe/Berlin\"",
-            Zone::parse,
-        );
-    (Day::parse(&before).unwrap_or(Day::FIRST), zone)
+    let about = "The time zone of the days, by default that of the ledger. A ledger without one gets it with its first close, \
+        without this field UTC and with a warning.";
+    (
+        Day::parse(&before).unwrap_or(Day::FIRST),
+        read_zone(fields.about(about)),
+    )
+}
+
+fn read_new_zone(fields: &mut Fields<'_, '_>) -> String {
+    let is_zone = |name: &str| Zone::parse(name).is_some();
+    let fields = fields.about("The time zone in which the days of the ledger begin.");
+    fields
+        .text("time_zone", ZONE_WANTED, schema::text, is_zone)
+        .into_owned()
+}
+
+async fn fix_zone(app: &Shared, call: &ClientRequest) -> Result {
+    let id = call.path_id(LEDGERS)?;
+    let deadline = call.body_deadline()?;
+    let time_zone = read_object(&call.body, read_new_zone)?;
+    app.raft.read(ReadLevel::Leader, deadline).await?;
+    let ledger = closes_of(app, &id).await?.ledger;
+    let command = Command::Close(CloseCommand::FixZone { ledger, time_zone });
+    let pending = write(app, call, &Terms::plain(deadline), command);
+    let written = pending.await?;
+    let closes = closes_of(app, &id).await?;
+    if written.reply != Reply::Changed {
+        return Err(ApiError::refused(&written).explained(other_zone(&id, &closes)));
+    }
+    Ok(Response::at(closes.index, body(&id, &closes)).index(closes.index))
+}
+
+/// Explains why the ledger `id` refuses another time zone.
+fn other_zone(id: &str, closes: &Closes) -> String {
+    let own = closes.days.zone().name();
+    if closes.all.is_empty() {
+        format!("the days of {id} are in the time zone {own} for ever")
+    } else {
+        format!("the days of {id} are closed in the time zone {own}")
+    }
 }
 
 async fn closes_of(app: &Shared, id: &str) -> Result<Closes> {
@@ -102,6 +154,7 @@ fn body(id: &str, closes: &Closes) -> LedgerClose {
     let mut body = LedgerClose::default();
     id.clone_into(&mut body.ledger);
     closes.days.zone().name().clone_into(&mut body.time_zone);
+    body.has_time_zone = closes.zone_since.is_some();
     body.before = closes.all.last().map(|last| last.before.to_string());
     body.complete = closes
         .all
@@ -135,7 +188,7 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     };
     app.raft.read(ReadLevel::Leader, deadline).await?;
     let closes = closes_of(app, &id).await?;
-    let warning = (zone.is_none() && closes.all.is_empty()).then(|| {
+    let warning = (zone.is_none() && closes.zone_since.is_none()).then(|| {
         format!("the first close named no time zone, so the days of {id} are in UTC for ever")
     });
     let mut dating = Dating::clone(&closes.dating(zone));
@@ -188,10 +241,9 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
         .reply
         != Reply::Changed
     {
-        let own = closes_of(app, &id).await?.days.zone().name();
         return Err(wrong(
             "time_zone",
-            format!("the days of {id} are closed in the time zone {own}"),
+            other_zone(&id, &closes_of(app, &id).await?),
         ));
     }
 

@@ -3,9 +3,11 @@
 use quorate_client::api::schema;
 use quorate_machine::day::{Day, date_text};
 use quorate_machine::id::is_posting;
+use quorate_machine::zone::Zone;
 use utoipa::openapi::Object;
 
 use crate::core::{Code, Params, TIME_ZONE};
+use crate::input::fields::Fields;
 use crate::openapi::Operation;
 
 /// Name of the parameter that makes transfers count by their dates.
@@ -25,8 +27,16 @@ pub fn describe(operation: Operation, limits: &str) -> Operation {
 /// Describes the parameter [`TIME_ZONE`].
 pub fn describe_zone(operation: Operation) -> Operation {
     let about = "The time zone in which days begin, such as `Europe/Berlin`. The default is UTC, but the \
-        dates of the transfers in a closed ledger are by default in the time zone of its close.";
+        dates of transfers are by default in the time zone of their ledger.";
     operation.query(TIME_ZONE, about, schema::text())
+}
+
+/// Description of a valid time zone in a body.
+pub const ZONE_WANTED: &str = "a time zone such as \"Europe/Berlin\"";
+
+/// Reads the optional field [`TIME_ZONE`] of a body.
+pub fn read_zone(fields: &mut Fields<'_, '_>) -> Option<Zone> {
+    fields.parsed(TIME_ZONE, schema::text, ZONE_WANTED, Zone::parse)
 }
 
 /// Returns the schema of a day.

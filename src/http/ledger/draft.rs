@@ -4,16 +4,17 @@ mod amounts;
 pub mod codes;
 mod groups;
 mod reasons;
-pub mod repayments;
 mod version4;
+pub mod version6;
+pub mod warnings;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use quorate_client::api::transfers::KINDS;
-use quorate_machine::kinds::Kind;
+use quorate_machine::kinds::{Dispute, Kind};
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::notes::{Label, Role};
+use quorate_machine::notes::{Label, Role, Source, Statement};
 use quorate_machine::postings::{PostingTerms, Tie};
 use quorate_machine::units::nanos;
 use quorate_machine::{AccountRef, Left, NO_MAXIMUM, NewTransfer, Position, Step, id, reply};
@@ -21,17 +22,20 @@ use quorate_storage::state::{SimpleHold, TransferRow};
 
 pub use self::amounts::resolve_amounts;
 use self::amounts::{Unresolved, field_of};
-pub use self::groups::{Referable, command, drop_skipped, link, place_in_request, renumber};
+pub use self::groups::{
+    command, drop_skipped, link, payments_in_question, place_in_request, renumber,
+};
 pub use self::reasons::find_units;
 use self::reasons::{Referred, Unit};
 pub use self::version4::as_version4;
 use crate::core::{ClientRequest, Result};
 use crate::input::amount::{SentAmount, TransferAmount};
 use crate::input::fields::Fields;
+use crate::ledger::describe_differences;
+use crate::ledger::facts::Recorded;
 use crate::ledger::metadata::{original_metadata, read_metadata, shown};
 use crate::ledger::parts::{self, Part};
 use crate::ledger::transfer_row::check_accounts_writable;
-use crate::ledger::{dates, describe_differences};
 
 /// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
 #[derive(Clone, Debug, Default)]
@@ -39,7 +43,7 @@ pub struct Draft<'a> {
     pub id: Cow<'a, str>,
     debit: Cow<'a, str>,
     credit: Cow<'a, str>,
-    /// Minor units, or their maximum for `available`. Valid only without `unresolved`.
+    /// Minor units, or their maximum for `available` and `owed`. Valid only without `unresolved`.
     amount: u128,
     /// A decimal amount, a fee or splits, until [`resolve_amounts`] has completed the transfer.
     unresolved: Option<Box<Unresolved<'a>>>,
@@ -53,6 +57,8 @@ pub struct Draft<'a> {
     needs_terms: bool,
     /// Set if a refund leaves the fees where they are.
     keeps_fee: bool,
+    /// What the bank charges for a chargeback, until [`Draft::expand`] has made it a posting.
+    bank_fee: Option<Box<Part<'a>>>,
     code: DraftCode,
     pub linked: bool,
     pub metadata: Cow<'a, str>,
@@ -126,7 +132,8 @@ impl<'a> Draft<'a> {
         let amount = fields
             .about(
                 "The amount, above zero. With a decimal point, it is in the unit of the asset, such as `12.50`. A whole number is in \
-                 minor units. `available` takes all that the debit account has, without held money and credit. Required unless \
+                 minor units. `available` takes all that the debit account has, without held money and credit. `owed` takes \
+                 all that the credit account owes: its debits, less its credits and the money held for it. Required unless \
                  there is an `of`: without it, a capture or a refund takes all that is left.",
             )
             .transfer_amount("amount");
@@ -160,16 +167,23 @@ impl<'a> Draft<'a> {
             return draft;
         }
         draft.read_step(fields, amount);
-        let amount = draft.read_maximum(fields, amount);
-        let mut label = draft.read_options(fields);
+        let (amount, source) = draft.read_maximum(fields, amount);
+        let mut label = Label {
+            source,
+            ..draft.read_options(fields)
+        };
+        draft.read_dispute(fields, &mut label);
         let mut parts = Vec::new();
         if !is_transfer {
             label.name = fields.about("A name for the posting. Its captures and refunds keep it, and `of` can use it.").posting_name("name");
             label.is_optional = fields
-                .about("With the amount `available`: skip this posting if nothing is available.")
+                .about("With the amount `available` or `owed`: skip this posting if it has nothing to take.")
                 .flag("optional");
-            if label.is_optional && !draft.takes_available() {
-                fields.wrong("optional", "\"optional\" needs the amount available");
+            if label.is_optional && !draft.is_sweep() {
+                fields.wrong(
+                    "optional",
+                    "\"optional\" needs the amount available or owed",
+                );
             }
             parts = draft.read_parts(fields);
         }
@@ -192,27 +206,39 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Reads `max_amount`, and returns the amount for the command.
+    /// Reads `max_amount`. Returns the amount for the command, and the source from which a sweep takes it.
     fn read_maximum(
         &mut self,
         fields: &mut Fields<'_, 'a>,
         amount: Option<TransferAmount>,
-    ) -> SentAmount {
+    ) -> (SentAmount, Source) {
+        use TransferAmount::{Available, Fixed, Owed};
         let max = fields
-            .about("The most that the amount `available` takes, such as `500.00`.")
-            .amount("max_amount");
-        if max.is_some() && amount != Some(TransferAmount::Available) {
-            fields.wrong("max_amount", "\"max_amount\" needs the amount available");
-        } else if max.is_some_and(SentAmount::is_zero) {
+            .about("The most that the amount `available` or `owed` takes: a number such as `500.00`, or the other one of the two words.")
+            .transfer_amount("max_amount");
+        let source = match amount {
+            Some(Available) => Source::Available,
+            Some(Owed) => Source::Owed,
+            Some(Fixed(_)) | None if max.is_some() => {
+                fields.wrong(
+                    "max_amount",
+                    "\"max_amount\" needs the amount available or owed",
+                );
+                return (SentAmount::ZERO, Source::default());
+            }
+            Some(Fixed(amount)) => return (amount, Source::default()),
+            None => return (SentAmount::ZERO, Source::default()),
+        };
+        self.step = self.step.sweeping();
+        if max == amount {
+            fields.wrong("max_amount", "\"max_amount\" must differ from the amount");
+        } else if matches!(max, Some(Fixed(max)) if max.is_zero()) {
             fields.wrong("max_amount", "\"max_amount\" must be above zero");
         }
-        match amount {
-            None => SentAmount::ZERO,
-            Some(TransferAmount::Fixed(amount)) => amount,
-            Some(TransferAmount::Available) => {
-                self.step = self.step.sweeping();
-                max.unwrap_or(SentAmount::Minor(NO_MAXIMUM))
-            }
+        match max {
+            None => (SentAmount::Minor(NO_MAXIMUM), source),
+            Some(Fixed(max)) => (max, source),
+            Some(Available | Owed) => (SentAmount::Minor(NO_MAXIMUM), Source::AvailableAndOwed),
         }
     }
 
@@ -222,11 +248,15 @@ impl<'a> Draft<'a> {
         if self.keeps_fee && !matches!(self.step, Step::Refund { .. }) {
             fields.wrong("keep_fee", "\"keep_fee\" needs the kind refund");
         }
-        let is_forced = fields.about("Ignore limits, freezes and closed accounts, as a chargeback must. It needs the scope `ledger:force`.").flag("force");
+        let is_forced = fields
+            .about("Ignore limits, freezes and closed accounts. It needs the scope `ledger:force`.")
+            .flag("force");
         if is_forced && !self.step.moves() {
             fields.wrong("force", "a hold or a void cannot be forced");
         }
-        let is_reversal = fields.about("In a refund of a refund: make the payment refundable again, as a won dispute does.").flag("reversal");
+        let is_reversal = fields
+            .about("In a refund of a refund: make the payment refundable again.")
+            .flag("reversal");
         if is_reversal && !matches!(self.step, Step::Refund { .. }) {
             fields.wrong("reversal", "\"reversal\" needs the kind refund");
         }
@@ -235,6 +265,63 @@ impl<'a> Draft<'a> {
             is_reversal,
             ..Label::default()
         }
+    }
+
+    /// Reads `chargeback`, `dispute` and `bank_fee`, and adds what they imply to `label`.
+    fn read_dispute(&mut self, fields: &mut Fields<'_, 'a>, label: &mut Label) {
+        const WON: &str = Dispute::Won.name();
+        let is_chargeback = fields
+            .about(
+                "In a refund, `true` says that a bank has taken the payment back. It implies `force`, and opens a dispute. `false` says \
+                 that a forced refund is no chargeback, or that a reversal withdraws a wrong one. Without this field, each forced refund \
+                 of a payment is a chargeback.",
+            )
+            .optional_flag("chargeback");
+        let is_win = fields
+            .about("In a refund of a chargeback: the dispute is won. It implies `force` and `reversal`, and is refused for any other refund.")
+            .choice("dispute", &[WON], |state| (state == WON).then_some(()))
+            .is_some();
+        self.bank_fee = fields
+            .about("In a chargeback: what the bank charges the payee for it. It becomes the posting `bank_fee`, which a win leaves alone.")
+            .object("bank_fee", |fields| Some(Box::new(parts::read_bank_fee(fields))));
+        let is_refund = matches!(self.step, Step::Refund { .. });
+        let opens = is_chargeback == Some(true);
+        let mistakes = [
+            (
+                "chargeback",
+                is_chargeback.is_some() && !is_refund,
+                "needs the kind refund",
+            ),
+            (
+                "chargeback",
+                opens && label.is_reversal,
+                "cannot be true in a reversal",
+            ),
+            ("dispute", is_win && !is_refund, "needs the kind refund"),
+            (
+                "dispute",
+                is_win && is_chargeback.is_some(),
+                "excludes \"chargeback\"",
+            ),
+            (
+                "bank_fee",
+                self.bank_fee.is_some() && !opens,
+                "needs \"chargeback\": true",
+            ),
+        ];
+        for (name, _, why) in mistakes.into_iter().filter(|(_, is_wrong, _)| *is_wrong) {
+            fields.wrong(name, format!("{name:?} {why}"));
+        }
+        label.is_forced |= opens || is_win;
+        label.is_reversal |= is_win;
+        label.statement = match is_chargeback {
+            Some(true) => Some(Statement::Chargeback),
+            // Nobody would take any other refund for a step of a dispute.
+            Some(false) => {
+                (label.is_forced || label.is_reversal).then_some(Statement::NoChargeback)
+            }
+            None => is_win.then_some(Statement::Win),
+        };
     }
 
     fn read_parts(&self, fields: &mut Fields<'_, 'a>) -> Vec<Part<'a>> {
@@ -316,8 +403,12 @@ impl<'a> Draft<'a> {
             ),
             (
                 "amount",
-                refers && amount == Some(TransferAmount::Available),
-                "can be available only in a transfer or a hold: leave it out for all that is left",
+                refers
+                    && matches!(
+                        amount,
+                        Some(TransferAmount::Available | TransferAmount::Owed)
+                    ),
+                "can be available or owed only in a transfer or a hold: leave it out for all that is left",
             ),
             (
                 "amount",
@@ -403,9 +494,9 @@ impl<'a> Draft<'a> {
         if fields & reply::fields::AMOUNT == 0 {
             return Default::default();
         }
-        let sent = match (self.takes_available(), self.amount) {
-            (true, NO_MAXIMUM) => "all that is available".to_owned(),
-            (true, max) => format!("all that is available up to {max}"),
+        let sent = match (self.is_sweep(), self.amount) {
+            (true, NO_MAXIMUM) => format!("all that is {}", self.source_text()),
+            (true, max) => format!("all that is {} up to {max}", self.source_text()),
             (false, 0) => LEFT.to_owned(),
             (false, amount) => amount.to_string(),
         };
@@ -418,9 +509,28 @@ impl<'a> Draft<'a> {
         [stored, sent]
     }
 
-    /// Returns true if the amount is `available`.
-    pub fn takes_available(&self) -> bool {
+    /// Returns true if the amount is `available` or `owed`.
+    pub fn is_sweep(&self) -> bool {
         self.step.is_sweep()
+    }
+
+    /// Returns true if the amount depends on what the credit account owes.
+    pub fn takes_owed(&self) -> bool {
+        self.source() != Source::Available
+    }
+
+    fn source(&self) -> Source {
+        self.terms
+            .as_ref()
+            .map_or(Source::default(), |terms| terms.label.source)
+    }
+
+    fn source_text(&self) -> &'static str {
+        match self.source() {
+            Source::Available => "available",
+            Source::Owed => "owed",
+            Source::AvailableAndOwed => "available and owed",
+        }
     }
 
     /// Returns the transfer as a command for the state machine. [`resolve_amounts`] comes first.
@@ -505,6 +615,10 @@ impl Draft<'_> {
             .is_some_and(|terms| terms.label.is_reversal)
     }
 
+    fn statement(&self) -> Option<Statement> {
+        self.terms.as_ref()?.label.statement
+    }
+
     fn tie(&self) -> Tie {
         self.terms.as_ref().map_or(Tie::First, |terms| terms.tie)
     }
@@ -552,15 +666,15 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Gives the step the position, the accounts and the code of the `earlier` transfer, which has this `label`.
-    fn refer_to(&mut self, earlier: TransferRow, label: &Label) {
-        self.referred = Some(Box::new(Referred::new(&earlier, label)));
-        if !(mutants::on(Mutant::CodeLost) && label.role.is_some()) {
+    /// Gives the step the position, the accounts and the code of the `earlier` transfer.
+    fn refer_to(&mut self, earlier: &Recorded) {
+        self.referred = Some(Box::new(Referred::new(earlier)));
+        if !(mutants::on(Mutant::CodeLost) && earlier.note.label.role.is_some()) {
             self.code.inherit(earlier.code);
         }
-        let (debit, credit) = (earlier.debit_account, earlier.credit_account);
+        self.debit = earlier.debit_account.clone().into();
+        self.credit = earlier.credit_account.clone().into();
         let at = earlier.position;
-        (self.debit, self.credit) = (debit.into(), credit.into());
         match &mut self.step {
             Step::Capture { of, .. } | Step::Void { of } => *of = at,
             Step::Refund { of } => {
@@ -570,11 +684,6 @@ impl Draft<'_> {
             Step::Transfer | Step::Hold { .. } | Step::Sweep | Step::SweepHold { .. } => {}
         }
     }
-}
-
-/// Returns the warning for the response to a request with these `drafts`.
-pub fn warning(drafts: &[Draft<'_>]) -> Option<String> {
-    dates::warning(drafts.iter().map(|draft| (&*draft.id, &*draft.metadata)))
 }
 
 /// Marks each step in `drafts` that follows another step for the same transfer in its chain, so that a refusal can mention this.

@@ -3,15 +3,16 @@
 use std::borrow::Cow;
 
 use quorate_client::api::answer::{Created, Indexed, Page};
-use quorate_client::api::ledgers::{AccountBody, Ledger};
+use quorate_client::api::ledgers::{AccountBody, Ledger, LedgerBody};
 use quorate_client::api::{ledgers, schema};
 use quorate_machine::calendar::rfc3339;
+use quorate_machine::zone::Zone;
 use quorate_machine::{
-    ASSET_LEN_MAX, Balance, Command, Limits, NewAccount, NewLedger, Rejection, Reply, SCALE_MAX,
-    decimal, reply,
+    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, Rejection, Reply,
+    SCALE_MAX, decimal, reply,
 };
 use quorate_raft::Written;
-use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, Reading};
+use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, Reading, View};
 use serde_json::json;
 
 use crate::access::{Access, Need, READ_ALL_LEDGERS, Scope, WRITE_LEDGER};
@@ -25,7 +26,7 @@ use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
-use crate::ledger::{describe_differences, scales};
+use crate::ledger::{dates, describe_differences, scales};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -33,7 +34,7 @@ pub const LEDGERS: &str = "/v1/ledgers/";
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "ledgers", summary, description);
-    let example = json!({ "id": "usd", "asset": "USD", "scale": 2 });
+    let example = json!({ "id": "usd", "asset": "USD", "scale": 2, "time_zone": "Europe/Berlin" });
     Routes::default()
         .route(
             "POST /v1/ledgers",
@@ -46,8 +47,8 @@ pub fn routes() -> Routes {
             )
             .writes()
             .takes(describe(new_ledger), example)
-            .answers::<Created<Ledger>>(201, "The ledger was created.")
-            .answers::<Created<Ledger>>(200, "The ledger already exists with the same fields.")
+            .answers::<Created<LedgerBody>>(201, "The ledger was created.")
+            .answers::<Created<LedgerBody>>(200, "The ledger already exists with the same fields.")
             .sends(&["Location"]),
         )
         .route(
@@ -57,7 +58,7 @@ pub fn routes() -> Routes {
             about("listLedgers", "List ledgers", "The ledgers are sorted by id.")
                 .reads()
                 .pages()
-                .answers::<Page<Ledger>>(200, "A page of ledgers."),
+                .answers::<Page<LedgerBody>>(200, "A page of ledgers."),
         )
         .route(
             "GET /v1/ledgers/{id}",
@@ -66,7 +67,7 @@ pub fn routes() -> Routes {
             about("getLedger", "Get a ledger", "The answer includes the totals.")
                 .reads()
                 .path("id", "The ledger.", schema::id())
-                .answers::<Indexed<Ledger>>(200, "The ledger."),
+                .answers::<Indexed<LedgerBody>>(200, "The ledger."),
         )
         .merge(account_routes())
 }
@@ -98,51 +99,95 @@ fn account_routes() -> Routes {
 async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/ledgers")?;
-    let (id, asset, scale) = read_object(&call.body, new_ledger)?;
-    let command = Command::CreateLedger(NewLedger {
-        id: &id,
-        asset: &asset,
-        scale,
-    });
-    let pending = write(app, call, &terms, command);
-    let written = pending
-        .await
-        .map_err(|error| error.check(|| format!("{LEDGERS}{id}")))?;
-    match written.reply {
-        Reply::Ledger { existence, totals } => {
-            let row = app.raft.view().ledger(&id)?.value;
-            let row = row.ok_or_else(|| ApiError::lost("ledger"))?;
-            // The stored totals may already include later writes, so the totals come from the reply to this write. The other
-            // fields of a ledger never change.
-            let row = LedgerRow { totals, ..row };
-            let url = format!("{LEDGERS}{id}");
+    let draft = read_object(&call.body, new_ledger)?;
+    let (id, url) = (&draft.id, format!("{LEDGERS}{}", draft.id));
+    let pending = write(app, call, &terms, draft.command());
+    let written = pending.await.map_err(|error| error.check(|| url.clone()))?;
+    let view = app.raft.view();
+    let found = view.ledger(id)?.value.map(|row| ledger_body(&view, row));
+    let sent_zone = draft.zone.map(|zone| zone.name().to_owned());
+    match (&written.reply, found.transpose()?) {
+        (&Reply::Ledger { existence, totals }, Some(mut value)) => {
+            // The stored ledger may already show later writes, so its totals come from the reply to this write.
+            value.ledger.totals = totals.into();
+            if existence == reply::Existence::Created {
+                value.time_zone = sent_zone;
+            }
+            let index = written.index;
             Ok(Response::created(
                 existence,
                 &written,
                 &url,
-                At {
-                    index: written.index,
-                    value: Ledger::from(row),
-                },
+                At { index, value },
             ))
         }
-        Reply::Rejected(Rejection::ExistsWithDifferentFields { .. }) => {
-            let refused = ApiError::refused(&written);
-            let Some(row) = app.raft.view().ledger(&id)?.value else {
-                return Err(refused);
-            };
-            Err(refused.explained(describe_differences(
+        (Reply::Ledger { .. }, None) => Err(ApiError::lost("ledger")),
+        (
+            Reply::Rejected(Rejection::OtherTimeZone),
+            Some(LedgerBody {
+                time_zone: None, ..
+            }),
+        ) => {
+            let detail = format!(
+                "Ledger {id} already exists without a time zone: give it one with PUT {url}/time-zone, or with quorate ledger set"
+            );
+            Err(ApiError::refused(&written).explained(detail))
+        }
+        (
+            Reply::Rejected(Rejection::ExistsWithDifferentFields { .. } | Rejection::OtherTimeZone),
+            Some(LedgerBody { ledger, time_zone }),
+        ) => {
+            let zone = time_zone.unwrap_or_else(|| "absent".to_owned());
+            Err(ApiError::refused(&written).explained(describe_differences(
                 "Ledger",
-                &id,
-                &[("asset", &row.asset, &asset), ("scale", &row.scale, &scale)],
+                id,
+                &[
+                    ("asset", &ledger.asset, &draft.asset),
+                    ("scale", &ledger.scale, &draft.scale),
+                    ("time_zone", &zone, sent_zone.as_ref().unwrap_or(&zone)),
+                ],
             )))
         }
         _ => Err(ApiError::refused(&written)),
     }
 }
 
-/// Reads the id, the asset and the scale of a new ledger.
-pub fn new_ledger<'a>(fields: &mut Fields<'_, 'a>) -> (Cow<'a, str>, Cow<'a, str>, u8) {
+/// Returns a ledger as responses show it. This call may wait for the disk.
+pub fn ledger_body(view: &View, row: LedgerRow) -> Result<LedgerBody, Fault> {
+    Ok(LedgerBody {
+        time_zone: view.time_zone(&row.id)?,
+        ledger: Ledger::from(row),
+    })
+}
+
+/// The ledger that a request body describes.
+pub struct LedgerDraft<'a> {
+    id: Cow<'a, str>,
+    asset: Cow<'a, str>,
+    scale: u8,
+    zone: Option<Zone>,
+}
+
+impl LedgerDraft<'_> {
+    /// Returns the command that creates the ledger.
+    pub fn command(&self) -> Command<'_> {
+        let ledger = NewLedger {
+            id: &self.id,
+            asset: &self.asset,
+            scale: self.scale,
+        };
+        match self.zone {
+            None => Command::CreateLedger(ledger),
+            Some(zone) => Command::CreateLedgerInZone {
+                ledger,
+                time_zone: zone.name(),
+            },
+        }
+    }
+}
+
+/// Reads the fields of a new ledger.
+pub fn new_ledger<'a>(fields: &mut Fields<'_, 'a>) -> LedgerDraft<'a> {
     let id = fields.about("The id, chosen by the client.").id("id");
     let wanted = "1 to 16 characters of [A-Za-z0-9._-]";
     let asset = fields
@@ -152,7 +197,15 @@ pub fn new_ledger<'a>(fields: &mut Fields<'_, 'a>) -> (Cow<'a, str>, Cow<'a, str
         .about("The decimal places of the minor unit, in which responses give amounts: with 2, `1250` stands for 12.50.")
         .integer("scale", u32::from(SCALE_MAX));
     let scale = u8::try_from(scale).expect("bounded by SCALE_MAX");
-    (id, asset, scale)
+    let about = "The time zone in which the days of the ledger begin, for ever. Without it, they are in UTC until the ledger \
+        gets one, at the latest with its first close.";
+    let zone = dates::read_zone(fields.about(about));
+    LedgerDraft {
+        id,
+        asset,
+        scale,
+        zone,
+    }
 }
 
 fn is_asset(asset: &str) -> bool {
@@ -171,9 +224,21 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     app.take_turn(call).await?;
     let (after, limit) = (range.after.clone(), range.limit + 1);
     let (rows, shown) = permit
-        .single(move |view| view.ledgers(after.as_deref(), limit))
+        .single(move |view| {
+            let At { index, value } = view.ledgers(after.as_deref(), limit)?;
+            let bodies = value.into_iter().map(|row| ledger_body(view, row));
+            Ok(At {
+                index,
+                value: bodies.collect::<Result<Vec<_>, _>>()?,
+            })
+        })
         .await?;
-    let page = range.page(shown.index(), rows, |row| row.id.clone(), Ledger::from);
+    let page = range.page(
+        shown.index(),
+        rows,
+        |row| row.ledger.id.clone(),
+        |body| body,
+    );
     Ok(Response::page(call, &page).read(&shown))
 }
 
@@ -181,8 +246,12 @@ async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?;
     let terms = call.only_read_terms()?;
     let permit = app.permit(terms).await?;
-    let (row, shown) = permit.single_here(|view| view.ledger(&id))?;
-    Response::found(row.map(Ledger::from), Code::LedgerNotFound, &id, &shown)
+    let (body, shown) = permit.single_here(|view| {
+        let At { index, value } = view.ledger(&id)?;
+        let value = value.map(|row| ledger_body(view, row)).transpose()?;
+        Ok(At { index, value })
+    })?;
+    Response::found(body, Code::LedgerNotFound, &id, &shown)
 }
 
 pub const ACCOUNTS: &str = "/v1/accounts/";

@@ -12,8 +12,9 @@
 //! | [`transfer_list`] | list and search transfers; list the steps of a payment |
 //! | [`transaction_list`] | list payments with their postings |
 //! | [`turnover`] | the sums of a period |
+//! | [`disputes`] | end a dispute as lost |
 //! | [`freezes`] | freeze an account |
-//! | [`closes`] | close a ledger up to a day |
+//! | [`closes`] | fix the time zone of a ledger; close it up to a day |
 //! | [`statement`] | the statement of an account |
 //!
 //! | File | Shared by the endpoints |
@@ -21,6 +22,8 @@
 //! | [`draft`] | the fields of a transfer in a request |
 //! | [`parts`] | the fields of a fee or a split |
 //! | [`prepare`] | turns the transfers of a request into those of its command |
+//! | [`facts`] | all that this may read: facts that never change |
+//! | [`claims`] | tells the state machine of chargebacks that are older than its lists |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
 //! | [`transfer_query`], [`steps`] | select the transfers of a list |
 //! | [`transfer_stream`] | sends a whole list as CSV or NDJSON |
@@ -35,9 +38,12 @@
 pub mod account_reads;
 pub mod batch;
 pub mod changes;
+pub mod claims;
 pub mod closes;
 pub mod dates;
+pub mod disputes;
 pub mod draft;
+pub mod facts;
 pub mod freezes;
 pub mod ledgers;
 pub mod metadata;

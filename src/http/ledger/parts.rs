@@ -59,6 +59,29 @@ fn read_fee<'a>(fields: &mut Fields<'_, 'a>) -> Part<'a> {
     }
 }
 
+/// Reads the fee that a bank charges for a chargeback.
+pub fn read_bank_fee<'a>(fields: &mut Fields<'_, 'a>) -> Part<'a> {
+    let account = fields.about("The account that gets the fee.").id("account");
+    let amount = fields
+        .about("The amount, such as `15.00`. It is required, and above zero.")
+        .amount("amount");
+    match amount {
+        None => fields.missing("amount"),
+        Some(amount) if amount.is_zero() => fields.wrong("amount", "\"amount\" must be above zero"),
+        Some(_) => {}
+    }
+    Part {
+        role: Role::Fee,
+        name: Some("bank_fee".to_owned()),
+        account,
+        amount: amount.unwrap_or(SentAmount::ZERO),
+        share: Share::default(),
+        code: fields
+            .about("The code of its posting. The default is 0.")
+            .optional_integer("code", u32::MAX),
+    }
+}
+
 fn read_split<'a>(fields: &mut Fields<'_, 'a>) -> Part<'a> {
     let split = read_part(fields, Role::Split);
     let name = fields

@@ -15,9 +15,6 @@ use crate::core::{ApiError, Code, EarlierState, Params, Permitted, ReadTerms, Re
 use crate::ledger::dates::{self, BY};
 use crate::openapi::Operation;
 
-/// Names of the parameters that select a moment in the past.
-pub const MOMENT: [&str; 3] = ["at", "at_index", TIME_ZONE];
-
 /// A moment in the past, as a request names it.
 #[derive(Clone, Copy, Debug)]
 pub enum Moment {
@@ -36,8 +33,8 @@ pub struct Past {
     pub is_final: bool,
 }
 
-/// Describes the parameters in [`MOMENT`], except for the time zone.
-pub fn describe(operation: Operation) -> Operation {
+/// Describes the parameters `at` and `at_index`.
+fn describe(operation: Operation) -> Operation {
     let at = "Shows the balances right before this log time. A date means midnight, so `2026-02-01` includes all of January. \
         Accounts that did not exist yet are left out. The field `final` is false if a later transfer could still \
         get an earlier log time.";
@@ -49,8 +46,8 @@ pub fn describe(operation: Operation) -> Operation {
     )
 }
 
-/// Reads the parameters in [`MOMENT`].
-pub fn moment(params: &mut Params<'_>) -> Option<Moment> {
+/// Reads the parameters `at` and `at_index`, and the time zone of the first.
+fn moment(params: &mut Params<'_>) -> Option<Moment> {
     params.zone();
     let at = params.time("at").map(Moment::Before);
     let at_index = params.index("at_index").map(Moment::After);

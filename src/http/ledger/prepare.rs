@@ -1,15 +1,22 @@
-//! Turns the transfers of a request into those of its command. Every endpoint that posts takes these steps.
+//! Turns the transfers of a request into those of its command. Every endpoint that posts takes these steps. They get no
+//! other knowledge of the state than its [`Facts`].
 
+use std::collections::HashMap;
 use std::time::Instant;
 
-use quorate_machine::BATCH_LEN_MAX;
+use quorate_machine::id::split_name;
+use quorate_machine::{BATCH_LEN_MAX, since};
+use quorate_storage::state::SimpleHold;
 
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
+use crate::ledger::claims::recall;
 use crate::ledger::draft::codes::keep_older_codes;
-use crate::ledger::draft::repayments::stop_lone_fees;
-use crate::ledger::draft::{Draft, as_version4, mark_shared, renumber, resolve_amounts};
-use crate::ledger::references::{read_earlier, read_simple_holds};
+use crate::ledger::draft::version6::as_version6;
+use crate::ledger::draft::{
+    Draft, as_version4, mark_shared, payments_in_question, renumber, resolve_amounts,
+};
+use crate::ledger::facts::Facts;
 
 /// The meaning of linked transfers in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,39 +41,58 @@ pub async fn prepare(
     }
     // The box keeps the futures of plain transfers small.
     Box::pin(async {
-        let all = find_earlier(
-            app,
-            call,
-            chains,
-            &pointer,
-            std::mem::take(drafts),
-            deadline,
-        )
-        .await?;
-        let mut all = resolve_amounts(app, call, &pointer, all, deadline).await?;
-        stop_lone_fees(app, &mut all).await?;
+        let (facts, sent) = (Facts::new(app, deadline), std::mem::take(drafts));
+        let all = find_earlier(facts, call, chains, &pointer, sent).await?;
+        let mut all = resolve_amounts(facts, call, &pointer, all).await?;
+        if let Some(upgrade) = facts.before(since::DISPUTES) {
+            as_version6(upgrade, &mut all).await?;
+        }
         renumber(&mut all)?;
         mark_shared(&mut all);
-        *drafts = as_version4(app, all, deadline).await?;
-        keep_older_codes(app, drafts).await
+        *drafts = as_version4(facts, all).await?;
+        keep_older_codes(facts, drafts).await?;
+        recall(app, payments_in_question(drafts), deadline).await
     })
     .await
 }
 
+/// Returns for each of `drafts` the hold that it captures or voids, if that is a [`SimpleHold`].
+async fn simple_holds(facts: Facts<'_>, drafts: &[Draft<'_>]) -> Result<Vec<Option<SimpleHold>>> {
+    let ids = Vec::from_iter(drafts.iter().filter_map(Draft::hold_id).map(str::to_owned));
+    let mut holds = facts.simple_holds(ids).await?.into_iter();
+    let of_draft = |draft: &Draft<'_>| draft.hold_id().and_then(|_| holds.next().flatten());
+    Ok(drafts.iter().map(of_draft).collect())
+}
+
+/// Returns the ids that the steps without one of these `holds` refer to, and for each such step the place of its id. Many steps can
+/// name postings of one transaction, so each id is there once.
+fn other_references(
+    drafts: &[Draft<'_>],
+    holds: &[Option<SimpleHold>],
+) -> (Vec<String>, Vec<usize>) {
+    let (mut ids, mut known, mut places) = (Vec::new(), HashMap::new(), Vec::new());
+    let others = drafts.iter().zip(holds).filter(|(_, hold)| hold.is_none());
+    for (id, _) in others.filter_map(|(draft, _)| draft.of.as_deref().map(split_name)) {
+        places.push(*known.entry(id).or_insert_with(|| {
+            ids.push(id.to_owned());
+            ids.len() - 1
+        }));
+    }
+    (ids, places)
+}
+
 /// Replaces each step in `drafts` by the steps for the postings that it refers to.
 async fn find_earlier<'a>(
-    app: &Shared,
+    facts: Facts<'_>,
     call: &ClientRequest,
     chains: Chains,
     pointer: &impl Fn(usize) -> String,
     drafts: Vec<Draft<'a>>,
-    deadline: Instant,
 ) -> Result<Vec<Draft<'a>>> {
-    let holds = read_simple_holds(app, &drafts).await?;
-    let others = drafts.iter().zip(&holds).filter(|(_, hold)| hold.is_none());
-    let others = Vec::from_iter(others.map(|(draft, _)| draft));
-    let earlier = read_earlier(app, &others, deadline).await?;
-    let mut found = earlier.of_steps();
+    let holds = simple_holds(facts, &drafts).await?;
+    let (ids, places) = other_references(&drafts, &holds);
+    let earlier = facts.transactions(ids).await?;
+    let mut places = places.into_iter();
     let mut all: Vec<Draft<'a>> = Vec::with_capacity(drafts.len());
     let mut parts = 0;
     for (place, (mut draft, hold)) in drafts.into_iter().zip(holds).enumerate() {
@@ -82,12 +108,8 @@ async fn find_earlier<'a>(
             draft.refer_to_hold(call, hold)?;
             all.push(draft);
         } else if of.is_some() {
-            draft.expand(
-                call,
-                found.next().unwrap_or_default(),
-                || pointer(place),
-                &mut all,
-            )?;
+            let found = places.next().map_or(&[][..], |place| &earlier[place]);
+            draft.expand(call, found, || pointer(place), &mut all)?;
         } else {
             all.push(draft);
         }
@@ -113,6 +135,12 @@ async fn find_earlier<'a>(
                     "a linked transfer cannot be a reversal: use a transaction".to_owned(),
                 ));
             }
+            if is_chained && all[start].takes_owed() {
+                return Err(wrong(
+                    "amount",
+                    "a linked transfer cannot take what is owed: use a transaction".to_owned(),
+                ));
+            }
             // The state machine would take a chain with terms for a transaction.
             if is_chained {
                 all[start].set_terms(Default::default());
@@ -122,7 +150,7 @@ async fn find_earlier<'a>(
             return Err(too_many(
                 "or more postings, fees and splits",
                 all.len() + parts,
-                app.limits.batch_transfers_max,
+                facts.limits().batch_transfers_max,
                 "batch_transfers_max",
             ));
         }

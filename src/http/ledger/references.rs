@@ -1,23 +1,22 @@
 //! Looks up the transfers that captures, voids, refunds and changes refer to. A request can name a transfer, a transaction, or a posting
 //! of a transaction.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting, split_name};
+use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting};
+use quorate_machine::notes::Note;
 use quorate_machine::{Fault, refusal};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{Reading, SimpleHold, TransferRow};
 
 use crate::app::{Shared, blocking, blocking_unless};
-use crate::core::{Code, Problem, Result};
-use crate::ledger::draft::{Draft, Referable};
+use crate::core::Result;
 
 /// Maximum number of names, and of postings of one name, that are read without a turn.
 const LIGHT_MAX: usize = 32;
 /// Maximum number of postings in all transactions that one request refers to.
-const READ_MAX: usize = 20_000;
+pub const READ_MAX: usize = 20_000;
 
 /// How much of each transfer a caller needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,72 +26,26 @@ pub enum RowDetail {
     ForStep,
 }
 
-/// The transfers that the steps of a request refer to.
-pub struct EarlierTransfers {
-    /// The result of [`read_named`]. Many steps can name postings of one transaction, so it has each once.
-    found: Vec<Vec<Referable>>,
-    /// For each step, its place in `found`.
-    places: Vec<usize>,
+/// A transfer that a request can refer to.
+pub struct Referable {
+    pub row: TransferRow,
+    pub note: Note,
+    pub is_chargeback: bool,
 }
 
-impl EarlierTransfers {
-    /// Returns for each step the transfer or all postings of the transaction that it refers to.
-    pub fn of_steps(&self) -> impl Iterator<Item = &[Referable]> {
-        self.places.iter().map(|place| &self.found[*place][..])
-    }
-}
-
-/// Returns for each of `drafts` the hold that it captures or voids, if that is a [`SimpleHold`]. Most
-/// are, and reading them costs a fraction of [`read_earlier`].
-pub async fn read_simple_holds(
-    app: &Shared,
-    drafts: &[Draft<'_>],
-) -> Result<Vec<Option<SimpleHold>>> {
-    let ids = Vec::from_iter(drafts.iter().filter_map(Draft::hold_id).map(str::to_owned));
+/// Returns for each of `ids` its hold, if that is a [`SimpleHold`]. Most are, and reading them costs a fraction
+/// of [`read_named`].
+pub async fn read_simple_holds(app: &Shared, ids: Vec<String>) -> Result<Vec<Option<SimpleHold>>> {
     let count = ids.len();
     if count == 0 {
-        return Ok(vec![None; drafts.len()]);
+        return Ok(Vec::new());
     }
     let read = async move {
         let view = app.raft.view();
         let read = move || view.simple_holds(&Vec::from_iter(ids.iter().map(String::as_str)));
         blocking_unless(count == 1, read).await
     };
-    let mut holds = app
-        .budget
-        .run_if(count > LIGHT_MAX, read)
-        .await?
-        .into_iter();
-    let of_draft = |draft: &Draft<'_>| draft.hold_id().and_then(|_| holds.next().flatten());
-    Ok(drafts.iter().map(of_draft).collect())
-}
-
-/// Reads the earlier transfers that the steps in `drafts` refer to. The rows lack their metadata: steps do
-/// not need it, and that of a whole batch could take more than 100 MB.
-pub async fn read_earlier(
-    app: &Shared,
-    drafts: &[&Draft<'_>],
-    deadline: Instant,
-) -> Result<EarlierTransfers> {
-    let (mut names, mut known, mut places) = (Vec::new(), HashMap::new(), Vec::new());
-    for (id, _) in drafts
-        .iter()
-        .filter_map(|draft| draft.of.as_deref().map(split_name))
-    {
-        places.push(*known.entry(id).or_insert_with(|| {
-            names.push(id.to_owned());
-            names.len() - 1
-        }));
-    }
-    let found = read_named(app, names, deadline, RowDetail::ForStep).await?;
-    if found.iter().map(Vec::len).sum::<usize>() > READ_MAX {
-        let detail =
-            format!("the steps refer to transactions with more than {READ_MAX} postings in all");
-        return Err(Problem::new(Code::TooManyItems, detail)
-            .with("limit", READ_MAX)
-            .into());
-    }
-    Ok(EarlierTransfers { found, places })
+    app.budget.run_if(count > LIGHT_MAX, read).await
 }
 
 /// Reads the transfers that a write refers to by `names`. The result has an element for each name, which is empty if the transfer does not
@@ -177,15 +130,28 @@ fn rows_of(
             break;
         }
     }
-    let mut all = reading
-        .notes(&all)?
-        .into_iter()
-        .zip(all)
-        .map(|(note, row)| Referable { row, note });
+    let mut all = referable(reading, all)?.into_iter();
     Ok(counts
         .into_iter()
         .map(|count| all.by_ref().take(count).collect())
         .collect())
+}
+
+/// Adds to `rows` what their records lack.
+pub fn referable(reading: &Reading<'_>, rows: Vec<TransferRow>) -> Result<Vec<Referable>, Fault> {
+    let complete = |(note, row)| {
+        Ok(Referable {
+            is_chargeback: reading.is_chargeback(&row, &note)?,
+            row,
+            note,
+        })
+    };
+    reading
+        .notes(&rows)?
+        .into_iter()
+        .zip(rows)
+        .map(complete)
+        .collect()
 }
 
 /// Returns the postings of the transaction `id`. A transfer is a transaction with one posting. The result is empty if there is neither.

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::time::Instant;
 
 use quorate_client::api::schema;
-use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_client::api::transfers::{SkippedPosting, TransactionBody, TransferBody};
 use quorate_machine::entry::ENTRY_LEN_MAX;
 use quorate_machine::id::{POSTINGS_MAX, is_posting};
 use quorate_machine::{Rejection, Reply, TransferResult, reply};
@@ -26,8 +26,9 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::draft::warnings::{skipped_in, warning};
 use crate::ledger::draft::{
-    Draft, command, drop_skipped, link, place_in_request, repeated, show_as_made, warning,
+    Draft, command, drop_skipped, link, place_in_request, repeated, show_as_made,
 };
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::prepare::{Chains, prepare};
@@ -146,6 +147,7 @@ pub fn transaction_body(postings: Vec<TransferBody>, index: u64) -> TransactionB
         created_at: first.created_at.clone(),
         created_index: first.created_index,
         postings,
+        skipped: Vec::new(),
         index,
     }
 }
@@ -184,6 +186,7 @@ pub async fn post(
         return Err(ApiError::refused(&written));
     };
     drop(turn);
+    let skipped = skipped_in(&chain, results);
     let results = &drop_skipped(&mut chain, results);
     for (place, result) in results.iter().enumerate() {
         if let TransferResult::Refused(rejection) = *result
@@ -194,7 +197,7 @@ pub async fn post(
             return Err(in_posting(field, place, draft.of.as_deref(), error));
         }
     }
-    let answer = posted(app, &chain, results, &written);
+    let answer = posted(app, &chain, results, skipped, &written);
     let is_heavy = chain.len() > LIGHT_POSTINGS_MAX;
     Ok(location(app.budget.run_if(is_heavy, answer).await?, &url))
 }
@@ -222,6 +225,7 @@ async fn posted(
     app: &Shared,
     chain: &[Draft<'_>],
     results: &[TransferResult],
+    skipped: Vec<SkippedPosting>,
     written: &Written,
 ) -> Result {
     let existence = match results[0] {
@@ -256,11 +260,12 @@ async fn posted(
         .map(|(row, note)| transfer_body(row, note));
     let mut transaction = transaction_body(postings.collect(), index);
     let (status, result) = created_status(existence);
-    transaction.result = Some(result);
+    let warning = warning(chain, &skipped);
+    (transaction.result, transaction.skipped) = (Some(result), skipped);
     Ok(Response::json(&transaction)
         .status(status)
         .written(written)
-        .warn(warning(chain)))
+        .warn(warning))
 }
 
 /// Adds to the error for a transaction which posting was refused. `field` is the part of the request that describes the postings, and

@@ -20,7 +20,12 @@ pub const INHERIT: &str = "inherit";
 /// Name of the parameter that adds the steps to a search.
 pub const STEPS: &str = "steps";
 const SORTS: &[&str; 2] = &["created_at", "-created_at"];
-const DISPUTES: &[&str; 3] = &[Dispute::Open.name(), Dispute::Won.name(), "any"];
+const DISPUTES: &[&str; 4] = &[
+    Dispute::Open.name(),
+    Dispute::Won.name(),
+    Dispute::Lost.name(),
+    "any",
+];
 const SIDES: &[&str; 3] = &["debit", "credit", "any"];
 
 /// Describes the parameters `account` and `ledger` of a list.
@@ -122,7 +127,8 @@ pub fn read(
             [
                 &[Dispute::Open][..],
                 &[Dispute::Won],
-                &[Dispute::Open, Dispute::Won],
+                &[Dispute::Lost],
+                &[Dispute::Open, Dispute::Won, Dispute::Lost],
             ],
         ),
         ledger: params.id("ledger").map(Into::into),
@@ -220,11 +226,11 @@ pub fn fingerprint(query: &TransferQuery) -> String {
              is_forced: {is_forced}, inherits: {inherits} }}"
         );
     }
-    text.extend(
-        disputes
-            .unwrap_or_default()
-            .iter()
-            .map(|state| state.name()),
-    );
+    text += match disputes.unwrap_or_default() {
+        [] => "",
+        [only] => only.name(),
+        // Release 0.1.6 knows only these two states.
+        _ => "openwon",
+    };
     text + zone.map_or("", |zone| zone.name())
 }

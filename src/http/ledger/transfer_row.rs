@@ -7,7 +7,8 @@ use quorate_client::api::schema;
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{named_transfer, posting};
-use quorate_machine::notes::Note;
+use quorate_machine::kinds::Kind;
+use quorate_machine::notes::{Note, Statement};
 use quorate_machine::zone::Zone;
 use quorate_machine::{Fault, Step, refusal};
 use quorate_storage::state::{Reading, TransferRow, TransferScan, Visibility};
@@ -70,7 +71,7 @@ impl Details {
     pub fn describe(operation: Operation) -> Operation {
         let about = "With `refunds`, each transfer that moved money has `refunded` and `refundable`. With \
             `authors`, each transfer that a token has posted has `author`. With `dates`, each transfer has `date`. With \
-            `disputes`, each chargeback has `dispute`.";
+            `disputes`, each forced refund has `chargeback`, and each chargeback has `dispute`.";
         operation.reads_header("Prefer", about, schema::text())
     }
 
@@ -97,12 +98,15 @@ impl Details {
         };
         let mut bodies = Vec::with_capacity(rows.len());
         for (note, row) in reading.notes(&rows)?.into_iter().zip(rows) {
-            let dispute = if self.disputes {
-                reading.dispute(&row, &note)?
-            } else {
-                None
-            };
+            let is_forced_refund = note.label.is_forced && row.kind() == Kind::Refund;
+            if !(self.disputes && is_forced_refund) {
+                bodies.push(transfer_body(row, note));
+                continue;
+            }
+            let is_chargeback = reading.is_chargeback(&row, &note)?;
+            let dispute = reading.dispute(&row, &note)?;
             bodies.push(TransferBody {
+                chargeback: Some(is_chargeback),
                 dispute: dispute.map(|state| state.name().into()),
                 ..transfer_body(row, note)
             });
@@ -151,7 +155,12 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         part_of,
         forced: note.label.is_forced,
         reversal: note.label.is_reversal,
+        chargeback: note
+            .label
+            .statement
+            .map(|said| said == Statement::Chargeback),
         dispute: None,
+        skipped: Vec::new(),
         date: None,
         of_id: step.and_then(|step| Some(named_transfer(step.of.as_deref()?).to_owned())),
         of: row.step.and_then(|step| step.of),

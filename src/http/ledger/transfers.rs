@@ -19,7 +19,8 @@ use crate::core::{
 use crate::idempotency::{Terms, write};
 use crate::input::fields::describe;
 use crate::input::json::read_object;
-use crate::ledger::draft::{Draft, command, show_as_made, warning};
+use crate::ledger::draft::warnings::{skipped_in, warning};
+use crate::ledger::draft::{Draft, command, show_as_made};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions;
@@ -41,7 +42,8 @@ pub fn routes() -> Routes {
                 "Post a transfer",
                 "Debits one account and credits another, or changes nothing. A repeated request has no second effect. If the \
                  transfer is refused because of the ledger's state, such as insufficient funds, its id stays refused. If `of` names a \
-                 transaction with several postings, the step is taken for all of them that have not ended or for none, and the answer is a transaction.",
+                 transaction with several postings, the step is taken for all of them that have something left or for none. \
+                 The answer is then a transaction, and `skipped` names the others.",
             )
             .writes()
             .takes(describe(Draft::read), example("t1"))
@@ -104,11 +106,11 @@ async fn post(
     let written = pending
         .await
         .map_err(|error| error.check(|| format!("{TRANSFERS}{}", draft.id)))?;
-    let result = match &written.reply {
+    let outcome = match &written.reply {
         Reply::Transfers(results) if results.len() == 1 => results[0],
         _ => return Err(ApiError::refused(&written)),
     };
-    let (existence, at) = match result {
+    let (existence, at) = match outcome {
         TransferResult::Created(at) => (reply::Existence::Created, at),
         TransferResult::Exists(at) => (reply::Existence::Existed, at),
         TransferResult::Skipped => return Err(ApiError::lost("transfer")),
@@ -140,10 +142,11 @@ async fn post(
     let (status, result) = created_status(existence);
     transfer.result = Some(result);
     transfer.index = Some(index);
+    transfer.skipped = skipped_in(slice::from_ref(&draft), &[outcome]);
     let answer = Response::json(&transfer)
         .status(status)
         .written(&written)
-        .warn(warning(slice::from_ref(&draft)));
+        .warn(warning(slice::from_ref(&draft), &transfer.skipped));
     Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
 }
 

@@ -2,22 +2,23 @@
 
 use std::sync::OnceLock;
 
-use quorate_client::api::ledgers::Ledger;
-use quorate_client::api::sums::{CloseEvent, DayTimes};
+use quorate_client::api::sums::{CloseEvent, DayTimes, ZoneEvent};
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::{Fault, KeyRange, Position};
+use quorate_machine::{Fault, KeyRange, Position, since};
 use quorate_storage::state::{AccountRow, At, ByteKeyChange, NewClose, Reading, StateChange, View};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
 
 use crate::app::blocking;
 use crate::core::{Code, Problem, Result};
-use crate::ledger::ledgers::account_body;
+use crate::ledger::ledgers::{account_body, ledger_body};
 use crate::ledger::transfer_row::Details;
 use crate::watch::hub::{Batch, Event, Subjects};
 
 /// Name of the event for a close.
 pub const CLOSE: &str = "close";
+/// Name of the event for the time zone that an existing ledger gets.
+pub const TIME_ZONE: &str = "time_zone";
 
 /// Reads the changes of these `keys`, or of all keys, after the entry at `after`.
 pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<Batch> {
@@ -48,12 +49,17 @@ pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<B
 
 /// Reads the changes of the ledgers in `subjects` after the entry at `after`.
 pub async fn of_ledgers(view: View, after: u64, subjects: Subjects) -> Result<Batch> {
-    let read = move |reading: &Reading<'_>| batch(reading, after, &subjects);
-    Ok(blocking(move || view.read(None, read)).await?.value)
+    let read = move || view.read(None, |reading| batch(&view, reading, after, &subjects));
+    Ok(blocking(read).await?.value)
 }
 
 /// All objects in the batch have the state of `reading`.
-fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch, Fault> {
+fn batch(
+    view: &View,
+    reading: &Reading<'_>,
+    after: u64,
+    subjects: &Subjects,
+) -> Result<Batch, Fault> {
     let (found, closes) = reading.changes_of_ledgers(after, subjects.as_ref())?;
     // Transfers are completed together, because they share entries.
     let transfers = found.value.iter().filter_map(|(_, change)| match change {
@@ -62,9 +68,12 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
         | StateChange::Expired(row) => Some(row.clone()),
         _ => None,
     });
-    let mut bodies = Details::OF_EVENTS
-        .bodies(reading, transfers.collect())?
-        .into_iter();
+    // Earlier versions have no event for the change of a dispute, so its state could become stale unnoticed.
+    let details = Details {
+        disputes: reading.start_of_version(since::DISPUTES)?.is_some(),
+        ..Details::OF_EVENTS
+    };
+    let mut bodies = details.bodies(reading, transfers.collect())?.into_iter();
     let mut events = Vec::with_capacity(found.value.len());
     for (at, change) in found.value {
         let mut of_transfer = |name| {
@@ -88,7 +97,7 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
             // The changes of the ledger have no keys.
             StateChange::Key(_) => continue,
             StateChange::Ledger(row) => {
-                ledger_event(at, "ledger", row.id.clone(), &Ledger::from(row))
+                ledger_event(at, "ledger", row.id.clone(), &ledger_body(view, row)?)
             }
             StateChange::Account(row) => of_account("account", row)?,
             StateChange::AccountChanged(row) => of_account("account_changed", row)?,
@@ -131,11 +140,21 @@ fn close_event(close: NewClose) -> Event {
         from: rfc3339(times.start),
         to: rfc3339(times.end),
     });
+    let (ledger, time_zone) = (close.ledger.clone(), close.zone.name().to_owned());
+    let days = days.collect();
+    let Some(before) = close.before.map(|day| day.to_string()) else {
+        let data = ZoneEvent {
+            ledger,
+            time_zone,
+            days,
+        };
+        return ledger_event(close.at, TIME_ZONE, close.ledger, &data);
+    };
     let data = CloseEvent {
-        ledger: close.ledger.clone(),
-        before: close.before.to_string(),
-        time_zone: close.zone.name().to_owned(),
-        days: days.collect(),
+        ledger,
+        before,
+        time_zone,
+        days,
     };
     ledger_event(close.at, CLOSE, close.ledger, &data)
 }

@@ -36,7 +36,7 @@ use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 use crate::streams::Holder;
-use crate::watch::batches::{CLOSE, key_event};
+use crate::watch::batches::{CLOSE, TIME_ZONE, key_event};
 use crate::watch::hub::Event;
 use crate::watch::subscriber::{Form, PORTION_BYTES, PROGRESS, Portion, Size, Subscriber, Topic};
 
@@ -106,7 +106,8 @@ pub fn routes() -> Routes {
             )
             .reads_header(
                 "Prefer",
-                "With `closes`, each close has the event `close`. Its `days` give the dates of the earlier transfers without an own one.",
+                "With `closes`, each close has the event `close`, and the time zone that an existing ledger gets has the event `time_zone`. \
+                 Their `days` give the dates of the earlier transfers without an own one.",
                 schema::text(),
             )
             .query("ledger", "Only changes of this ledger.", schema::id())
@@ -331,7 +332,7 @@ impl<T: Send + 'static> Form for AsJson<T> {
             has_closes,
             form,
         } = &self.wishes;
-        if event.name == CLOSE {
+        if [CLOSE, TIME_ZONE].contains(&event.name) {
             return *has_closes;
         }
         (author.is_none() || author.as_deref() == event.author.as_deref())

@@ -2,6 +2,9 @@
 //! moves with such a date any more, and no change of metadata gives or takes such a date. The refusal
 //! is `date_closed`. It holds for ever, so it need not be remembered.
 //!
+//! The days are those of the time zone of the ledger, which is fixed once: at its creation, by
+//! [`CloseCommand::FixZone`], or by its first close.
+//!
 //! A close has three steps, because adding up a ledger would hold up the log for too long:
 //! 1. [`CloseCommand::BeginWithDays`] fixes the set.
 //! 2. The leader adds it up, and stores the results with [`CloseCommand::Store`]. They follow from
@@ -12,6 +15,7 @@
 //!
 //! | key | value |
 //! |---|---|
+//! | `Z`, ledger u32 | the [`LedgerZone`], if the ledger got its time zone before its first close |
 //! | `C`, ledger u32 | the [`Boundary`] of the last close |
 //! | `D`, ledger u32, day of a close | the [`Close`] |
 //! | `I`, ledger u32, day of a close | its [`Boundary`], if the next close has replaced that at cluster version 6 or later |
@@ -42,6 +46,15 @@ pub struct Boundary {
     /// Log index of the last entry before this day began. The leader has seen a later entry, so new
     /// transfers without a day in their metadata are open.
     pub last_entry: u64,
+}
+
+/// The time zone that a ledger got before its first close.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LedgerZone {
+    /// Its name.
+    pub name: String,
+    /// Log index of the entry that fixed it. Earlier states have their days in UTC.
+    pub index: u64,
 }
 
 /// A close of a ledger.
@@ -135,6 +148,25 @@ pub enum CloseCommand {
         /// The beginnings of these days, and of the first open one.
         days: Vec<DayStart>,
     },
+    /// Gives a ledger its time zone, unless it has this one. Another one is refused with [`Rejection::OtherTimeZone`].
+    FixZone {
+        /// Number of the ledger.
+        ledger: LedgerNumber,
+        /// Name of the time zone.
+        time_zone: String,
+    },
+}
+
+/// Returns the key of a [`LedgerZone`].
+pub fn zone_key(ledger: LedgerNumber) -> Vec<u8> {
+    [b"Z", &ledger.to_be_bytes()[..]].concat()
+}
+
+/// Returns the ledger if `key` is that of a [`LedgerZone`].
+pub fn parse_zone_key(key: &[u8]) -> Option<LedgerNumber> {
+    Some(LedgerNumber::from_be_bytes(
+        key.strip_prefix(b"Z")?.try_into().ok()?,
+    ))
 }
 
 /// Returns the key of the beginnings of the days of a close.
@@ -217,6 +249,31 @@ fn close<S: Store>(
         .transpose()
 }
 
+/// Returns the name of the time zone of a ledger, if that is fixed.
+pub(super) fn time_zone<S: Store>(
+    store: &mut S,
+    ledger: LedgerNumber,
+) -> Result<Option<String>, Fault> {
+    if let Some(row) = store.row(&zone_key(ledger))? {
+        return Ok(Some(parse_row::<LedgerZone>(&row)?.name));
+    }
+    let Some(last) = last_boundary(store, ledger)? else {
+        return Ok(None);
+    };
+    Ok(close(store, ledger, last.before)?.map(|last| last.time_zone))
+}
+
+/// Gives a ledger without a time zone this one, in the entry at `index`.
+pub(super) fn fix_zone<S: Store>(
+    store: &mut S,
+    ledger: LedgerNumber,
+    name: &str,
+    index: u64,
+) -> Result<(), Fault> {
+    let name = name.to_owned();
+    set(store, &zone_key(ledger), &LedgerZone { name, index })
+}
+
 impl CloseCommand {
     pub(super) fn execute<S: Store>(&self, store: &mut S, index: u64) -> Result<Reply, Fault> {
         match *self {
@@ -234,13 +291,11 @@ impl CloseCommand {
                 if store.ledger(ledger).is_none() {
                     return Ok(Reply::Rejected(Rejection::LedgerNotFound));
                 }
+                if self::time_zone(store, ledger)?.is_some_and(|own| own != *time_zone) {
+                    return Ok(Reply::Rejected(Rejection::WrongKind));
+                }
                 let before = boundary.before;
                 if let Some(last) = last_boundary(store, ledger)? {
-                    if close(store, ledger, last.before)?
-                        .is_some_and(|last| last.time_zone != *time_zone)
-                    {
-                        return Ok(Reply::Rejected(Rejection::WrongKind));
-                    }
                     if before <= last.before {
                         return Ok(Reply::Changed);
                     }
@@ -258,6 +313,19 @@ impl CloseCommand {
                 set(store, &close_key(ledger, before), &close)?;
                 if let CloseCommand::BeginWithDays { days, .. } = self {
                     set(store, &days_key(ledger, before), days)?;
+                }
+            }
+            CloseCommand::FixZone {
+                ledger,
+                ref time_zone,
+            } => {
+                if store.ledger(ledger).is_none() {
+                    return Ok(Reply::Rejected(Rejection::LedgerNotFound));
+                }
+                match self::time_zone(store, ledger)? {
+                    None => fix_zone(store, ledger, time_zone, index)?,
+                    Some(own) if own == *time_zone => {}
+                    Some(_) => return Ok(Reply::Rejected(Rejection::OtherTimeZone)),
                 }
             }
             CloseCommand::Store(ref rows) => store_rows(store, rows)?,

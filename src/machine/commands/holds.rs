@@ -45,7 +45,7 @@ use super::hold_state::Sequel;
 use super::kinds::{Kind, Status};
 use super::notes::ByPosition;
 use super::timers::Timer;
-use super::transfers::{Waiver, account};
+use super::transfers::{Circumstances, account};
 use super::{Balance, NewTransfer, TransferRecord, cluster_version, credit, freezes, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
@@ -174,9 +174,10 @@ pub(super) fn plan<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
     accounts: [AccountNumber; 2],
-    waiver: &Waiver,
+    circumstances: &Circumstances,
     time_ns: u64,
 ) -> Result<Result<Plan, Rejection>, Fault> {
+    let waiver = &circumstances.waiver;
     let marks = [account(store, accounts[0])?, account(store, accounts[1])?];
     let closed = (0..2).find(|side| marks[*side].marks & CLOSED != 0 && !waiver.closing[*side]);
     let closed = closed.filter(|side| *side > 0 || !mutants::on(Mutant::ClosedAccountPays));
@@ -210,11 +211,11 @@ pub(super) fn plan<S: Store>(
         },
     };
     if transfer.step.is_sweep() {
-        let (posted, pending) = (marks[0].balance, plan.pending[0]);
-        plan.amount = sweeps::available(posted, pending).min(transfer.amount);
-        if plan.amount == 0 {
-            return Ok(Err(Rejection::exceeds_credits(posted, pending.debits)));
-        }
+        let posted = marks.map(|account| account.balance);
+        plan.amount = match sweeps::amount(circumstances.source, posted, plan.pending) {
+            Ok(amount) => amount.min(transfer.amount),
+            Err(refusal) => return Ok(Err(refusal)),
+        };
         plan.moved = plan.amount;
     }
     let (of, keep) = match transfer.step {
@@ -241,7 +242,8 @@ pub(super) fn plan<S: Store>(
         Step::Void { of } | Step::Refund { of } => (of, false),
     };
     let earlier = store.referred(of)?;
-    let ([debit, credit], ends_ns, left) = (earlier.accounts, earlier.ends_ns, earlier.left);
+    let ([debit, credit], ends_ns, mut left) = (earlier.accounts, earlier.ends_ns, earlier.left);
+    left.amount = left.amount.saturating_add(circumstances.restored);
     let is_refund = matches!(transfer.step, Step::Refund { .. });
     let fits = match earlier.sequel {
         Sequel::CaptureOrVoid => !is_refund && accounts == [debit, credit],

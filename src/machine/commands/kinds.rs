@@ -1,6 +1,6 @@
 //! The kind and the status of a transfer, with the names that clients see.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Ending, Step};
 
@@ -108,12 +108,14 @@ impl From<Ending> for Status {
 }
 
 /// The state of a chargeback.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Dispute {
-    /// The payer still has some of the money.
+    /// The payer still has some of the money, and the dispute has not ended.
     Open,
     /// All money has come back.
     Won,
+    /// The payer keeps what has not come back.
+    Lost,
 }
 
 impl Dispute {
@@ -122,6 +124,7 @@ impl Dispute {
         match self {
             Dispute::Open => "open",
             Dispute::Won => "won",
+            Dispute::Lost => "lost",
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Ledgers: sets of accounts in one asset.
 //!
 //! If a create command is repeated with the same id and fields, it changes nothing, and the reply is that the ledger
-//! exists. The only possible refusal is `exists_with_different_fields`.
+//! exists. The only possible refusal is `exists_with_different_fields`. A command without a time zone fits a ledger with any.
 
-use super::{Balance, Decision, refuse};
+use super::{Balance, Decision, closes, refuse};
 use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, LedgerNumber};
 use crate::reply::{Existence, fields};
@@ -61,6 +61,25 @@ impl<'a> NewLedger<'a> {
             return Err(DecodeError::new("asset is not valid"));
         }
         Ok(NewLedger { id, asset, scale })
+    }
+
+    /// Creates the ledger together with its time zone, in the entry at `index`.
+    pub(super) fn create_in_zone<S: Store>(
+        &self,
+        store: &mut S,
+        time_zone: &str,
+        index: u64,
+    ) -> Result<Reply, Fault> {
+        let (record, reply) = self.decide(store)?;
+        if let Some(record @ Record::LedgerCreated(new)) = record {
+            store.append(&record)?;
+            closes::fix_zone(store, new.number, time_zone, index)?;
+        } else if let (Reply::Ledger { .. }, Some(number)) = (&reply, store.find_ledger(self.id))
+            && closes::time_zone(store, number)?.as_deref() != Some(time_zone)
+        {
+            return Ok(Reply::Rejected(Rejection::OtherTimeZone));
+        }
+        Ok(reply)
     }
 
     pub(super) fn decide<S: Store>(&self, store: &mut S) -> Result<Decision<'a>, Fault> {

@@ -26,6 +26,8 @@
 //! | postings with terms | 16, then see `commands/postings.rs` |
 //! | freeze | 17, then the [`FreezeCommand`], encoded with `postcard` |
 //! | step of a close | 18, then the [`CloseCommand`], encoded with `postcard` |
+//! | create a ledger with a time zone | 19, length of the zone's name u8, name, then as after kind 3 |
+//! | command about disputes | 20, then the [`DisputeCommand`], encoded with `postcard` |
 //! | change with a credit limit | as a change of an account, with 8 added to the object, and the credit limit u128 after the id |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
@@ -43,6 +45,8 @@ pub mod closes;
 pub mod cluster_version;
 mod copies;
 mod credit;
+#[doc(hidden)]
+pub mod disputes;
 mod freezes;
 #[doc(hidden)]
 pub mod hold_state;
@@ -86,13 +90,14 @@ pub use txn::*;
 pub use work::{Effort, TXN_WORK_MAX};
 
 use self::closes::CloseCommand;
+use self::disputes::DisputeCommand;
 use self::postings::Posting;
 use super::bytes::{DecodeError, Reader, from_postcard, push, to_postcard};
 use super::idempotency::KeyedCommand;
 use super::record::Record;
 use super::reply::{Rejection, Reply};
 use super::store::{Fault, Store};
-use super::{entry, since};
+use super::{entry, id, since};
 use crate::mutants::{self, Mutant};
 
 /// One client command. A log entry can hold several commands, but a command is never split across entries.
@@ -146,6 +151,15 @@ pub enum Command<'a> {
     Freeze(FreezeCommand),
     /// Take a step of the close of a ledger.
     Close(CloseCommand),
+    /// Create a ledger whose days are those of a time zone.
+    CreateLedgerInZone {
+        /// The ledger.
+        ledger: NewLedger<'a>,
+        /// Name of the time zone, of at most 255 bytes.
+        time_zone: &'a str,
+    },
+    /// End disputes as lost, or list older chargebacks.
+    Dispute(DisputeCommand),
 }
 
 const PUT: u8 = 1;
@@ -165,6 +179,8 @@ const BACKUPS: u8 = 15;
 const POSTINGS: u8 = 16;
 const FREEZE: u8 = 17;
 const CLOSE: u8 = 18;
+const LEDGER_IN_ZONE: u8 = 19;
+const DISPUTE: u8 = 20;
 
 /// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
 type Decision<'a> = (Option<Record<'a>>, Reply);
@@ -203,6 +219,12 @@ impl<'a> Command<'a> {
             Command::Postings(postings) => postings::encode(postings, push(POSTINGS, out)),
             Command::Freeze(command) => push(FREEZE, out).extend(to_postcard(command)),
             Command::Close(command) => push(CLOSE, out).extend(to_postcard(command)),
+            Command::CreateLedgerInZone { ledger, time_zone } => {
+                push(LEDGER_IN_ZONE, out).push(id::short_len(time_zone));
+                out.extend_from_slice(time_zone.as_bytes());
+                ledger.encode(out);
+            }
+            Command::Dispute(command) => push(DISPUTE, out).extend(to_postcard(command)),
             Command::Keyed(once) => once.encode(push(ONCE, out)),
         }
     }
@@ -240,6 +262,14 @@ impl<'a> Command<'a> {
             POSTINGS => Command::Postings(postings::decode(reader)?),
             FREEZE => Command::Freeze(from_postcard(reader.remainder(), "freeze")?),
             CLOSE => Command::Close(from_postcard(reader.remainder(), "close")?),
+            LEDGER_IN_ZONE => {
+                let len = reader.u8("length of the time zone")?;
+                Command::CreateLedgerInZone {
+                    time_zone: reader.text(len.into(), "time zone")?,
+                    ledger: NewLedger::decode(reader)?,
+                }
+            }
+            DISPUTE => Command::Dispute(from_postcard(reader.remainder(), "dispute")?),
             RETENTION => Command::Window(Window::decode(reader)?),
             TRUNCATION => Command::Cut {
                 last: reader.u64("last closed index")?,
@@ -303,6 +333,10 @@ impl<'a> Command<'a> {
             }
             Command::Freeze(command) => return command.execute(store),
             Command::Close(command) => return command.execute(store, at.index),
+            Command::CreateLedgerInZone { ledger, time_zone } => {
+                return ledger.create_in_zone(store, time_zone, at.index);
+            }
+            Command::Dispute(command) => return command.execute(store),
             Command::Change(change) => return change.execute(store),
             Command::Window(retention) => (Some(Record::Window(*retention)), Reply::Changed),
             Command::Cut { last } => return truncate(store, reviser, *last),
@@ -331,6 +365,10 @@ impl<'a> Command<'a> {
                 .fold(since::POSTING_TERMS, u8::max),
             Command::Freeze(_) => since::FREEZES,
             Command::Close(CloseCommand::BeginWithDays { .. }) => since::FIXED_DAYS,
+            Command::Close(CloseCommand::FixZone { .. }) | Command::CreateLedgerInZone { .. } => {
+                since::LEDGER_ZONES
+            }
+            Command::Dispute(_) => since::DISPUTES,
             Command::Close(_) => since::CLOSES,
             Command::Keys(command) => command.level(),
             Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. })
@@ -384,6 +422,8 @@ impl<'a> Command<'a> {
             | Command::Postings(_)
             | Command::Freeze(_)
             | Command::Close(_)
+            | Command::CreateLedgerInZone { .. }
+            | Command::Dispute(_)
             | Command::Change(_) => false,
         }
     }

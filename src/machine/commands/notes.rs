@@ -34,6 +34,30 @@ impl Role {
     }
 }
 
+/// What a refund says about a dispute: see `commands/disputes.rs`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statement {
+    /// It is a chargeback.
+    Chargeback = 1,
+    /// It is none, although it is forced. As a reversal, it withdraws a wrong chargeback.
+    NoChargeback = 2,
+    /// It is a reversal that must take back a chargeback whose dispute is open. This is only a
+    /// condition, so notes do not keep it.
+    Win = 3,
+}
+
+/// The sums from which a sweep takes its amount: see `commands/sweeps.rs`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Source {
+    /// What the debit account has available.
+    #[default]
+    Available = 0,
+    /// What the credit account owes.
+    Owed = 1,
+    /// The smaller of the two.
+    AvailableAndOwed = 2,
+}
+
 /// What a posting says about itself. A step takes the name and the role of its earlier transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Label {
@@ -45,14 +69,21 @@ pub struct Label {
     pub is_forced: bool,
     /// Set if the posting is a reversal: see `commands/postings/reversals.rs`.
     pub is_reversal: bool,
-    /// Set if the posting is a sweep that is skipped if nothing is available.
+    /// Set if the posting is a sweep that is skipped if it has nothing to take.
     pub is_optional: bool,
+    /// What a refund says about a dispute.
+    pub statement: Option<Statement>,
+    /// The source of the amount of a sweep.
+    pub source: Source,
 }
 
 // The flags of a label share one byte, which cluster version 5 reads as a boolean.
 const FORCED: u8 = 1;
 const REVERSAL: u8 = 2;
 const OPTIONAL: u8 = 4;
+// The statement and the source have two bits each, which begin at these places.
+const STATEMENT_AT: u8 = 3;
+const SOURCE_AT: u8 = 5;
 
 impl Serialize for Label {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -65,12 +96,24 @@ impl<'de> Deserialize<'de> for Label {
         let (name, role, flags) = <(_, _, u8)>::deserialize(deserializer)?;
         let [is_forced, is_reversal, is_optional] =
             [FORCED, REVERSAL, OPTIONAL].map(|flag| flags & flag != 0);
+        let [statement, source] = [STATEMENT_AT, SOURCE_AT].map(|at| (flags >> at) & 0b11);
         let label = Label {
             name,
             role,
             is_forced,
             is_reversal,
             is_optional,
+            statement: [
+                Statement::Chargeback,
+                Statement::NoChargeback,
+                Statement::Win,
+            ]
+            .into_iter()
+            .find(|known| *known as u8 == statement),
+            source: [Source::Owed, Source::AvailableAndOwed]
+                .into_iter()
+                .find(|known| *known as u8 == source)
+                .unwrap_or_default(),
         };
         if label.flags() != flags {
             return Err(D::Error::custom("unknown flags of a posting"));
@@ -85,11 +128,25 @@ impl Label {
         bit(self.is_forced, FORCED)
             | bit(self.is_reversal, REVERSAL)
             | bit(self.is_optional, OPTIONAL)
+            | (self.statement.map_or(0, |statement| statement as u8) << STATEMENT_AT)
+            | ((self.source as u8) << SOURCE_AT)
+    }
+
+    /// Returns the label without its condition. A win and a forced reversal have one effect, so either repeats the other.
+    pub fn without_condition(&self) -> Label {
+        Label {
+            statement: self.statement.filter(|said| *said != Statement::Win),
+            ..self.clone()
+        }
     }
 
     /// Returns the cluster version that a posting with this label needs.
     pub(super) fn level(&self) -> u8 {
-        if self.is_reversal {
+        if self.statement.is_some() {
+            since::DISPUTES
+        } else if self.source != Source::Available {
+            since::OWED_AMOUNTS
+        } else if self.is_reversal {
             since::REVERSALS
         } else if self.is_optional {
             since::OPTIONAL_POSTINGS
@@ -167,6 +224,8 @@ pub enum ByPosition {
     Expired = b'E',
     /// The payments that reversals have restored.
     Reversals = b'V',
+    /// The states of disputes.
+    Disputes = b'Q',
 }
 
 impl ByPosition {

@@ -7,7 +7,9 @@
 //!
 //! - A posting that has nothing to move is *skipped*, and the later ones take its number. A group of
 //!   which nothing is left gets the refusal of its first posting.
-//! - An optional sweep is skipped if nothing is available, unless it is the first and all others are skipped.
+//! - A posting sees all effects of the earlier ones: see `commands/postings/unwritten.rs`.
+//! - A step for a whole moves no part that must not move alone: see `commands/postings/wholes.rs`.
+//! - An optional sweep is skipped if it has nothing to take, unless it is the first and all others are skipped.
 //! - The limits of an account apply to the effect of the whole group. A group that does not move an
 //!   account towards a limit is never refused because of it.
 //! - A repetition is compared with the hash of the first request: see [`Request`]. One without terms
@@ -21,15 +23,18 @@
 mod group;
 mod reversals;
 mod shares;
+mod unwritten;
+mod wholes;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::shares::{SHARE_PLACES, Share, WHOLE_SHARE, divide};
+use self::unwritten::Unwritten;
 use super::NewTransfer;
-use super::notes::{ByPosition, Label, Note, Request};
+use super::notes::{ByPosition, Label, Note, Request, Statement};
 use super::transfers::{
-    OTHER_CHAIN, Touched, assert_ids, compare, decode_batch, encode_with_valid_ids, post_batch,
-    refusal, remember, try_post,
+    Circumstances, OTHER_CHAIN, Touched, assert_ids, compare, decode_batch, encode_with_valid_ids,
+    post_batch, refusal, remember, try_post,
 };
 use crate::bytes::{DecodeError, Reader, from_postcard, push_postcard};
 use crate::reply::fields;
@@ -145,7 +150,16 @@ pub(super) fn execute<S: Store>(
 fn hash(chain: &[Posting<'_>]) -> [u8; 16] {
     // This is room for a payment with a few parts.
     let mut bytes = Vec::with_capacity(1024);
-    encode_valid(chain, &mut bytes);
+    let is_win = |posting: &Posting<'_>| posting.terms.label.statement == Some(Statement::Win);
+    if chain.iter().any(is_win) {
+        let mut chain = chain.to_vec();
+        for Posting { terms, .. } in &mut chain {
+            terms.label = terms.label.without_condition();
+        }
+        encode_valid(&chain, &mut bytes);
+    } else {
+        encode_valid(chain, &mut bytes);
+    }
     *blake3::hash(&bytes)
         .as_bytes()
         .first_chunk()
@@ -168,6 +182,7 @@ struct Attempt<'a> {
     cause: Option<(usize, Rejection)>,
     /// Number of the requested postings up to the end of the last group that was posted.
     posted_len: usize,
+    unwritten: Unwritten,
 }
 
 /// Posts the groups of `chain` up to the first refusal.
@@ -181,15 +196,16 @@ fn attempt<'a, S: Store>(
     let mut results = vec![TransferResult::Skipped; chain.len()];
     let mut tried: Vec<Tried<'_>> = Vec::with_capacity(chain.len());
     let (mut start, mut posted_len, mut cause) = (0usize, 0, None);
+    let mut unwritten = Unwritten::new(cluster_version);
     'groups: for group in chain.chunk_by(|_, next| next.terms.tie != Tie::First) {
         if chain.len() > 1 && group::is_empty_source(store, group)? {
             start = start.saturating_add(group.len());
             continue;
         }
-        let plan = match group::plan(store, group, time_ns, cluster_version)? {
+        let plan = match group::plan(store, &unwritten, group, time_ns, cluster_version)? {
             Ok(plan) => plan,
-            Err(rejection) => {
-                cause = Some((start, rejection));
+            Err(refusal) => {
+                cause = Some((start.saturating_add(refusal.place), refusal.rejection));
                 break;
             }
         };
@@ -204,8 +220,9 @@ fn attempt<'a, S: Store>(
                 linked: end < chain.len() || count < plan.len(),
                 ..planned.transfer
             };
+            let label = &chain[place].terms.label;
             let note = Note {
-                label: chain[place].terms.label.clone(),
+                label: label.without_condition(),
                 part_of: planned
                     .payment
                     .map(|payment| first_number.saturating_add(payment)),
@@ -216,8 +233,16 @@ fn attempt<'a, S: Store>(
                 note,
                 place,
             });
+            let circumstances = Circumstances {
+                waiver: planned.waiver,
+                restored: transfer.step.of().map_or(0, |of| unwritten.restored(of)),
+                source: label.source,
+            };
             (results[place], _) =
-                try_post(store, &transfer, Some(&planned.waiver), time_ns, touched)?;
+                try_post(store, &transfer, Some(&circumstances), time_ns, touched)?;
+            if let TransferResult::Created(at) = results[place] {
+                unwritten.add(store, &transfer, label, at)?;
+            }
             if let TransferResult::Refused(rejection) = results[place] {
                 cause = Some((place, rejection));
                 break 'groups;
@@ -230,6 +255,7 @@ fn attempt<'a, S: Store>(
         tried,
         cause,
         posted_len,
+        unwritten,
     })
 }
 
@@ -259,6 +285,7 @@ fn post<S: Store>(
         mut results,
         mut tried,
         cause,
+        mut unwritten,
         ..
     } = done;
     if let Some((place, rejection)) = cause {
@@ -294,8 +321,11 @@ fn post<S: Store>(
             store.append(&Record::LedgerRow(&ByPosition::Forced.key(at), Some(&[])))?;
         }
         if note.label.is_reversal && cause.is_none() {
-            reversals::restore(store, at)?;
+            unwritten.write_reversal(store, at)?;
         }
+    }
+    if cause.is_none() {
+        unwritten.write_disputes(store)?;
     }
     Ok(results)
 }

@@ -1,8 +1,12 @@
-//! Sweeps: transfers and holds of all that is available, up to a maximum.
+//! Sweeps: transfers and holds of all that is available or owed, up to a maximum.
 //!
 //! A sweep takes the credits of the debit account, less its posted and pending debits. It never
 //! draws on a credit limit. If nothing is available, the refusal is `exceeds_credits`, also for an
 //! account without limits. This refusal comes directly after `account_closed`, and is remembered.
+//!
+//! The [`Source`] in the label of a posting can name what the credit account owes instead, or as a
+//! further bound: its debits, less its posted and pending credits. If it owes nothing, the refusal is
+//! `exceeds_debits`, in the same way.
 //!
 //! In a command, a sweep has [`Step::Sweep`] or [`Step::SweepHold`], and its amount is the maximum.
 //! Its record is that of an ordinary transfer or hold with the amount that was taken, so later
@@ -17,11 +21,12 @@
 //! | `u`, position of a sweep (big-endian) | its maximum u128, unless this is [`NO_MAXIMUM`] |
 
 use super::holds::position_bytes;
+use super::notes::Source;
 use super::{Balance, Step, StepRecord};
 use crate::mutants::{self, Mutant};
 use crate::row_write::RowWrite;
 use crate::store::parse_amount;
-use crate::{Fault, Position, Store};
+use crate::{Fault, Position, Rejection, Store};
 
 /// The amount of a sweep that takes everything.
 pub const NO_MAXIMUM: u128 = u128::MAX;
@@ -56,8 +61,36 @@ impl Step {
     }
 }
 
+/// Returns what a sweep without a maximum takes, or its refusal if that is nothing. Both pairs of sums have
+/// the debit account first.
+pub(super) fn amount(
+    source: Source,
+    posted: [Balance; 2],
+    pending: [Balance; 2],
+) -> Result<u128, Rejection> {
+    let available = match available(posted[0], pending[0]) {
+        0 => Err(Rejection::exceeds_credits(posted[0], pending[0].debits)),
+        amount => Ok(amount),
+    };
+    let owed = match owed(posted[1], pending[1]) {
+        0 => Err(Rejection::exceeds_debits(posted[1], pending[1].credits)),
+        amount => Ok(amount),
+    };
+    match source {
+        Source::Available => available,
+        Source::Owed => owed,
+        Source::AvailableAndOwed => Ok(owed?.min(available?)),
+    }
+}
+
+/// Returns what an account with these sums owes. Money that is held for it counts as paid, or its capture would overpay.
+fn owed(posted: Balance, pending: Balance) -> u128 {
+    let debt = posted.debits.saturating_sub(posted.credits);
+    debt.saturating_sub(pending.credits)
+}
+
 /// Returns what a sweep can take from an account with these posted and pending sums.
-pub(super) fn available(posted: Balance, pending: Balance) -> u128 {
+fn available(posted: Balance, pending: Balance) -> u128 {
     let balance = posted.credits.saturating_sub(posted.debits);
     if mutants::on(Mutant::SweepTakesHeld) {
         return balance;

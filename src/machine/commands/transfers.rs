@@ -83,8 +83,8 @@ pub mod refusal;
 pub(super) use self::encoding::{assert_ids, decode_batch, encode_batch, encode_with_valid_ids};
 use super::holds::{self, Plan, Step, StepRecord};
 use super::ledgers::bit;
-use super::notes::Note;
-use super::{Balance, Past, closes, sweeps};
+use super::notes::{Note, Source};
+use super::{Balance, Past, closes, disputes, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
@@ -227,6 +227,16 @@ impl Waiver {
     };
 }
 
+/// What the transaction of a posting adds to the decision about it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Circumstances {
+    pub waiver: Waiver,
+    /// What earlier reversals of the transaction have added to the remainder of the transfer that it refunds.
+    pub restored: u128,
+    /// The source of the amount of a sweep.
+    pub source: Source,
+}
+
 /// The decision about one transfer.
 enum Verdict<'a> {
     /// Post the transfer, whose accounts belong to this ledger.
@@ -271,6 +281,7 @@ pub(super) fn post_batch<S: Store>(
             }
         }
     }
+    disputes::record_batch(store, batch, &results)?;
     Ok(results)
 }
 
@@ -312,11 +323,11 @@ fn post_one<S: Store>(
 pub(super) fn try_post<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
-    waiver: Option<&Waiver>,
+    circumstances: Option<&Circumstances>,
     time_ns: u64,
     touched: &mut Touched,
 ) -> Result<(TransferResult, Option<u16>), Fault> {
-    let (ledger, at) = match decide(store, transfer, waiver, time_ns)? {
+    let (ledger, at) = match decide(store, transfer, circumstances, time_ns)? {
         Verdict::Post(ledger, record) => (ledger, store.append(&Record::Transfer(record))?),
         Verdict::Step(ledger, record) => (ledger, store.append(&Record::Step(*record))?),
         Verdict::Known(result) => return Ok((result, None)),
@@ -427,7 +438,7 @@ fn repeat_transaction<S: Store>(
 fn decide<'a, S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'a>,
-    waiver: Option<&Waiver>,
+    circumstances: Option<&Circumstances>,
     time_ns: u64,
 ) -> Result<Verdict<'a>, Fault> {
     let refuse = |rejection| Ok(Verdict::Refuse(rejection));
@@ -482,12 +493,12 @@ fn decide<'a, S: Store>(
     let marks = (debit.marks | credit.marks) & (HELD | CLOSED | FROZEN | HAS_CREDIT_LIMIT);
     let (numbers, accounts) = ([debit_number, credit_number], [&debit, &credit]);
     let totals = [ledger.debits, ledger.credits];
-    if transfer.step == Step::Transfer && marks == 0 && waiver.is_none() {
+    if transfer.step == Step::Transfer && marks == 0 && circumstances.is_none() {
         return Ok(settle(transfer, numbers, accounts, totals, None));
     }
-    let waiver = waiver.copied().unwrap_or_default();
+    let circumstances = circumstances.copied().unwrap_or_default();
     Ok(
-        match holds::plan(store, transfer, numbers, &waiver, time_ns)? {
+        match holds::plan(store, transfer, numbers, &circumstances, time_ns)? {
             Ok(plan) => settle(transfer, numbers, accounts, totals, Some(plan)),
             Err(rejection) => Verdict::Refuse(rejection),
         },

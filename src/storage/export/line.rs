@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::closes::{Boundary, CloseCommand};
+use quorate_machine::disputes::DisputeCommand;
 use quorate_machine::entry::Entry;
 use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::reply::Existence;
@@ -446,8 +447,11 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
     let (f, key, value, expect) = match command {
         Command::KvPut(put) => ("put", put.key, text(put.value), Some(put.expect)),
         Command::KvDelete(delete) => ("delete", delete.key, Value::Null, Some(delete.expect)),
-        Command::CreateLedger(new) => {
-            let value = json!({ "asset": new.asset, "scale": new.scale });
+        Command::CreateLedger(new) | Command::CreateLedgerInZone { ledger: new, .. } => {
+            let mut value = json!({ "asset": new.asset, "scale": new.scale });
+            if let Command::CreateLedgerInZone { time_zone, .. } = command {
+                value["time_zone"] = json!(time_zone);
+            }
             ("ledger", new.id, value, None)
         }
         Command::CreateAccount(new) | Command::CreateAccountWithCredit { account: new, .. } => {
@@ -486,6 +490,7 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
             )
         }
         Command::Close(step) => ("close", "", close_step(step), None),
+        Command::Dispute(step) => ("dispute", "", dispute_step(step), None),
         Command::Keys(command) => ("keys", "", json!(command), None),
         Command::KeysFrom(request) => ("keys", "", json!(request.command), None),
         Command::SkipRevisions { to } => ("skip_revisions", "", json!(to.to_string()), None),
@@ -553,10 +558,23 @@ fn close_step(step: &CloseCommand) -> Value {
             }));
             value
         }
+        CloseCommand::FixZone { ledger, time_zone } => {
+            json!({ "step": "time_zone", "ledger_number": ledger, "time_zone": time_zone })
+        }
         CloseCommand::Store(rows) => json!({ "step": "store", "rows": rows.len() }),
         CloseCommand::Complete { ledger, before, .. } => {
             json!({ "step": "complete", "ledger_number": ledger, "before": before.to_string() })
         }
+    }
+}
+
+fn dispute_step(step: &DisputeCommand) -> Value {
+    match step {
+        DisputeCommand::Lose(transfers) => {
+            let positions = Vec::from_iter(transfers.iter().map(ToString::to_string));
+            json!({ "step": "lose", "positions": positions })
+        }
+        DisputeCommand::Recall(claims) => json!({ "step": "recall", "claims": claims.len() }),
     }
 }
 

@@ -57,7 +57,9 @@ fn a_won_dispute_leaves_a_payment_that_is_refunded_under_its_codes() {
             );
             assert_eq!(back.err, "");
         }
-        ok("transfer refund paid --force --keep-fee").await;
+        ok("transfer refund paid --id last --force --keep-fee").await;
+        expect(&url, 5, "transfer refund paid").await;
+        ok("transfer lose-dispute last").await;
         for of in ["paid/fee --amount 1.00", "paid"] {
             let fee = ok(&format!("transfer refund {of}")).await;
             assert!(fee.err.contains("returned the fee"), "{fee:?}");
@@ -65,6 +67,101 @@ fn a_won_dispute_leaves_a_payment_that_is_refunded_under_its_codes() {
         ok("transfer steps paid")
             .await
             .assert_shows("fee return paid/2 fees users:alice 15.00");
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_chargeback_is_stated_and_only_a_chargeback_has_a_dispute() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ok = async |line: &str| expect(&url, 0, line).await;
+        ok(&format!("{SEND} --id paid --amount 100.00")).await;
+        ok("transfer refund paid --id goodwill --amount 10.00 --force --no-chargeback").await;
+        for end in ["win-dispute", "lose-dispute"] {
+            expect(&url, 5, &format!("transfer {end} goodwill")).await;
+        }
+        let bank_fee = "--bank-fee 15.00 --bank-fee-account bank";
+        ok(&format!("transfer chargeback paid --id taken {bank_fee}")).await;
+        let won = ok("transfer win-dispute taken --amount 40.00").await;
+        assert!(
+            won.err
+                .contains("nothing was posted for taken/2 (bank_fee)"),
+            "{won:?}"
+        );
+        ok("transfer lose-dispute taken").await.assert_shows("lost");
+        expect(&url, 5, "transfer win-dispute taken").await;
+        assert_eq!(
+            ok("transfer list --dispute any -o jsonl")
+                .await
+                .each("dispute"),
+            ["lost"]
+        );
+        ok("transfer send --debit bank --credit users:alice --amount 50.00").await;
+        ok("transfer send --debit users:alice --credit bank --amount available --max-amount owed")
+            .await
+            .assert_shows("75.00");
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn each_amount_is_judged_with_the_scale_of_its_ledger() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        for (ledger, scale, code) in [("kwd", 3, 0), ("eur", 2, 2)] {
+            let asset = ledger.to_uppercase();
+            expect(
+                &url,
+                0,
+                &format!("ledger create {ledger} --asset {asset} --scale {scale}"),
+            )
+            .await;
+            for name in ["a", "b", "c"] {
+                expect(
+                    &url,
+                    0,
+                    &format!(
+                        "account create {ledger}:{name} --ledger {ledger} --credit-limit 900.0"
+                    ),
+                )
+                .await;
+            }
+            let send = format!("transfer send --debit {ledger}:a --credit {ledger}:b");
+            for line in [
+                format!("{send} --amount 20.0 --fee 1.250 --fee-account {ledger}:c"),
+                format!("{send} --amount 20.0 --split {ledger}:c=1.250"),
+                format!(
+                    "transfer send --debit {ledger}:b --credit {ledger}:a --amount owed --max-amount 1.250"
+                ),
+                format!("account create {ledger}:d --ledger {ledger} --credit-limit 1.250"),
+                format!("account set {ledger}:a --credit-limit 1.250"),
+            ] {
+                expect(&url, code, &line).await;
+            }
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_ledger_gets_its_time_zone_at_its_creation_or_once_later() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ok = async |line: &str| expect(&url, 0, line).await;
+        ok("ledger create aud --asset AUD --time-zone Australia/Sydney").await;
+        ok("ledger set usd --time-zone Australia/Sydney").await;
+        for ledger in ["aud", "usd"] {
+            expect(&url, 4, &format!("ledger set {ledger} --time-zone UTC")).await;
+            ok(&format!("ledger show {ledger}"))
+                .await
+                .assert_shows("time zone Australia/Sydney");
+        }
+        ok(&format!("{SEND} --amount 7.00 --metadata date=2020-01-31")).await;
+        assert_eq!(ok("ledger close usd --before 2020-02-01").await.err, "");
+        ok("account show users:alice --by date --at 2020-02-01")
+            .await
+            .assert_shows("balance 7.00");
         nodes.end().await;
     });
 }

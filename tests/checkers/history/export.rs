@@ -316,7 +316,7 @@ fn deal_entry(op: String, lines: &[&Line]) -> anyhow::Result<Entry> {
                 String::deserialize(&value["from"])?,
                 String::deserialize(&value["to"])?,
             ],
-            amount: if value["amount"] == "available" {
+            amount: if value["amount"] == "available" || value["amount"] == "owed" {
                 UNKNOWN_AMOUNT
             } else {
                 number(&value["amount"])?

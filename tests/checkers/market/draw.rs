@@ -4,7 +4,8 @@
 use std::collections::VecDeque;
 
 use super::{
-    ACCOUNTS, Deal, Kind, Order, Part, Posting, Role, Rules, Side, Subject, Sweep, Transaction,
+    ACCOUNTS, Deal, Kind, Order, Part, Posting, Role, Rules, Side, Source, Statement, Subject,
+    Sweep, Transaction,
 };
 
 /// Returns a random number below its argument.
@@ -80,7 +81,7 @@ impl Dealer {
                     date: drawn_date,
                 };
             }
-            (18..68, Some(earlier)) => vec![step(earlier, dice)],
+            (18..68, Some(earlier)) => vec![self.with_statement(step(earlier, dice), dice)],
             (68..80, _) => cart(Kind::Hold, dice),
             (80..85, _) => return self.set_closed(dice),
             (85..97, _) => self.sweeps(dice),
@@ -93,13 +94,15 @@ impl Dealer {
                 };
                 let earlier: &Vec<Posting> = pick(known, dice);
                 let mut order = step(earlier, dice);
-                // After a plain refund of a refund, the server refuses some requests by a state that the log
-                // does not name. The plain refund of a reversal is safe, because it must fail.
-                let is_plain =
-                    self.rules == Rules::Version5 || (earlier[0].reversal && dice(2) == 0);
+                let is_plain = self.rules == Rules::Version5
+                    || dice(if earlier[0].reversal { 2 } else { 6 }) == 0;
                 order.reversal = order.kind == Kind::Refund && !is_plain;
                 order.force |= order.reversal && dice(2) == 0;
-                vec![order]
+                vec![self.with_statement(order, dice)]
+            }
+            (120..124, _) if self.rules == Rules::Newest && !self.refunds.is_empty() => {
+                let forced = self.refunds.iter().find(|known| known[0].forced);
+                return Deal::Lose(forced.unwrap_or(&self.refunds[0])[0].id.clone());
             }
             _ => cart(Kind::Transfer, dice),
         };
@@ -108,6 +111,24 @@ impl Dealer {
             date: drawn_date,
             orders,
         })
+    }
+
+    /// Lets some refunds say that they are chargebacks, wins or neither.
+    fn with_statement(&self, mut order: Order, dice: &mut Dice<'_>) -> Order {
+        if self.rules == Rules::Version5 || order.kind != Kind::Refund {
+            return order;
+        }
+        order.statement = match (dice(8), order.reversal) {
+            (0, false) => Some(Statement::Chargeback),
+            (0 | 1, true) => Some(Statement::Win),
+            (2, _) if order.force || order.reversal => Some(Statement::NoChargeback),
+            _ => None,
+        };
+        order.force |= matches!(
+            order.statement,
+            Some(Statement::Chargeback | Statement::Win)
+        );
+        order
     }
 
     /// Opens the closed account, or else closes a recent payee, whose holds may still be open.
@@ -125,7 +146,7 @@ impl Dealer {
         }
     }
 
-    /// Draws a cart in which most orders take what is available.
+    /// Draws a cart in which most orders take what is available or owed.
     fn sweeps(&self, dice: &mut Dice<'_>) -> Vec<Order> {
         let mut orders = cart(
             pick([Kind::Transfer, Kind::Transfer, Kind::Hold], dice),
@@ -140,6 +161,20 @@ impl Dealer {
                     Sweep::Required
                 });
                 order.parts.clear();
+                if self.rules == Rules::Newest {
+                    order.source = pick(
+                        [
+                            Source::Available,
+                            Source::Available,
+                            Source::Owed,
+                            Source::Both,
+                        ],
+                        dice,
+                    );
+                }
+                if order.source == Source::Both {
+                    order.amount = Some(i64::MAX);
+                }
             }
         }
         orders

@@ -1,8 +1,9 @@
-//! A marketplace with fees, splits, refunds of parts, reversals, codes, sweeps, force, freezes and closes:
+//! A marketplace with fees, splits, refunds of parts, reversals, disputes, codes, sweeps, force, freezes and closes:
 //! its requests, a [`model`] of their effects, and a way to [`draw`] them.
 //!
 //! `tests/machine` includes this folder too, so it uses nothing else of this crate.
 
+mod disputes;
 pub mod draw;
 pub mod model;
 
@@ -23,7 +24,7 @@ pub const ACCOUNTS: [(&str, Option<Side>); 6] = [
 /// The rules of a cluster version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rules {
-    /// Version 5 has no reversals and no optional postings. A fee that is rounded up takes its unit
+    /// Version 5 has no reversals, no optional postings, no disputes and no amount `owed`. A fee that is rounded up takes its unit
     /// from the next split, and a closed payee passes no parts on.
     Version5,
     /// The newest version.
@@ -53,6 +54,8 @@ pub enum Deal {
     SetClosed(String, bool),
     /// Closes the days before a date.
     Close(String),
+    /// Ends the disputes about the chargebacks of a transaction as lost.
+    Lose(String),
     /// Changes the date of all postings of a transaction.
     Redate {
         /// The transaction.
@@ -92,8 +95,14 @@ pub struct Order {
     pub reversal: bool,
     /// Without a code, a step has that of each earlier posting.
     pub code: Option<u32>,
-    /// Set if the posting takes what is available, up to its amount.
+    /// Set if the posting takes what its `source` gives, up to its amount.
     pub sweep: Option<Sweep>,
+    /// What a sweep takes.
+    #[serde(default)]
+    pub source: Source,
+    /// What a refund says about a dispute. A chargeback must be forced, and a win must be a forced reversal.
+    #[serde(default)]
+    pub statement: Option<Statement>,
 }
 
 impl Order {
@@ -109,8 +118,35 @@ impl Order {
             reversal: false,
             code: None,
             sweep: None,
+            source: Source::Available,
+            statement: None,
         }
     }
+}
+
+/// What a sweep takes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Source {
+    /// What the debit account has.
+    #[default]
+    Available,
+    /// What the credit account owes.
+    Owed,
+    /// The smaller of the two. A request has no third bound, so the amount of its order must be the largest number.
+    Both,
+}
+
+/// What a refund says about a dispute.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Statement {
+    /// It opens one.
+    Chargeback,
+    /// It is no part of one.
+    NoChargeback,
+    /// It wins one.
+    Win,
 }
 
 /// The outcome of a sweep from an empty account.

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::disputes::{Dispute, Disputes};
 use super::{
-    ACCOUNTS, Deal, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Subject, Sweep,
-    Transaction, posting_id,
+    ACCOUNTS, Deal, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Source, Statement,
+    Subject, Sweep, Transaction, posting_id,
 };
 
 /// The debits and the credits of each account that has any.
@@ -33,6 +34,7 @@ pub struct Market {
     reversals: BTreeMap<String, usize>,
     /// The parts that were posted together with their payment.
     attached: BTreeSet<String>,
+    disputes: Disputes,
     excess: Excess,
     closed: BTreeSet<String>,
     frozen: BTreeMap<String, Vec<Side>>,
@@ -54,6 +56,7 @@ struct Draft {
     earlier: Option<Posting>,
     /// For a part, the accounts of its payment, unless that has nothing to move.
     payment: Option<[String; 2]>,
+    statement: Option<Statement>,
 }
 
 impl Market {
@@ -75,6 +78,11 @@ impl Market {
             Deal::SetClosed(account, true) => self.closed.extend([account.clone()]),
             Deal::SetClosed(account, false) => self.closed.retain(|other| other != account),
             Deal::Close(date) => self.first_open_date = date.max(&self.first_open_date).clone(),
+            Deal::Lose(id) => {
+                let used = self.used_ids.get(id).ok_or("transfer_not_found")?;
+                self.disputes
+                    .lose(used.receipt.as_deref().unwrap_or_default())?;
+            }
             Deal::Redate { id, date } => {
                 let used = self.used_ids.get_mut(id).ok_or("transfer_not_found")?;
                 if *date != used.date && *date.min(&used.date) < self.first_open_date {
@@ -141,10 +149,13 @@ impl Market {
             return vec![vec![fee.clone()]];
         }
         let payments = all.chunk_by(|_, next| self.attached.contains(&next.id));
+        let named = payments.filter(|payment| name.is_none() || payment[0].name == *name);
+        let mut payments = Vec::from_iter(named.map(<[_]>::to_vec));
+        let is_chargeback = |payment: &Vec<Posting>| self.disputes.state(&payment[0].id).is_some();
+        if order.statement == Some(Statement::Win) && payments.iter().any(is_chargeback) {
+            payments.retain(is_chargeback);
+        }
         payments
-            .filter(|payment| name.is_none() || payment[0].name == *name)
-            .map(<[_]>::to_vec)
-            .collect()
     }
 
     fn post_once(&mut self, request: &Transaction) -> Receipt {
@@ -173,7 +184,8 @@ impl Market {
     fn post(&mut self, request: &Transaction) -> Receipt {
         let (mut excess, mut accepted) = (self.excess.clone(), Vec::new());
         for order in &request.orders {
-            if order.sweep == Some(Sweep::Optional) && available(order, &excess) == Some(0) {
+            if order.sweep == Some(Sweep::Optional) && matches!(swept(order, &excess), Some(Err(_)))
+            {
                 continue;
             }
             let group = self.group(order, &request.date, &excess)?;
@@ -202,15 +214,22 @@ impl Market {
         excess: &Excess,
     ) -> Result<Vec<Draft>, &'static str> {
         let (payments, mut group) = (self.payments(order), Vec::new());
-        if order.reversal
-            && payments
-                .iter()
-                .any(|payment| payment[0].kind != Kind::Refund)
-        {
-            return Err("wrong_kind");
-        }
+        payments
+            .iter()
+            .try_for_each(|payment| self.check_kind(order, &payment[0]))?;
+        let (mut is_withheld, mut pays_payer) = (false, false);
         for payment in &payments {
-            group.extend(self.drafts(order, payment)?);
+            let drafts = self.drafts(order, payment)?;
+            let moves_payment = order.amount.unwrap_or_else(|| self.left(&payment[0])) > 0;
+            pays_payer |= moves_payment;
+            if moves_payment || self.may_move_alone(order, &payment[0], &drafts) {
+                group.extend(drafts);
+            } else {
+                is_withheld = true;
+            }
+        }
+        if is_withheld && !pays_payer {
+            return Err("exceeds_remaining");
         }
         if order.kind.moves() && date < self.first_open_date() {
             return Err("date_closed");
@@ -223,22 +242,77 @@ impl Market {
             Some(left) if left < order.amount.unwrap_or(1) => return Err("exceeds_remaining"),
             _ => {}
         }
-        let swept = available(order, excess);
+        let swept = swept(order, excess);
         if let Some(amount) = swept {
-            group[0].posting.amount = amount;
+            group[0].posting.amount = amount.unwrap_or(0);
         }
         if !order.force && order.kind != Kind::Void {
             self.check_accounts(&group, excess)?;
         }
-        if swept == Some(0) {
-            return Err("exceeds_credits");
-        }
+        swept.transpose()?;
         Ok(group)
+    }
+
+    /// Refuses an `order` whose reversal or statement does not fit the posting `earlier`.
+    fn check_kind(&self, order: &Order, earlier: &Posting) -> Result<(), &'static str> {
+        let is_refund = earlier.kind == Kind::Refund;
+        match (order.statement, self.disputes.state(&earlier.id)) {
+            (Some(Statement::Chargeback), _) if is_refund || earlier.role.is_some() => {
+                Err("wrong_kind")
+            }
+            (Some(Statement::Win), None | Some(Dispute::Withdrawn)) => Err("wrong_kind"),
+            (Some(Statement::Win), Some(Dispute::Lost)) => Err("dispute_ended"),
+            _ if order.reversal && !is_refund => Err("wrong_kind"),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns whether `order` may post these `parts`, although nothing is left of their `payment`.
+    fn may_move_alone(&self, order: &Order, payment: &Posting, parts: &[Draft]) -> bool {
+        let is_kept_fee = parts
+            .iter()
+            .all(|part| part.posting.role == Some(Role::Fee))
+            && matches!(order.statement, None | Some(Statement::NoChargeback))
+            && !self
+                .disputes
+                .is_claimed(&payment.id, |claim| self.left(claim));
+        self.rules == Rules::Version5 || parts.is_empty() || is_kept_fee
+    }
+
+    /// Follows the accepted `refund` of `earlier` in the disputes. The remainders show it already.
+    fn follow_refund(&mut self, refund: &Posting, earlier: &Posting, statement: Option<Statement>) {
+        let is_denied = statement == Some(Statement::NoChargeback);
+        if earlier.kind != Kind::Refund {
+            if refund.forced && !is_denied {
+                self.disputes.add_chargeback(&earlier.id, refund);
+            }
+            return;
+        }
+        if self.left(earlier) == 0 {
+            let end = if refund.reversal && is_denied {
+                Dispute::Withdrawn
+            } else {
+                Dispute::Won
+            };
+            self.disputes.change(&earlier.id, |_| end);
+        }
+        let payment = &self.origins[&earlier.id];
+        if refund.reversal {
+            self.disputes.change(payment, |state| {
+                if state == Dispute::Lost {
+                    state
+                } else {
+                    Dispute::Open
+                }
+            });
+        } else {
+            self.disputes.add_claim(payment, refund);
+        }
     }
 
     fn accept(&mut self, id: String, draft: Draft) -> Posting {
         let amount = draft.posting.amount;
-        if let Some(earlier) = draft.earlier {
+        if let Some(earlier) = &draft.earlier {
             if draft.posting.reversal {
                 let payment = &self.origins[&earlier.id];
                 *self.taken.entry(payment.clone()).or_default() -= amount;
@@ -246,15 +320,19 @@ impl Market {
                 self.taken.insert(id.clone(), amount);
             }
             self.origins.insert(id.clone(), earlier.id.clone());
-            *self.taken.entry(earlier.id).or_default() += amount;
+            *self.taken.entry(earlier.id.clone()).or_default() += amount;
         }
         if draft.payment.is_some() {
             self.attached.insert(id.clone());
         }
-        Posting {
+        let posting = Posting {
             id,
             ..draft.posting
+        };
+        if let (Kind::Refund, None, Some(earlier)) = (posting.kind, posting.role, &draft.earlier) {
+            self.follow_refund(&posting, earlier, draft.statement);
         }
+        posting
     }
 
     /// Returns how much of `posting` can still be captured or refunded.
@@ -281,6 +359,7 @@ impl Market {
                 posting,
                 earlier,
                 payment: None,
+                statement: order.statement,
             }
         };
         let (whole, left) = (earlier[0].amount, self.left(&earlier[0]));
@@ -323,6 +402,7 @@ impl Market {
             drafts.push(Draft {
                 posting,
                 earlier: None,
+                statement: None,
                 payment: payment.clone(),
             });
         }
@@ -375,13 +455,27 @@ impl Market {
     }
 }
 
-/// Returns what `order` finds to take, if it is a sweep.
-fn available(order: &Order, excess: &Excess) -> Option<i64> {
-    let (Some(_), Subject::New(_, [payer, _])) = (order.sweep, &order.subject) else {
+/// Returns what `order` takes if it is a sweep, or its refusal if it finds nothing.
+fn swept(order: &Order, excess: &Excess) -> Option<Result<i64, &'static str>> {
+    let (Some(_), Subject::New(_, accounts)) = (order.sweep, &order.subject) else {
         return None;
     };
-    let room = -excess.get(payer).unwrap_or(&[0; 2])[Side::Debits as usize];
-    Some(room.clamp(0, order.amount.unwrap_or(i64::MAX)))
+    // What the payee owes is the room of its credits.
+    let sides: &[Side] = match order.source {
+        Source::Available => &[Side::Debits],
+        Source::Owed => &[Side::Credits],
+        Source::Both => &[Side::Credits, Side::Debits],
+    };
+    let bound = |amount: i64, side: &Side| {
+        let side = *side as usize;
+        let room = -excess.get(&accounts[side]).unwrap_or(&[0; 2])[side];
+        (room > 0).then_some(amount.min(room)).ok_or(EXCEEDS[side])
+    };
+    Some(
+        sides
+            .iter()
+            .try_fold(order.amount.unwrap_or(i64::MAX), bound),
+    )
 }
 
 /// Returns the amounts of the `parts` of a payment.

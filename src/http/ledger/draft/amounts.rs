@@ -1,19 +1,16 @@
 //! Converts decimal amounts to minor units, and turns fees and splits into postings. The log
 //! therefore contains no decimals, and a repeated request may use another form of the same amount.
 
-use std::time::Instant;
-
 use quorate_machine::decimal;
 use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{PostingTerms, Tie, divide};
 
 use super::{Draft, DraftCode};
 use crate::access::{Access, Scope};
-use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result};
 use crate::input::amount::SentAmount;
+use crate::ledger::facts::Facts;
 use crate::ledger::parts::Part;
-use crate::ledger::scales;
 
 /// The fields of a transfer that need the scale of its ledger.
 #[derive(Clone, Debug)]
@@ -25,11 +22,10 @@ pub(super) struct Unresolved<'a> {
 /// Completes the amounts of `drafts`, whose accounts must be known. `pointer` returns the JSON
 /// pointer to a posting by its place in the request.
 pub async fn resolve_amounts<'a>(
-    app: &Shared,
+    facts: Facts<'_>,
     call: &ClientRequest,
     pointer: &impl Fn(usize) -> String,
     drafts: Vec<Draft<'a>>,
-    deadline: Instant,
 ) -> Result<Vec<Draft<'a>>> {
     let unresolved = drafts.iter().filter(|draft| draft.unresolved.is_some());
     let accounts =
@@ -37,9 +33,7 @@ pub async fn resolve_amounts<'a>(
     if accounts.is_empty() {
         return Ok(drafts);
     }
-    let mut scales = scales::of_transfers(app, call, accounts, deadline)
-        .await?
-        .into_iter();
+    let mut scales = facts.scales(call, accounts).await?.into_iter();
     let (mut resolved, mut requested) = (Vec::with_capacity(drafts.len()), 0);
     for mut draft in drafts {
         requested += usize::from(!draft.is_added);
@@ -56,6 +50,8 @@ pub async fn resolve_amounts<'a>(
         let scale = scales.next().expect("one for each unresolved draft");
         let field = if draft.step.is_sweep() {
             "max_amount"
+        } else if draft.is_added && draft.of.is_none() {
+            "bank_fee"
         } else {
             "amount"
         };
@@ -81,7 +77,7 @@ pub async fn resolve_amounts<'a>(
                     .iter()
                     .zip(&unresolved.parts)
                     .map(|(posting, part)| (posting.amount, part.share)),
-                app.raft.cluster_version(),
+                facts.cluster_version(),
             )
             .is_none()
         {
@@ -114,6 +110,30 @@ pub(super) fn field_of(role: Role) -> &'static str {
 }
 
 impl<'a> Draft<'a> {
+    /// Returns the posting with which the payee pays the `fee` for this chargeback. It is no part, so that a win does not return it.
+    pub(super) fn bank_fee(&self, fee: Part<'a>) -> Draft<'a> {
+        let label = Label {
+            name: fee.name,
+            role: Some(fee.role),
+            is_forced: true,
+            ..Label::default()
+        };
+        let mut posting = Draft {
+            debit: self.debit.clone(),
+            credit: fee.account,
+            code: DraftCode::Named(fee.code),
+            is_added: true,
+            needs_terms: true,
+            ..Draft::default()
+        };
+        posting.set_amount(fee.amount, Vec::new());
+        posting.set_terms(PostingTerms {
+            label,
+            ..PostingTerms::default()
+        });
+        posting
+    }
+
     /// Returns the posting for a part of this payment.
     fn part(&self, part: &Part<'a>, fixed: u128) -> Draft<'a> {
         let name = part.name.as_ref().map(|own| match self.name() {

@@ -3,11 +3,10 @@
 
 use quorate_machine::id::is_posting;
 use quorate_machine::{Fault, Step, since};
-use quorate_storage::state::Reading;
 
 use super::{Draft, DraftCode};
-use crate::app::{Shared, blocking_unless};
 use crate::core::Result;
+use crate::ledger::facts::{Facts, History};
 
 /// Maximum number of ids that are looked up on the thread of the request.
 const LIGHT_MAX: usize = 8;
@@ -17,14 +16,14 @@ fn inherits(draft: &Draft<'_>) -> bool {
 }
 
 /// Takes the inherited codes from the transactions in `drafts` to which the older rule applies.
-pub async fn keep_older_codes(app: &Shared, drafts: &mut [Draft<'_>]) -> Result<()> {
+pub async fn keep_older_codes(facts: Facts<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
     if !drafts.iter().any(inherits) {
         return Ok(());
     }
     let transactions = drafts.chunk_by_mut(|_, next| is_posting(&next.id));
     let transactions =
         Vec::from_iter(transactions.filter(|postings| postings.iter().any(inherits)));
-    let are_older = if app.raft.cluster_version() < since::INHERITED_CODES {
+    let are_older = if facts.cluster_version() < since::INHERITED_CODES {
         vec![true; transactions.len()]
     } else {
         let heirs = Vec::from_iter(
@@ -32,13 +31,10 @@ pub async fn keep_older_codes(app: &Shared, drafts: &mut [Draft<'_>]) -> Result<
                 .iter()
                 .filter_map(|postings| Heir::first_in(postings)),
         );
-        let view = app.raft.view();
-        let read = blocking_unless(heirs.len() <= LIGHT_MAX, move || {
-            view.read(None, |reading| {
-                heirs.iter().map(|heir| heir.is_older(reading)).collect()
-            })
+        let read = facts.read(heirs.len() <= LIGHT_MAX, move |history| {
+            heirs.iter().map(|heir| heir.is_older(history)).collect()
         });
-        read.await?.value
+        read.await?
     };
     for (postings, is_older) in transactions.into_iter().zip(are_older) {
         for draft in postings
@@ -69,19 +65,18 @@ impl Heir {
     }
 
     /// Returns whether its transaction is recorded without inherited codes.
-    fn is_older(&self, reading: &Reading<'_>) -> Result<bool, Fault> {
-        let Some(first) = reading.transfer(&self.transaction)? else {
+    fn is_older(&self, history: &History<'_>) -> Result<bool, Fault> {
+        let Some(first) = history.transfer(&self.transaction)? else {
             return Ok(false);
         };
-        if reading
+        if history
             .start_of_version(since::INHERITED_CODES)?
             .is_none_or(|start| first.position.index < start)
         {
             return Ok(true);
         }
         // A request can be prepared before the end of an upgrade, and applied after it.
-        let own = reading.transfer(&self.id)?;
-        Ok(own
-            .is_some_and(|own| own.code == 0 && own.step.is_some_and(|own| own.step == self.step)))
+        let own = history.transfer(&self.id)?;
+        Ok(own.is_some_and(|own| own.code == 0 && own.step == self.step))
     }
 }

@@ -3,24 +3,19 @@
 
 use std::borrow::Cow;
 
+use quorate_client::api::transfers::SkippedPosting;
 use quorate_machine::id::{POSTINGS_MAX, posting, split_name};
-use quorate_machine::notes::{Label, Note, Role};
+use quorate_machine::notes::{Label, Note, Role, Statement};
 use quorate_machine::postings::{Posting, PostingTerms, Tie};
-use quorate_machine::{Command, Step, TransferResult};
-use quorate_storage::state::TransferRow;
+use quorate_machine::{Command, Position, Step, TransferResult};
 
 use super::Draft;
 use crate::core::{ApiError, ClientRequest, Code, Place, Result};
-use crate::ledger::transfer_row::check_writable;
+use crate::ledger::facts::Recorded;
+use crate::ledger::transfer_row::check_accounts_writable;
 
 /// Follows the number of a posting in a reference that includes its parts.
 const WITH_PARTS: &str = ".all";
-
-/// A transfer that a step can refer to.
-pub struct Referable {
-    pub row: TransferRow,
-    pub note: Note,
-}
 
 impl<'a> Draft<'a> {
     /// Appends this step to `out`, once for each posting that `of` stands for. `found` has the
@@ -28,7 +23,7 @@ impl<'a> Draft<'a> {
     pub fn expand(
         mut self,
         call: &ClientRequest,
-        found: &[Referable],
+        found: &[Recorded],
         pointer: impl Fn() -> String,
         out: &mut Vec<Draft<'a>>,
     ) -> Result<()> {
@@ -40,10 +35,10 @@ impl<'a> Draft<'a> {
         let is_selection = found.len() > 1 || name.is_some();
         let mut targets = select(found, name);
         // A wrong guess and a right one get the same answer, or it would show who has been paid.
-        let is_foreign = |row: &TransferRow| check_writable(call, row).is_err();
+        let is_foreign = |row: &Recorded| check_writable(call, row).is_err();
         if name.is_some()
-            && found.iter().any(|found| is_foreign(&found.row))
-            && targets.first().is_none_or(|first| is_foreign(&first.row))
+            && found.iter().any(is_foreign)
+            && targets.first().is_none_or(|first| is_foreign(first.row))
         {
             return Err(ApiError::new(
                 Code::Forbidden,
@@ -56,12 +51,20 @@ impl<'a> Draft<'a> {
             );
             return Err(ApiError::new(Code::TransferNotFound, detail));
         }
+        if self.statement() == Some(Statement::Win) {
+            keep_chargebacks(&mut targets);
+        }
+        let passed_over = if name.is_none() {
+            others_than(&targets, found)
+        } else {
+            Vec::new()
+        };
         if self.keeps_fee {
-            targets.retain(|target| target.label.role != Some(Role::Fee));
+            targets.retain(|target| target.row.note.label.role != Some(Role::Fee));
         }
         targets
             .iter()
-            .try_for_each(|target| check_writable(call, &target.row))?;
+            .try_for_each(|target| check_writable(call, target.row))?;
         let payments = || targets.iter().filter(|target| !target.is_part);
         let count = payments().count();
         if count == 0 {
@@ -74,7 +77,12 @@ impl<'a> Draft<'a> {
             );
             return Err(wrong("keep_fee", detail));
         }
-        if count > 1 && (name.is_some() || self.name().is_some() || !self.takes_all()) {
+        if count > 1
+            && (name.is_some()
+                || self.name().is_some()
+                || self.bank_fee.is_some()
+                || !self.takes_all())
+        {
             let shown = payments()
                 .take(3)
                 .map(|target| reference_to(id, found, target));
@@ -87,79 +95,127 @@ impl<'a> Draft<'a> {
         if targets.len() + count * self.part_count() > POSTINGS_MAX {
             return Err(too_many_postings(&of));
         }
+        let is_refund = |target: &&Target<'_>| matches!(target.row.step, Step::Refund { .. });
+        let reversible = payments()
+            .find(is_refund)
+            .filter(|_| self.is_reversal() && count > 1);
+        let reversible = reversible.map(|refund| reference_to(id, found, refund));
         // Only the first posting of a transaction needs the metadata so far.
         let (first, metadata) = (out.len(), std::mem::take(&mut self.metadata));
-        let is_linked = std::mem::replace(&mut self.linked, true);
-        let is_refund = matches!(self.step, Step::Refund { .. });
+        let (is_linked, bank_fee) = (
+            std::mem::replace(&mut self.linked, true),
+            self.bank_fee.take(),
+        );
         for (mut step, target) in std::iter::repeat_n(self, targets.len()).zip(targets) {
-            if is_selection {
-                step.of = Some(
-                    target
-                        .label
-                        .name
-                        .as_ref()
-                        .map_or_else(|| posting(id, target.number), |name| format!("{id}/{name}"))
-                        .into(),
-                );
-            }
-            let own_name = step.name().filter(|_| !target.is_part).map(str::to_owned);
-            let label = Label {
-                name: own_name.or_else(|| target.label.name.clone()),
-                role: target.label.role,
-                is_forced: step.is_forced(),
-                is_reversal: step.is_reversal(),
-                is_optional: false,
-            };
             step.is_added = out.len() > first;
-            step.needs_terms |= label != Label::default();
-            if target.is_part {
-                (step.amount, step.unresolved) = (0, None);
-            }
-            let tie = if target.is_part && is_refund {
-                Tie::Part
-            } else if step.is_added {
-                Tie::Sibling
-            } else {
-                Tie::First
-            };
-            step.set_terms(PostingTerms {
-                label,
-                tie,
-                ..PostingTerms::default()
-            });
-            step.refer_to(target.row, &target.label);
+            step.aim_at(&target, is_selection.then_some(id));
             out.push(step);
         }
+        if let Some(referred) = &mut out[first].referred {
+            (referred.passed_over, referred.reversible) = (passed_over, reversible);
+        }
+        let bank_fee = bank_fee.map(|fee| out[first].bank_fee(*fee));
+        out.extend(bank_fee);
         out[first].metadata = metadata;
         out.last_mut().expect("there was a target").linked = is_linked;
         Ok(())
     }
+
+    /// Makes this the step for `target`. `transaction` is the id of the transaction from which `of` has selected it.
+    fn aim_at(&mut self, target: &Target<'_>, transaction: Option<&str>) {
+        let earlier = &target.row.note.label;
+        if let Some(id) = transaction {
+            let by_name = earlier.name.as_ref().map(|name| format!("{id}/{name}"));
+            self.of = Some(by_name.unwrap_or_else(|| posting(id, target.number)).into());
+        }
+        let (own_name, statement) = if target.is_part {
+            (self.amount, self.unresolved) = (0, None);
+            (None, None)
+        } else {
+            (self.name().map(str::to_owned), self.statement())
+        };
+        let label = Label {
+            name: own_name.or_else(|| earlier.name.clone()),
+            role: earlier.role,
+            is_forced: self.is_forced(),
+            is_reversal: self.is_reversal(),
+            statement,
+            ..Label::default()
+        };
+        self.needs_terms |= label != Label::default();
+        let tie = if target.is_part && matches!(self.step, Step::Refund { .. }) {
+            Tie::Part
+        } else if self.is_added {
+            Tie::Sibling
+        } else {
+            Tie::First
+        };
+        self.set_terms(PostingTerms {
+            label,
+            tie,
+            ..PostingTerms::default()
+        });
+        self.refer_to(target.row);
+        if let Some(referred) = &mut self.referred {
+            referred.posting = transaction.map(|_| as_skipped(target.row));
+        }
+    }
+}
+
+fn check_writable(call: &ClientRequest, row: &Recorded) -> Result<()> {
+    check_accounts_writable(call, &row.id, [&row.debit_account, &row.credit_account])
+}
+
+fn as_skipped(row: &Recorded) -> SkippedPosting {
+    SkippedPosting::new(row.id.clone(), row.note.label.name.clone())
 }
 
 /// A posting that a step is taken for.
-struct Target {
-    row: TransferRow,
-    label: Label,
+struct Target<'f> {
+    row: &'f Recorded,
     /// Its number in its transaction.
     number: usize,
     /// Set if it is a part of an earlier target.
     is_part: bool,
 }
 
+/// Keeps only the chargebacks in `targets` and their parts. If there is none, the state machine refuses the win with the reason.
+fn keep_chargebacks(targets: &mut Vec<Target<'_>>) {
+    if targets.iter().any(|target| target.row.is_chargeback) {
+        let mut is_kept = false;
+        targets.retain(|target| {
+            is_kept = target.row.is_chargeback || (is_kept && target.is_part);
+            is_kept
+        });
+    }
+}
+
+/// Returns the postings in `found` that are not among `targets`.
+fn others_than(targets: &[Target<'_>], found: &[Recorded]) -> Vec<SkippedPosting> {
+    let is_other = |number: &usize| {
+        targets
+            .binary_search_by_key(number, |target| target.number)
+            .is_err()
+    };
+    let others = (1..).zip(found).filter(|(number, _)| is_other(number));
+    others.map(|(_, row)| as_skipped(row)).collect()
+}
+
 /// Returns the postings in `found` with this `name` and their parts, or all without a name. If no
 /// posting has the name, it stands for the credit account, or else for a number [`WITH_PARTS`].
 /// Voids are left out, because they have
 /// nothing for a step. If there is nothing else, the state machine refuses the step with the reason.
-fn select(found: &[Referable], name: Option<&str>) -> Vec<Target> {
+fn select<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Target<'f>> {
     let is_name = found
         .iter()
         .any(|found| found.note.label.name.as_deref() == name);
     let is_account = found
         .iter()
-        .any(|found| Some(&*found.row.credit_account) == name);
+        .any(|found| Some(&*found.credit_account) == name);
     let wanted_number = name.and_then(|name| name.strip_suffix(WITH_PARTS)?.parse().ok());
     let (mut targets, mut payment) = (Vec::new(), None);
-    for (number, Referable { row, note }) in (1..).zip(found) {
+    for (number, row) in (1..).zip(found) {
+        let note = &row.note;
         let is_part = payment.is_some() && note.part_of == payment;
         let is_meant = if is_name {
             note.label.name.as_deref() == name
@@ -171,33 +227,34 @@ fn select(found: &[Referable], name: Option<&str>) -> Vec<Target> {
         if is_part || name.is_none() || is_meant {
             payment = if is_part { payment } else { Some(number) };
             targets.push(Target {
-                row: row.clone(),
-                label: note.label.clone(),
+                row,
                 number,
                 is_part,
             });
         }
     }
-    if targets.iter().any(|target| !is_void(&target.row)) {
-        targets.retain(|target| !is_void(&target.row));
+    let is_void = |target: &Target<'_>| matches!(target.row.step, Step::Void { .. });
+    if !targets.iter().all(is_void) {
+        targets.retain(|target| !is_void(target));
     }
     targets
 }
 
-fn is_void(row: &TransferRow) -> bool {
-    matches!(
-        row.step.as_ref().map(|own| own.step),
-        Some(Step::Void { .. })
-    )
-}
-
 /// Returns a value for `of` that stands for `payment` and its parts, and for no other posting in `found`.
-fn reference_to(id: &str, found: &[Referable], payment: &Target) -> String {
+fn reference_to(id: &str, found: &[Recorded], payment: &Target<'_>) -> String {
     let has_parts = found
         .iter()
         .any(|other| other.note.part_of == Some(payment.number));
     let payee = has_parts.then_some(payment.row.credit_account.as_str());
-    for own in payment.label.name.as_deref().into_iter().chain(payee) {
+    for own in payment
+        .row
+        .note
+        .label
+        .name
+        .as_deref()
+        .into_iter()
+        .chain(payee)
+    {
         let reference = format!("{id}/{own}");
         let name = split_name(&reference).1;
         let targets = select(found, name);
@@ -211,7 +268,7 @@ fn reference_to(id: &str, found: &[Referable], payment: &Target) -> String {
 
 /// Returns whether a payee passes money on in `targets`, although their transaction has no terms.
 /// `first` is the note of its first posting.
-fn may_have_unmarked_fee(first: &Note, targets: &[Target]) -> bool {
+fn may_have_unmarked_fee(first: &Note, targets: &[Target<'_>]) -> bool {
     first.request.is_none()
         && targets
             .windows(2)
@@ -249,6 +306,18 @@ pub fn renumber(drafts: &mut [Draft<'_>]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Returns the payments whose claims the state machine needs to decide about `drafts`: those of wins, and those of refunds that
+/// could return only a fee.
+pub fn payments_in_question(drafts: &[Draft<'_>]) -> Vec<Position> {
+    let payment = |family: &[Draft<'_>]| match (family[0].step, family[0].statement()) {
+        (_, Some(Statement::Win)) => family[0].referred.as_ref()?.step.of(),
+        (Step::Refund { of }, _) if family.len() > 1 && family[0].amount == 0 => Some(of),
+        _ => None,
+    };
+    let families = drafts.chunk_by(|_, next| next.tie() == Tie::Part);
+    families.filter_map(payment).collect()
 }
 
 /// Returns the command that posts `drafts`.

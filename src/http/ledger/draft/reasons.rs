@@ -2,44 +2,52 @@
 //! texts describe the moment of the refusal and not the present state. The exception is the credit limit, which has
 //! no history.
 
-use quorate_machine::notes::Label;
+use quorate_client::api::transfers::SkippedPosting;
+use quorate_machine::notes::{Source, Statement};
 use quorate_machine::postings::Tie;
-use quorate_machine::reply::fields;
+use quorate_machine::reply::{Obstacle, fields};
 use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
-use quorate_storage::state::{AccountWithCredit, TransferRow};
+use quorate_storage::state::AccountWithCredit;
 
 use super::Draft;
 use crate::app::{Shared, blocking};
 use crate::core::{Result, describe_refusal};
+use crate::ledger::facts::Recorded;
 
 /// Maximum number of later transfers that one request reads of each side, to find the amounts of its refused refunds.
 const LATER_MAX: usize = 1000;
 
-/// What a refusal can say about the earlier transfer of a step.
-#[derive(Clone, Debug)]
+/// What a response can say about the earlier transfer of a step.
+#[derive(Clone, Debug, Default)]
 pub(super) struct Referred {
-    step: Step,
+    pub(super) step: Step,
     amount: u128,
     is_refused: bool,
     is_reversal: bool,
-    /// The id of a plain refund of its refund, see [`repayments`](super::repayments).
+    pub(super) is_chargeback: bool,
+    /// The id of a plain refund of its refund, with which the payer has paid again.
     pub(super) repaid_by: Option<String>,
     /// Set if an earlier member of the same chain refers to this transfer, too.
     pub(super) is_shared: bool,
     /// The amount that a refund without an amount would have moved, see [`find_units`].
     left: Option<u128>,
+    /// This transfer, if `of` stands for more, so that the state machine can skip it.
+    pub(super) posting: Option<SkippedPosting>,
+    /// In the first step for a transaction, its postings that cannot have this step.
+    pub(super) passed_over: Vec<SkippedPosting>,
+    /// In the first step of a reversal, a reference to a refund in the transaction that it names.
+    pub(super) reversible: Option<String>,
 }
 
 impl Referred {
-    pub(super) fn new(row: &TransferRow, label: &Label) -> Referred {
+    pub(super) fn new(earlier: &Recorded) -> Referred {
         Referred {
-            step: row.step.as_ref().map_or(Step::Transfer, |step| step.step),
-            amount: row.amount,
-            is_refused: row.refusal != 0,
-            is_reversal: label.is_reversal,
-            repaid_by: None,
-            is_shared: false,
-            left: None,
+            step: earlier.step,
+            amount: earlier.amount,
+            is_refused: earlier.is_refused,
+            is_reversal: earlier.note.label.is_reversal,
+            is_chargeback: earlier.is_chargeback,
+            ..Referred::default()
         }
     }
 
@@ -48,11 +56,7 @@ impl Referred {
         Referred {
             step: Step::Hold { lasts_ns: 0 },
             amount,
-            is_refused: false,
-            is_reversal: false,
-            repaid_by: None,
-            is_shared: false,
-            left: None,
+            ..Referred::default()
         }
     }
 
@@ -75,6 +79,12 @@ impl Referred {
     }
 }
 
+fn paid_again(of: &str, repayment: &str) -> String {
+    format!(
+        "Nothing is left of {of}, but the payer has paid again with {repayment}: refund that transfer"
+    )
+}
+
 /// The unit of the amounts in a ledger, and the credit limit of the account that refused them.
 #[derive(Clone, Debug)]
 pub struct Unit {
@@ -91,6 +101,7 @@ pub async fn find_units(
     drafts: &mut [Draft<'_>],
     results: &[TransferResult],
 ) -> Result<()> {
+    find_repayments(app, drafts, results).await?;
     let names_amounts = |result: &TransferResult| match result {
         TransferResult::Refused(rejection) => {
             rejection.exceeded().is_some()
@@ -144,7 +155,68 @@ pub async fn find_units(
     Ok(())
 }
 
+/// Finds the ids of the repayments that the refusals in `results` name.
+async fn find_repayments(
+    app: &Shared,
+    drafts: &mut [Draft<'_>],
+    results: &[TransferResult],
+) -> Result<()> {
+    for (draft, result) in drafts.iter_mut().zip(results) {
+        if let TransferResult::Refused(Rejection::OnlyPartsLeft {
+            obstacle: Obstacle::Repayment(Some(at)),
+        }) = *result
+            && let Some(referred) = &mut draft.referred
+        {
+            let view = app.raft.view();
+            let id = blocking(move || view.transfer_at(at, "")).await?.value.id;
+            // The id is missing with its period file.
+            referred.repaid_by = (!id.is_empty()).then_some(id);
+        }
+    }
+    Ok(())
+}
+
 impl Draft<'_> {
+    /// Explains why this step does not fit the transfer that it refers to.
+    fn wrong_kind(&self, referred: &Referred, of: &str) -> String {
+        match (self.statement(), &referred.reversible) {
+            _ if referred.is_refused => referred.wrong_kind(of),
+            (Some(Statement::Win), _) if referred.is_chargeback => format!("The chargeback {of} was withdrawn"),
+            (Some(Statement::Win), _) => format!(
+                "{of} is no chargeback, so no dispute about it can be won: name the chargeback, or take an ordinary refund back with a reversal"
+            ),
+            (Some(Statement::Chargeback), _) if referred.step.moves() => {
+                format!("{of} is a refund, a fee or a split: a chargeback must name the payment")
+            }
+            (_, Some(refund)) => format!(
+                "A reversal takes back only refunds, and this transaction has other postings too: name the refund, such as {refund}"
+            ),
+            _ if self.is_reversal() => {
+                "A reversal takes back only refunds: name the chargeback or the refund, and not its payment".to_owned()
+            }
+            _ => referred.wrong_kind(of),
+        }
+    }
+
+    /// Explains why this refund must not return only the parts of the payment `of`.
+    fn only_parts_left(&self, obstacle: Obstacle, of: &str) -> String {
+        const ADVICE: &str = "To return only a fee or a split, name it";
+        let repaid_by = self
+            .referred
+            .as_ref()
+            .and_then(|referred| referred.repaid_by.as_ref());
+        match (obstacle, repaid_by) {
+            (Obstacle::Repayment(_), Some(id)) => paid_again(of, id),
+            (Obstacle::Repayment(_), None) => paid_again(of, "a refund of its refund"),
+            (Obstacle::OpenDispute, _) => {
+                format!(
+                    "Nothing is left of {of} while its dispute is open, so the payer would get nothing. {ADVICE}"
+                )
+            }
+            _ => format!("Nothing is left of {of}, so the payer would get nothing. {ADVICE}"),
+        }
+    }
+
     /// Returns the account whose limit has caused `result`, or else the debit account.
     fn refusing_account(&self, result: &TransferResult) -> &str {
         match result {
@@ -180,7 +252,7 @@ impl Draft<'_> {
         };
         let referred = self.referred.as_deref();
         let amount = match (*amount, referred) {
-            _ if self.takes_available() => "all that was available".to_owned(),
+            _ if self.is_sweep() => format!("all that was {}", self.source_text()),
             _ if self.tie() == Tie::Part => "its part of the payment".to_owned(),
             (0, Some(payment)) => match payment.left {
                 Some(left) => shown(left),
@@ -214,7 +286,10 @@ impl Draft<'_> {
                 (_, true) => format!(", because {} are held", shown(pending)),
                 (_, false) => format!(", because {} are held for it", shown(pending)),
             };
-            if is_debit && self.takes_available() {
+            if !is_debit && self.takes_owed() {
+                return format!("Account {credit} owed nothing{held}");
+            }
+            if is_debit && self.is_sweep() && self.source() != Source::Owed {
                 if unit.as_ref().is_some_and(|unit| unit.counts_debits) {
                     return format!(
                         "The amount available takes credits beyond the debits, and account {debit} has debit as its normal side: name an amount"
@@ -247,12 +322,23 @@ impl Draft<'_> {
             Rejection::LedgerMismatch => {
                 format!("Accounts {debit} and {credit} belong to different ledgers")
             }
-            Rejection::ExceedsRemaining { remaining: 0 } => {
-match referred {
-Some(Referred { is_reversal: true, .. }) => format!("{of} is a reversal, which has made its payment refundable again: refund the payment"),
-Some(Referred { repaid_by: Some(id), .. }) => format!("Nothing is left of {of}, but the payer has paid again with {id}: refund that transfer"),
-_ => format!("Nothing is left of {of}{after}"),
-}
+            Rejection::ExceedsRemaining { remaining: 0 } => match referred {
+                Some(Referred {
+                    is_reversal: true, ..
+                }) => {
+                    format!(
+                        "{of} is a reversal, which has made its payment refundable again: refund the payment"
+                    )
+                }
+                Some(Referred {
+                    repaid_by: Some(id),
+                    ..
+                }) => paid_again(of, id),
+                _ => format!("Nothing is left of {of}{after}"),
+            },
+            Rejection::OnlyPartsLeft { obstacle } => self.only_parts_left(*obstacle, of),
+            Rejection::DisputeEnded { how } => {
+                format!("The dispute about {of} is already {}", how.name())
             }
             Rejection::ExceedsRemaining { remaining } => {
                 format!(
@@ -277,10 +363,7 @@ _ => format!("Nothing is left of {of}{after}"),
                 format!("The hold {of} was already {}{after}", how.name())
             }
             Rejection::WrongKind => match referred {
-                Some(referred) if self.is_reversal() && !referred.is_refused => {
-                    "A reversal takes back only refunds: name the chargeback or the refund, and not its payment".to_owned()
-                }
-                Some(referred) => referred.wrong_kind(of),
+                Some(referred) => self.wrong_kind(referred, of),
                 None => describe_refusal(rejection),
             },
             Rejection::ExistsWithDifferentFields {

@@ -5,39 +5,33 @@
 //! A node needs this form during an upgrade, and for ever to recognize the repetition of such a request.
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use quorate_machine::id::named_transfer;
 use quorate_machine::postings::{Tie, divide};
 use quorate_machine::{Fault, Position, Rejection, since};
-use quorate_raft::ReadLevel;
-use quorate_storage::state::View;
+use quorate_storage::state::Reading;
 
 use super::Draft;
 use super::groups::link;
-use crate::app::{Shared, blocking};
 use crate::core::{Problem, Result};
+use crate::ledger::facts::{Facts, History};
 
 /// Maximum number of ids that are looked up on the thread of the request.
 const LIGHT_MAX: usize = 8;
 
 /// Gives the transactions in `drafts` this form, as far as they need it and have one.
-pub async fn as_version4<'a>(
-    app: &Shared,
-    drafts: Vec<Draft<'a>>,
-    deadline: Instant,
-) -> Result<Vec<Draft<'a>>> {
+pub async fn as_version4<'a>(facts: Facts<'_>, drafts: Vec<Draft<'a>>) -> Result<Vec<Draft<'a>>> {
     let chains = || drafts.split_inclusive(|draft| !draft.linked);
     let is_batch = chains().nth(1).is_some();
     let possible = chains().filter(|chain| is_possible(chain, is_batch));
     let mut ids = BTreeSet::from_iter(possible.map(|chain| chain[0].id.to_string()));
-    if app.raft.cluster_version() >= since::POSTING_TERMS {
-        let view = app.raft.view();
-        ids = if ids.len() <= LIGHT_MAX {
-            recorded_without_terms(&view, ids)?
-        } else {
-            blocking(move || recorded_without_terms(&view, ids)).await?
-        };
+    if !ids.is_empty() && facts.cluster_version() >= since::POSTING_TERMS {
+        let is_small = ids.len() <= LIGHT_MAX;
+        ids = facts
+            .read(is_small, move |history| {
+                recorded_without_terms(history, &ids)
+            })
+            .await?;
     }
     if ids.is_empty() {
         return Ok(drafts);
@@ -45,7 +39,7 @@ pub async fn as_version4<'a>(
     let mut converted = Vec::with_capacity(drafts.len());
     for chain in Vec::from_iter(chains()) {
         if ids.contains(&*chain[0].id) && is_possible(chain, is_batch) {
-            converted.extend(convert(app, chain, deadline).await?);
+            converted.extend(convert(facts, chain).await?);
         } else {
             converted.extend_from_slice(chain);
         }
@@ -71,24 +65,23 @@ fn is_possible(chain: &[Draft<'_>], is_batch: bool) -> bool {
     })
 }
 
-fn recorded_without_terms(view: &View, ids: BTreeSet<String>) -> Result<BTreeSet<String>, Fault> {
+fn recorded_without_terms(
+    history: &History<'_>,
+    ids: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, Fault> {
     let mut recorded = BTreeSet::new();
     for id in ids {
-        let notes = view.read(None, |reading| {
-            reading.notes(reading.transfer(&id)?.as_slice())
-        })?;
-        if notes.value.iter().any(|note| note.request.is_none()) {
-            recorded.insert(id);
+        if history
+            .transfer(id)?
+            .is_some_and(|first| first.note.request.is_none())
+        {
+            recorded.insert(id.clone());
         }
     }
     Ok(recorded)
 }
 
-async fn convert<'a>(
-    app: &Shared,
-    chain: &[Draft<'a>],
-    deadline: Instant,
-) -> Result<Vec<Draft<'a>>> {
+async fn convert<'a>(facts: Facts<'_>, chain: &[Draft<'a>]) -> Result<Vec<Draft<'a>>> {
     let mut plain: Vec<Draft<'a>> = Vec::with_capacity(chain.len());
     for draft in chain {
         let mut next = Draft {
@@ -102,14 +95,11 @@ async fn convert<'a>(
             if let (0, Some(at), Some(hold)) =
                 (payment.amount, payment.step.of(), payment.of.as_deref())
             {
-                // An outdated rest of a hold would get the id refused for good.
-                app.raft.read(ReadLevel::Leader, deadline).await?;
-                let (view, id, hold) = (
-                    app.raft.view(),
+                let (id, hold) = (
                     chain[number - 1].id.to_string(),
-                    hold.to_owned(),
+                    named_transfer(hold).to_owned(),
                 );
-                payment.amount = blocking(move || amount_to_capture(&view, &id, &hold, at)).await?;
+                payment.amount = amount_to_capture(facts, id, hold, at).await?;
             }
             let fee = divide(
                 payment.amount,
@@ -138,19 +128,40 @@ async fn convert<'a>(
 
 /// Returns the amount for the capture `id` of all that is left of `hold`, whose position is `at`.
 /// The command names this amount, so the fee always fits the payment.
-fn amount_to_capture(view: &View, id: &str, hold: &str, at: Position) -> Result<u128, Fault> {
-    // The hold is read first. If it shows the effect of this capture, the next read finds the capture.
-    let hold = view.transfer(named_transfer(hold))?.value;
-    let hold = hold.ok_or_else(|| Fault::new("the hold of a capture is missing"))?;
-    // A repeated request must give the same command as the first one.
-    if let Some(first) = view.transfer(id)?.value
-        && first.step.is_some_and(|step| step.step.of() == Some(at))
-    {
-        return Ok(first.amount);
-    }
-    let left = hold.step.and_then(|step| step.left);
-    // Without an open hold, the state machine refuses the capture and gives the reason.
-    Ok(left
-        .filter(|left| left.ended.is_none())
-        .map_or(hold.amount, |left| left.amount))
+async fn amount_to_capture(
+    facts: Facts<'_>,
+    id: String,
+    hold: String,
+    at: Position,
+) -> Result<u128> {
+    let left = match facts.before(since::POSTING_TERMS) {
+        Some(upgrade) => {
+            let hold = hold.clone();
+            upgrade
+                .read(move |reading| left_of_open(reading, &hold))
+                .await?
+        }
+        // Only a request with a recorded id still gets this form.
+        None => None,
+    };
+    // The hold was read first. If it has shown the effect of this capture, this read finds the capture.
+    let read = facts.read(false, move |history| {
+        // A repeated request must give the same command as the first one.
+        if let Some(first) = history.transfer(&id)?
+            && first.step.of() == Some(at)
+        {
+            return Ok(first.amount);
+        }
+        let hold = history.transfer(&hold)?;
+        let hold = hold.ok_or_else(|| Fault::new("the hold of a capture is missing"))?;
+        // Without an open hold, the state machine refuses the capture and gives the reason.
+        Ok(left.unwrap_or(hold.amount))
+    });
+    read.await
+}
+
+/// Returns the amount that the hold `id` still reserves, if it is open.
+fn left_of_open(reading: &Reading<'_>, id: &str) -> Result<Option<u128>, Fault> {
+    let left = reading.transfer(id)?.and_then(|hold| hold.step?.left);
+    Ok(left.and_then(|left| left.ended.is_none().then_some(left.amount)))
 }

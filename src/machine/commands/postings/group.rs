@@ -2,9 +2,10 @@
 //! limits of their accounts meanwhile.
 
 use super::shares::{divide, returned};
-use super::{Posting, Tie, reversals};
+use super::unwritten::Unwritten;
+use super::{Posting, Tie, reversals, wholes};
 use crate::commands::transfers::{Waiver, account, resolve};
-use crate::commands::{AccountRef, Balance, NewTransfer, Step, holds, sweeps};
+use crate::commands::{AccountRef, Balance, Ending, NewTransfer, Step, disputes, holds, sweeps};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store, since};
@@ -52,32 +53,88 @@ pub(super) fn is_empty_source<S: Store>(
     ) else {
         return Ok(false);
     };
-    let source = account(store, debit)?;
+    let accounts = [account(store, debit)?, account(store, credit)?];
+    let posted = accounts.map(|account| account.balance);
+    let pending = [
+        holds::pending(store, debit)?,
+        holds::pending(store, credit)?,
+    ];
     Ok(debit != credit
-        && source.ledger == account(store, credit)?.ledger
-        && sweeps::available(source.balance, holds::pending(store, debit)?) == 0)
+        && accounts[0].ledger == accounts[1].ledger
+        && sweeps::amount(terms.label.source, posted, pending).is_err())
+}
+
+/// The refusal of a group.
+pub(super) struct Refusal {
+    /// The place in the group of the posting that causes it.
+    pub place: usize,
+    pub rejection: Rejection,
+}
+
+/// Returns the refusal of `group` that does not depend on its amounts.
+fn refusal<S: Store>(
+    store: &mut S,
+    group: &[Posting<'_>],
+    time_ns: u64,
+    cluster_version: u8,
+) -> Result<Option<Refusal>, Fault> {
+    for (place, Posting { transfer, terms }) in group.iter().enumerate() {
+        if let Some(rejection) = disputes::refusal(store, transfer.step, &terms.label)? {
+            return Ok(Some(Refusal { place, rejection }));
+        }
+        if terms.label.is_reversal && reversals::payment_of(store, transfer.step)?.is_none() {
+            let rejection = Rejection::WrongKind;
+            return Ok(Some(Refusal {
+                place: 0,
+                rejection,
+            }));
+        }
+    }
+    if cluster_version < since::WHOLE_STEPS {
+        return Ok(None);
+    }
+    let rejection = Rejection::HoldEnded {
+        how: Ending::Expired,
+    };
+    Ok(wholes::expired_ledger(store, group, time_ns)?.map(|place| Refusal { place, rejection }))
 }
 
 /// Plans at least one posting of `group`, or returns the reason to refuse the group.
 pub(super) fn plan<'a, S: Store>(
     store: &mut S,
+    unwritten: &Unwritten,
     group: &[Posting<'a>],
     time_ns: u64,
     cluster_version: u8,
-) -> Result<Result<Vec<Planned<'a>>, Rejection>, Fault> {
-    for Posting { transfer, terms } in group {
-        if terms.label.is_reversal && reversals::payment_of(store, transfer.step)?.is_none() {
-            return Ok(Err(Rejection::WrongKind));
-        }
+) -> Result<Result<Vec<Planned<'a>>, Refusal>, Fault> {
+    if let Some(refusal) = refusal(store, group, time_ns, cluster_version)? {
+        return Ok(Err(refusal));
     }
-    let (mut plan, mut places) = (Vec::with_capacity(group.len()), 0..);
+    let (mut plan, mut end, mut withheld) = (Vec::with_capacity(group.len()), 0usize, None);
     for family in group.chunk_by(|_, next| next.terms.tie == Tie::Part) {
-        let Some((paid, of_parts)) = amounts(store, family, time_ns, cluster_version)? else {
-            return Ok(Err(Rejection::PartsExceedPayment));
+        let start = end;
+        end = start.saturating_add(family.len());
+        let Some((paid, of_parts)) = amounts(store, unwritten, family, time_ns, cluster_version)?
+        else {
+            let rejection = Rejection::PartsExceedPayment;
+            return Ok(Err(Refusal {
+                place: 0,
+                rejection,
+            }));
         };
+        if paid == 0
+            && cluster_version >= since::WHOLE_STEPS
+            && let Some(obstacle) = wholes::obstacle_to_parts(store, unwritten, family, &of_parts)?
+        {
+            withheld.get_or_insert(Refusal {
+                place: start,
+                rejection: Rejection::OnlyPartsLeft { obstacle },
+            });
+            continue;
+        }
         let (mut payment, takes_all) = (None, family[0].transfer.amount == 0);
         let amounts = std::iter::once(paid).chain(of_parts);
-        for ((posting, amount), place) in family.iter().zip(amounts).zip(&mut places) {
+        for ((posting, amount), place) in family.iter().zip(amounts).zip(start..) {
             if amount == 0 {
                 continue;
             }
@@ -98,6 +155,13 @@ pub(super) fn plan<'a, S: Store>(
             plan.push(next);
         }
     }
+    // Other payments may return their kept fees, but the caller would take that for the refund of this one.
+    let pays_payer = plan
+        .iter()
+        .any(|planned| group[planned.place].terms.tie != Tie::Part);
+    if let (Some(refusal), false) = (withheld, pays_payer) {
+        return Ok(Err(refusal));
+    }
     if plan.is_empty() {
         // The rules of transfers refuse the first posting, and give the reason.
         plan.push(Planned {
@@ -115,13 +179,14 @@ pub(super) fn plan<'a, S: Store>(
 /// Returns the amounts of a payment and of its parts, or `None` if the parts exceed the payment.
 fn amounts<S: Store>(
     store: &mut S,
+    unwritten: &Unwritten,
     family: &[Posting<'_>],
     time_ns: u64,
     cluster_version: u8,
 ) -> Result<Option<(u128, Vec<u128>)>, Fault> {
     let (payment, parts) = (&family[0].transfer, &family[1..]);
     let paid = if payment.amount == 0 {
-        left_for(store, payment, time_ns)?
+        left_for(store, unwritten, payment, time_ns)?
     } else {
         payment.amount
     };
@@ -145,7 +210,7 @@ fn amounts<S: Store>(
     } else {
         let earlier = family
             .iter()
-            .map(|posting| Earlier::of(store, &posting.transfer, time_ns));
+            .map(|posting| Earlier::of(store, unwritten, &posting.transfer, time_ns));
         let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
         Some(if payment.amount == 0 {
             earlier[1..].iter().map(|part| part.left).collect()
@@ -154,7 +219,7 @@ fn amounts<S: Store>(
             if let Some(at) = payment.step.of()
                 && paid == earlier[0].left
             {
-                add_rounding_rests(&mut amounts, &earlier[1..], reversals::count(store, at)?);
+                add_rounding_rests(&mut amounts, &earlier[1..], unwritten.reversals(store, at)?);
             }
             amounts
         })
@@ -207,6 +272,7 @@ struct Earlier {
 impl Earlier {
     fn of<S: Store>(
         store: &mut S,
+        unwritten: &Unwritten,
         transfer: &NewTransfer<'_>,
         time_ns: u64,
     ) -> Result<Earlier, Fault> {
@@ -215,7 +281,7 @@ impl Earlier {
         };
         Ok(Earlier {
             whole: store.past(at)?.amount,
-            left: left_for(store, transfer, time_ns)?,
+            left: left_for(store, unwritten, transfer, time_ns)?,
         })
     }
 }
@@ -223,16 +289,18 @@ impl Earlier {
 /// Returns what is left of the transfer that the step `transfer` refers to, or 0 if there is none.
 fn left_for<S: Store>(
     store: &mut S,
+    unwritten: &Unwritten,
     transfer: &NewTransfer<'_>,
     time_ns: u64,
 ) -> Result<u128, Fault> {
-    let earlier = transfer
-        .step
-        .of()
-        .map(|at| store.referred(at))
-        .transpose()?;
-    let usable = earlier.filter(|earlier| !earlier.is_over(time_ns));
-    Ok(usable.map_or(0, |earlier| earlier.left.amount))
+    let Some(at) = transfer.step.of() else {
+        return Ok(0);
+    };
+    let earlier = store.referred(at)?;
+    if earlier.is_over(time_ns) {
+        return Ok(0);
+    }
+    Ok(earlier.left.amount.saturating_add(unwritten.restored(at)))
 }
 
 /// The sums of a group for one account.

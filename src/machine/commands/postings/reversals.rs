@@ -32,13 +32,22 @@ pub(super) fn count<S: Store>(store: &mut S, payment: Position) -> Result<u128, 
         .map_or(Ok(0), parse_row)
 }
 
-/// Adds the amount of the posted reversal at `at` to the remainder of its payment.
-pub(super) fn restore<S: Store>(store: &mut S, at: Position) -> Result<(), Fault> {
+/// Passes the amount of the posted reversal at `at` on to its payment. `lacking` gets that payment and that amount, and returns
+/// how much the stored remainder of the payment lacks.
+pub(super) fn restore<S: Store>(
+    store: &mut S,
+    at: Position,
+    lacking: impl FnOnce(Position, u128) -> u128,
+) -> Result<(), Fault> {
     let reversal = store.past(at)?;
     let payment =
         payment_of(store, reversal.step)?.ok_or_else(|| Fault::new("a reversal has no payment"))?;
     let left = store.referred(payment)?.left.amount;
-    set_left(store, payment, left.saturating_add(reversal.amount))?;
+    set_left(
+        store,
+        payment,
+        left.saturating_add(lacking(payment, reversal.amount)),
+    )?;
     if !mutants::on(Mutant::ReversalRefundable) {
         set_left(store, at, 0)?;
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_machine::notes::{ByPosition, Note};
+use quorate_machine::notes::{ByPosition, Note, Source, Statement};
 use quorate_machine::postings::{Posting, PostingTerms, SHARE_PLACES, Share};
 use quorate_machine::store::parse_row;
 use quorate_machine::{Command, Fault, Record, decimal};
@@ -69,6 +69,17 @@ pub(super) fn describe(terms: &PostingTerms, value: &mut Value) {
         if is_set {
             value[flag] = json!(true);
         }
+    }
+    match terms.label.statement {
+        None => {}
+        Some(Statement::Chargeback) => value["chargeback"] = json!(true),
+        Some(Statement::NoChargeback) => value["chargeback"] = json!(false),
+        Some(Statement::Win) => value["dispute"] = json!("won"),
+    }
+    match terms.label.source {
+        Source::Available => {}
+        Source::Owed => value["amount"] = json!("owed"),
+        Source::AvailableAndOwed => value["max_amount"] = json!("owed"),
     }
     if terms.share.size > 0 {
         let percent = decimal::format(terms.share.size.into(), SHARE_PLACES);

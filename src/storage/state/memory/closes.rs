@@ -19,8 +19,10 @@ pub struct Closes {
     pub ledger: LedgerNumber,
     /// Log time at which it was created.
     pub created_ns: u64,
-    /// Its days. They are in UTC if it has no close.
+    /// Its days. They are in UTC until its time zone is fixed.
     pub days: Arc<Dating>,
+    /// Log index of the entry that has fixed its time zone.
+    pub zone_since: Option<u64>,
     /// The closes, the earliest first. They become complete in this order.
     pub all: Arc<[Close]>,
     /// Log index of the state that has these closes.
@@ -28,13 +30,13 @@ pub struct Closes {
 }
 
 impl Closes {
-    /// Leaves out the closes after the entry at `index`. They have transfers that this state lacks, and can have another zone.
+    /// Leaves out the closes after the entry at `index`, which have transfers that this state lacks, and a time zone that was fixed later.
     pub(in crate::state) fn until(mut self, index: u64) -> Closes {
         let count = self.all.partition_point(|close| close.index <= index);
         if count < self.all.len() {
             self.all = self.all[..count].into();
         }
-        if count == 0 {
+        if self.zone_since.take_if(|since| *since > index).is_some() {
             self.days = Arc::default();
         }
         self

@@ -8,9 +8,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::ops;
 use std::sync::Arc;
 
-use quorate_machine::closes::{Boundary, parse_boundary_key};
+use quorate_machine::closes::{Boundary, parse_boundary_key, parse_zone_key};
 use quorate_machine::day::Day;
 use quorate_machine::id::LedgerNumber;
+use quorate_machine::notes::ByPosition;
 use quorate_machine::rows::LedgerRow;
 use quorate_machine::store::{FROZEN, parse_mark, parse_row};
 use quorate_machine::zone::Zone;
@@ -42,7 +43,7 @@ pub enum StateChange {
     AccountChanged(AccountRow),
     /// A transfer, a hold or a step was accepted.
     Transfer(TransferRow),
-    /// The metadata of a transfer was changed.
+    /// The metadata of a transfer or the dispute about it was changed.
     TransferChanged(TransferRow),
     /// A hold has expired.
     Expired(TransferRow),
@@ -51,15 +52,15 @@ pub enum StateChange {
 /// The changes of consecutive entries with the positions of their records. The log index is that of the last of these entries.
 pub type StateChanges = At<Vec<(Position, StateChange)>>;
 
-/// A close that has begun.
+/// A close that has begun, or a time zone that an existing ledger has got. Either can change the dates of transfers.
 #[derive(Debug)]
 pub struct NewClose {
     /// Position of its first record.
     pub at: Position,
     /// Id of the ledger.
     pub ledger: String,
-    /// The first open day.
-    pub before: Day,
+    /// The first open day, unless only the time zone is new.
+    pub before: Option<Day>,
     /// The time zone of the days.
     pub zone: Zone,
     /// The days that were open until then, with their log times.
@@ -119,7 +120,15 @@ impl Reading<'_> {
                 && let Some(ledger) = parse_boundary_key(key)
                 && is_wanted(ledger)?
             {
-                closes.push(self.new_close(at, ledger, parse_row::<Boundary>(boundary)?.before)?);
+                let before = parse_row::<Boundary>(boundary)?.before;
+                closes.push(self.new_close(at, ledger, Some(before))?);
+            }
+            if let Record::LedgerRow(key, _) = record
+                && let Some(ledger) = parse_zone_key(key)
+                && is_wanted(ledger)?
+                && !self.is_created_in(ledger, at.index)?
+            {
+                closes.push(self.new_close(at, ledger, None)?);
             }
             match record.transfer() {
                 Some(transfer) if transfer.refusal != 0 => {}
@@ -147,11 +156,17 @@ impl Reading<'_> {
         Ok((At { index, value }, closes))
     }
 
+    fn is_created_in(&self, ledger: LedgerNumber, index: u64) -> Result<bool, Fault> {
+        let live = self.core.read()?;
+        let found = live.ledger(ledger);
+        Ok(found.is_some_and(|found| found.fixed.created.index == index))
+    }
+
     fn new_close(
         &self,
         at: Position,
         ledger: LedgerNumber,
-        before: Day,
+        before: Option<Day>,
     ) -> Result<NewClose, Fault> {
         let Closes {
             all,
@@ -163,7 +178,7 @@ impl Reading<'_> {
         let was_open = all
             .iter()
             .map(|close| close.before)
-            .rfind(|day| *day < before);
+            .rfind(|day| Some(*day) < before);
         let first = days
             .date(None, created_ns)
             .max(was_open.unwrap_or(Day::FIRST));
@@ -193,6 +208,10 @@ impl Reading<'_> {
             Record::CreditLimit(limit) if !limit.is_new => {
                 let id = self.core.fixed(limit.account)?.id;
                 account(&id)?.map(StateChange::AccountChanged)
+            }
+            Record::LedgerRow(key @ [kind, ..], _) if *kind == ByPosition::Disputes as u8 => {
+                let chargeback = ByPosition::position(key).map(transfer).transpose()?;
+                chargeback.flatten().map(StateChange::TransferChanged)
             }
             Record::LedgerRow(key, _) => match parse_mark(key) {
                 Some((number, FROZEN)) => {

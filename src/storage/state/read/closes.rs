@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_machine::closes::{
-    Boundary, Close, ClosedRow, DaySum, Opening, boundary_key, carried_key, close_key, days_key,
-    opening_key, replaced_boundary_key,
+    Boundary, Close, ClosedRow, DaySum, LedgerZone, Opening, boundary_key, carried_key, close_key,
+    days_key, opening_key, replaced_boundary_key, zone_key,
 };
 use quorate_machine::dating::Dating;
 use quorate_machine::day::{Day, DayStart};
@@ -21,6 +21,7 @@ use super::{View, Wanted};
 use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::memory::closes::Closes;
+use crate::state::memory::live::Live;
 
 /// Number of accounts that are added up together.
 const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 512 };
@@ -95,6 +96,16 @@ impl View {
     pub fn closes(&self, id: &str) -> Result<Option<Closes>, Fault> {
         let number = self.core.read()?.ledger_numbers.get(id).copied();
         number.map(|number| self.core.closes(number)).transpose()
+    }
+
+    /// Returns the name of the time zone of the ledger `id`, if that is fixed.
+    #[doc(hidden)]
+    pub fn time_zone(&self, id: &str) -> Result<Option<String>, Fault> {
+        let live = self.core.read()?;
+        let Some(&ledger) = live.ledger_numbers.get(id) else {
+            return Ok(None);
+        };
+        Ok(self.core.ledger_zone(&live, ledger)?.map(|zone| zone.name))
     }
 
     /// Adds up the next accounts after the id `after` for `close`, one of `closes`. All earlier
@@ -201,7 +212,29 @@ impl View {
     }
 }
 
+fn unknown_zone(name: &str) -> Fault {
+    Fault::new(format!("the time zone {name} needs a newer version"))
+}
+
 impl Core {
+    /// Returns the time zone that a ledger got on its own, or else with its first close.
+    fn ledger_zone(&self, live: &Live, ledger: LedgerNumber) -> Result<Option<LedgerZone>, Fault> {
+        if let Some(row) = self.auxiliary_row(live, &zone_key(ledger))? {
+            return parse_row(&row).map(Some);
+        }
+        // Most ledgers without that row have no close either, and a look-up costs far less than a cursor.
+        if self.auxiliary_row(live, &boundary_key(ledger))?.is_none() {
+            return Ok(None);
+        }
+        let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
+        let first = self.auxiliary_rows(live, &from, &to, 1)?.pop();
+        let first: Option<Close> = first.map(|(_, row)| parse_row(&row)).transpose()?;
+        Ok(first.map(|first| LedgerZone {
+            name: first.time_zone,
+            index: first.index,
+        }))
+    }
+
     pub(super) fn closes(&self, ledger: LedgerNumber) -> Result<Closes, Fault> {
         let live = self.read()?;
         let mut closes = Closes {
@@ -210,19 +243,25 @@ impl Core {
                 .ledger(ledger)
                 .map_or(0, |found| found.fixed.created_ns),
             days: Arc::default(),
+            zone_since: None,
             all: Arc::default(),
             index: live.index,
         };
-        let Some(boundary) = self.auxiliary_row(&live, &boundary_key(ledger))? else {
-            return Ok(closes);
-        };
-        let last: Boundary = parse_row(&boundary)?;
-        if let Some(known) = self.closes.lock().get(ledger, last.before) {
+        let boundary = self.auxiliary_row(&live, &boundary_key(ledger))?;
+        let last: Option<Boundary> = boundary.as_deref().map(parse_row).transpose()?;
+        if let Some(known) = last.and_then(|last| self.closes.lock().get(ledger, last.before)) {
             return Ok(Closes {
                 index: live.index,
                 ..known
             });
         }
+        if let Some(LedgerZone { name, index }) = self.ledger_zone(&live, ledger)? {
+            let zone = Zone::parse(&name).ok_or_else(|| unknown_zone(&name))?;
+            (closes.days, closes.zone_since) = (Arc::new(Dating::new(zone)), Some(index));
+        }
+        let Some(last) = last else {
+            return Ok(closes);
+        };
         let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
         let rows = self.auxiliary_rows(&live, &from, &to, usize::MAX)?;
         drop(live);
@@ -236,11 +275,7 @@ impl Core {
     }
 
     fn closed_days(&self, closes: &Closes, last: Boundary) -> Result<Dating, Fault> {
-        let Some(Close { time_zone, .. }) = closes.all.first() else {
-            return Ok(Dating::default());
-        };
-        let unknown = || Fault::new(format!("the time zone {time_zone} needs a newer version"));
-        let zone = Zone::parse(time_zone).ok_or_else(unknown)?;
+        let zone = closes.days.zone();
         let mut days = Dating::new(zone);
         for &Close { before, .. } in &*closes.all {
             let row = |key: Vec<u8>| self.auxiliary_row(&*self.read()?, &key);
@@ -254,7 +289,7 @@ impl Core {
                     ZoneRules::Of2025b,
                     days.days_to_fix(closes.created_ns, before),
                 )
-                .ok_or_else(unknown)?;
+                .ok_or_else(|| unknown_zone(zone.name()))?;
             let replaced = row(replaced_boundary_key(closes.ledger, before))?;
             let boundary = replaced.as_deref().map_or(Ok(last), parse_row)?;
             if let Some(open) = starts.last_mut().filter(|open| open.day == boundary.before)

@@ -4,7 +4,7 @@ use quorate_checkers::history::Level;
 use quorate_checkers::history::reports::{Figures, Report};
 use quorate_checkers::market::model::Sums;
 use quorate_checkers::market::{
-    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Subject, Sweep,
+    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Source, Statement, Subject, Sweep,
 };
 use quorate_test_support::http::{Request, Response};
 use serde::Deserialize as _;
@@ -46,6 +46,12 @@ pub(super) fn write(deal: &Deal, name: &str) -> Request {
             Vec::new(),
             json!({"before": date}),
         ),
+        Deal::Lose(id) => (
+            "PUT",
+            format!("transfers/{id}/dispute"),
+            key,
+            json!({"dispute": "lost"}),
+        ),
         Deal::Redate { id, date } => (
             "PATCH",
             format!("transactions/{id}"),
@@ -76,8 +82,18 @@ fn order(order: &Order) -> Value {
         body["amount"] = json!(amount.to_string());
     }
     if order.sweep.is_some() {
-        body["max_amount"] = body["amount"].take();
-        body["amount"] = json!("available");
+        let number = body["amount"].take();
+        (body["amount"], body["max_amount"]) = match order.source {
+            Source::Available => (json!("available"), number),
+            Source::Owed => (json!("owed"), number),
+            Source::Both => (json!("available"), json!("owed")),
+        };
+    }
+    match order.statement {
+        None => {}
+        Some(Statement::Chargeback) => body["chargeback"] = json!(true),
+        Some(Statement::NoChargeback) => body["chargeback"] = json!(false),
+        Some(Statement::Win) => body["dispute"] = json!("won"),
     }
     if let Some(code) = order.code {
         body["code"] = json!(code);

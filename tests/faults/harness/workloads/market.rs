@@ -22,13 +22,13 @@ impl Workload for Market {
     }
 
     fn says(&self) -> &'static str {
-        "payments with fees and splits, refunds of parts, reversals, codes, optional sweeps, forced transfers, freezes, closes, and reports by date"
+        "payments with fees and splits, refunds of parts, reversals, disputes, codes, sweeps of what is available or owed, forced transfers, freezes, closes, and reports by date"
     }
 
     fn setup(&self) -> Vec<(&'static str, Value)> {
         let mut requests = vec![(
             "/v1/ledgers",
-            json!({"id": LEDGER, "asset": "EUR", "scale": 2}),
+            json!({"id": LEDGER, "asset": "EUR", "scale": 2, "time_zone": "Pacific/Auckland"}),
         )];
         requests.extend(ACCOUNTS.map(|(id, limit)| {
             let limits = json!({

@@ -1,17 +1,43 @@
-//! A plain refund of a chargeback makes the payer pay again, but leaves the payment refunded. A later refund of the payment would
-//! return only a kept fee, and its caller would believe that the payer has the money.
+//! Stands in for the rules about disputes that the state machine lacks up to cluster version 6, as far as the leaders of
+//! release 0.1.6 do. A node needs this only during an upgrade.
 
+use quorate_machine::notes::Statement;
 use quorate_machine::postings::Tie;
-use quorate_machine::{Fault, Position, Step};
+use quorate_machine::{Fault, Position, Rejection, Step};
 use quorate_storage::state::Reading;
 
 use super::Draft;
-use crate::app::{Shared, blocking};
-use crate::core::Result;
+use crate::core::{ApiError, Problem, Result};
+use crate::ledger::facts::Upgrade;
 
-/// Lets each such refund in `drafts` fail. Its first posting asks for more than any transfer has left, so the state machine
-/// refuses its transaction like any other: with `exceeds_remaining`, also within a batch or under an idempotency key.
-pub async fn stop_lone_fees(app: &Shared, drafts: &mut [Draft<'_>]) -> Result<()> {
+/// Gives `drafts` the form of cluster version 6, as far as they have one.
+pub async fn as_version6(upgrade: Upgrade<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
+    drafts.iter_mut().try_for_each(check_win)?;
+    stop_lone_fees(upgrade, drafts).await
+}
+
+/// Turns the win of a chargeback into a forced reversal. No dispute is lost yet, so the condition needs only facts.
+fn check_win(draft: &mut Draft<'_>) -> Result<()> {
+    if draft.statement() != Some(Statement::Win) {
+        return Ok(());
+    }
+    if !draft
+        .referred
+        .as_ref()
+        .is_some_and(|referred| referred.is_chargeback)
+    {
+        let error = ApiError::from(Problem::from(Rejection::WrongKind));
+        return Err(error.explained(draft.refusal(&Rejection::WrongKind)));
+    }
+    if let Some(terms) = &mut draft.terms {
+        terms.label = terms.label.without_condition();
+    }
+    Ok(())
+}
+
+/// Lets each refund fail that would return only a kept fee, although the payer has paid again. Its first posting asks for more
+/// than any transfer has left, so the state machine refuses its transaction like any other.
+async fn stop_lone_fees(upgrade: Upgrade<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
     let (mut firsts, mut refunds) = (Vec::new(), Vec::new());
     for chain in drafts
         .split_inclusive_mut(|draft| !draft.linked)
@@ -39,14 +65,13 @@ pub async fn stop_lone_fees(app: &Shared, drafts: &mut [Draft<'_>]) -> Result<()
     if refunds.is_empty() {
         return Ok(());
     }
-    let view = app.raft.view();
     let read = move |reading: &Reading<'_>| {
         refunds
             .iter()
             .map(|refund| refund.repayment(reading))
             .collect::<Result<Vec<_>, _>>()
     };
-    let repayments = blocking(move || view.read(None, read)).await?.value;
+    let repayments = upgrade.read(read).await?;
     for (first, repayment) in firsts.into_iter().zip(repayments) {
         if let (Some(referred), Some(_)) = (&mut first.referred, &repayment) {
             (first.amount, referred.repaid_by) = (u128::MAX, repayment);
