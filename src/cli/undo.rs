@@ -4,6 +4,7 @@
 //! the ledger itself prevents a second reversal, whichever process sends it under whichever id.
 //! The exception is the undo of a reversal, which has a fixed amount and therefore a fixed id.
 
+mod dates;
 mod incident;
 mod payments;
 mod plan;
@@ -16,6 +17,7 @@ use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::Error;
 
+use self::dates::Dates;
 use self::incident::Incident;
 use self::payments::Payments;
 use self::plan::{Plan, RefundForm};
@@ -68,9 +70,10 @@ impl Undo {
             is_forced: self.force,
             form: RefundForm::Reversal,
         };
+        let mut dates = Dates::default();
         for _ in 0..PASSES_MAX {
             report.begin_pass()?;
-            if let Err(failure) = self.pass(&mut poster, &mut report).await {
+            if let Err(failure) = self.pass(&mut poster, &mut dates, &mut report).await {
                 return Err(report.interrupted(failure));
             }
             if !report.needs_another_pass() {
@@ -80,7 +83,12 @@ impl Undo {
         report.finish(&self.incident)
     }
 
-    async fn pass(&self, poster: &mut Poster<'_>, report: &mut Report<'_>) -> Result {
+    async fn pass(
+        &self,
+        poster: &mut Poster<'_>,
+        dates: &mut Dates,
+        report: &mut Report<'_>,
+    ) -> Result {
         let client = poster.client;
         let failed = |error: Error| Failure::of(error, client);
         let incident = &self.incident;
@@ -95,7 +103,11 @@ impl Undo {
             if batch.is_empty() {
                 break;
             }
-            let plans = stream::iter(batch).map(|payment| planner.plan(payment));
+            let mut dated = Vec::with_capacity(batch.len());
+            for payment in batch {
+                dated.push((dates.of(poster.global, &payment).await?, payment));
+            }
+            let plans = stream::iter(dated).map(|(date, payment)| planner.plan(payment, date));
             let mut plans: Vec<Plan> = plans
                 .buffered(READS_MAX)
                 .try_collect()

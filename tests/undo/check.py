@@ -22,18 +22,19 @@ DAY = "2021-06-01"
 USAGE, NOT_FOUND, UNKNOWN, FORBIDDEN, INCOMPLETE = 2, 3, 7, 8, 10
 
 
-def set_up(url):
+def set_up(url, **ledger_fields):
     """Creates the ledgers, and returns the secret of the first token."""
     admin = testbed.ask(url, "POST", "/v1/tokens", {"name": "admin", "scopes": ["admin"]})["secret"]
     for ledger in ("usd", "eur"):
-        testbed.ask(url, "POST", "/v1/ledgers", {"id": ledger, "asset": ledger.upper(), "scale": 2}, {"authorization": f"Bearer {admin}"})
+        fields = {"id": ledger, "asset": ledger.upper(), "scale": 2, **ledger_fields}
+        testbed.ask(url, "POST", "/v1/ledgers", fields, {"authorization": f"Bearer {admin}"})
     return admin
 
 
-def start(node, program=BINARY):
+def start(node, program=BINARY, **ledger_fields):
     node.start("--require-tokens", env=os.environ | {"QUORATE_CUT_EVERY": "1s"}, program=program).wait_for("/livez")
     testbed.ask(node.url, "POST", "/v1/cluster/init", {"members": [{"id": 1, "peer_addr": node.peer, "client_url": node.url}]})
-    return [node.url], set_up(node.wait_for("/readyz").url)
+    return [node.url], set_up(node.wait_for("/readyz").url, **ledger_fields)
 
 
 def step(kind, of, amount=None, **more):
@@ -121,7 +122,7 @@ class Books(unittest.TestCase):
 class OneNode(Books):
     @classmethod
     def setUpClass(cls):
-        cls.urls, cls.admin = start(cls.enterClassContext(testbed.Node()))
+        cls.urls, cls.admin = start(cls.enterClassContext(testbed.Node()), time_zone="UTC")
 
     def test_the_manual_shows_and_then_reverses_only_the_period(self):
         self.wrong(self.pay("bank", "ann", 1))
@@ -215,6 +216,16 @@ class OneNode(Books):
         early, closed, still_open = next(iter(undos.values())), *map(undos.get, wrong)
         dates = [self.each("date", undo)[0] for undo in (early, still_open, closed)]
         self.assertEqual(dates, [*days, self.time_of(closed)[:10]])
+
+    def test_an_undo_stores_the_day_of_posting_only_in_a_ledger_with_a_time_zone(self) -> None:
+        self.ask("POST", "/v1/ledgers", id="aud", asset="AUD", scale=2)
+        for name in ("aud-bank", "aud-ann"):
+            self.ask("POST", "/v1/accounts", id=self.prefix + name, ledger="aud")
+        movable, dated = (self.wrong(self.pay("aud-bank", "aud-ann", 1), **date) for date in ({}, {"date": DAY}))
+        fixed = self.wrong(self.pay("bank", "ann", 1))
+        undos = {line["id"]: line["reversal"] for line in self.undo()}
+        stored = [self.each("metadata", undos[wrong])[0].get("date") for wrong in (movable, dated, fixed)]
+        self.assertEqual(stored, [None, DAY, self.time_of(fixed)[:10]])
 
     def test_a_refund_with_another_date_is_listed_after_the_undo_of_its_payment(self):
         checkout, returns = self.author, f"returns{next(NUMBERS)}"
@@ -449,7 +460,7 @@ class ThreeNodes(Books):
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(testbed.Cluster(3, env=testbed.with_elections()))
-        cls.urls, cls.admin = list(cls.cluster.urls), set_up(cls.cluster.urls[0])
+        cls.urls, cls.admin = list(cls.cluster.urls), set_up(cls.cluster.urls[0], time_zone="UTC")
         cls.cluster.flags = "--require-tokens"
         for node in (1, 2, 3):
             cls.cluster.do("restart", node)

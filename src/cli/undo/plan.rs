@@ -115,7 +115,7 @@ pub struct Plan {
     pub id: String,
     /// The id of the payment.
     pub of: String,
-    /// The date of the payment, unless it is known to be closed. Older nodes name none.
+    /// The date of the payment, unless it can still move or is known to be closed.
     pub date: Option<String>,
     /// The transfers to take back, in this order.
     pub targets: Vec<Target>,
@@ -128,15 +128,10 @@ pub struct Plan {
 
 impl Plan {
     /// Returns a plan without an id and without targets.
-    pub fn new(payment: &Payment) -> Plan {
-        // A transaction has one date. With the latest, no posting is taken back before it counts.
-        let moved = payment
-            .postings
-            .iter()
-            .filter(|row| row.refundable.is_some());
+    pub fn new(payment: &Payment, date: Option<String>) -> Plan {
         Plan {
             of: payment.id.clone(),
-            date: moved.filter_map(|row| row.date.clone()).max(),
+            date,
             ..Plan::default()
         }
     }

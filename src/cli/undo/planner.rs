@@ -89,10 +89,10 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Returns the plan for `payment`. It has no targets if nothing is left to reverse.
-    pub async fn plan(&self, payment: Payment) -> Result<Plan, Error> {
+    /// Returns the plan for `payment`, which counts on `date`. It has no targets if nothing is left to reverse.
+    pub async fn plan(&self, payment: Payment, date: Option<String>) -> Result<Plan, Error> {
         let first = &payment.postings[0];
-        let mut plan = Plan::new(&payment);
+        let mut plan = Plan::new(&payment, date);
         if payment.grouping == Grouping::PartlyHidden {
             let detail = format!("the token may not read all postings of {}", payment.id);
             return Ok(plan.abandoned(first, Reason::new("forbidden", detail)));
