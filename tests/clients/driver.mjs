@@ -17,6 +17,7 @@ function decode(_, value) {
   if (!value?.new) return value?.decimal ?? value;
   const { new: kind, ...members } = renamed(value, camel);
   if (kind === "MinorUnits") return quorate.minorUnits(members.count);
+  if (kind === "Owed") return quorate.owed(members.maxAmount);
   return kind === "Available" ? quorate.available(members.maxAmount) : members;
 }
 
@@ -36,6 +37,7 @@ async function execute(line) {
   if (method === "warnings") return warnings.splice(0);
   // JSON lacks the index, because it is not enumerable.
   if (method === "accountIndex") return (await target.account(...args)).index;
+  if (method === "skippedByCapture") return (await target.capture(...args)).skipped;
   if (method === "lock") {
     return new Promise((resolve, reject) => {
       const work = (lock) => new Promise((end) => resolve(Object.assign(lock, { leave: () => (end(), block) })));

@@ -65,6 +65,8 @@ async def execute(target, method, args, options):
         return [record.getMessage() for record in records]
     if method == "account_index":
         return (await run(target.account, *args)).index
+    if method == "skipped_by_capture":
+        return (await run(target.capture, *args)).skipped
     if method == "lock":
         block = target.lock(*args, **options)
         lock = await run(block.__aenter__ if IS_ASYNC else block.__enter__)

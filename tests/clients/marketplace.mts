@@ -3,7 +3,7 @@
 import * as quorate from "quorate";
 
 const q = quorate.connect(process.env.QUORATE_ENDPOINTS!, { timeout: 30 });
-await q.createLedger("usd", "USD", 2);
+await q.createLedger("usd", "USD", 2, { timeZone: "Europe/Berlin" });
 await q.createAccount("bank", "usd");
 for (const name of ["buyers:ann", "sellers:bob", "sellers:eve", "fees"]) {
   await q.createAccount(name, "usd", { debitsMustNotExceedCredits: true });
@@ -36,14 +36,14 @@ await q.refund("return-7", "paid-7", { amount: "5.00" });
 const payout = await q.transfer("payout-1", "sellers:bob", "bank", quorate.available());
 console.log("Payout to Bob:", payout.amount);
 
-// Ann disputes the books. Bob has been paid out, so only force can take the money back.
-await q.refund("chargeback-1", "cart-paid/books", { force: true, keepFee: true });
+// Ann disputes the books. Bob has been paid out, so the chargeback leaves him in debt.
+await q.chargeback("chargeback-1", "cart-paid/books", { keepFee: true });
 for await (const debtor of q.accounts({ prefix: "sellers:", status: "negative" })) {
   console.log("In debt:", debtor.id, debtor.balance);
 }
 
 // Eve wins the dispute about order 2. The payment can then be refunded as before, with its fee.
-await q.refund("chargeback-2", "paid-2", { force: true, keepFee: true });
+await q.chargeback("chargeback-2", "paid-2", { keepFee: true });
 await q.winDispute("won-2", "chargeback-2");
 for (const part of await q.refund("return-2", "paid-2")) {
   console.log("Refund after the dispute:", part.amount, "to", part.creditAccount);
@@ -66,6 +66,6 @@ const sellers = await q.sums("usd", "sellers:");
 console.log("All sellers:", sellers.balance, sellers.asset);
 
 // After the close, the figures of January never change.
-await q.closeLedger("usd", "2026-02-01", { timeZone: "Europe/Berlin" });
+await q.closeLedger("usd", "2026-02-01");
 const revenue = await q.turnover("usd", "fees", { from: "2026-01-01", to: "2026-02-01", by: "date" });
 console.log("Revenue of January:", revenue.balance, revenue.asset);

@@ -7,7 +7,7 @@ from decimal import Decimal
 import quorate
 
 q = quorate.connect(os.environ["QUORATE_ENDPOINTS"], timeout=30)
-q.create_ledger("usd", "USD", scale=2)
+q.create_ledger("usd", "USD", scale=2, time_zone="Europe/Berlin")
 q.create_account("bank", "usd")
 for name in ["buyers:ann", "sellers:bob", "sellers:eve", "fees"]:
     q.create_account(name, "usd", debits_must_not_exceed_credits=True)
@@ -37,13 +37,13 @@ q.refund("return-7", "paid-7", amount="5.00")
 payout = q.transfer("payout-1", "sellers:bob", "bank", quorate.Available())
 print("Payout to Bob:", payout.amount)
 
-# Ann disputes the books. Bob has been paid out, so only force can take the money back.
-q.refund("chargeback-1", "cart-paid/books", force=True, keep_fee=True)
+# Ann disputes the books. Bob has been paid out, so the chargeback leaves him in debt.
+q.chargeback("chargeback-1", "cart-paid/books", keep_fee=True)
 for debtor in q.accounts(prefix="sellers:", status="negative"):
     print("In debt:", debtor.id, debtor.balance)
 
 # Eve wins the dispute about order 2. The payment can then be refunded as before, with its fee.
-q.refund("chargeback-2", "paid-2", force=True, keep_fee=True)
+q.chargeback("chargeback-2", "paid-2", keep_fee=True)
 q.win_dispute("won-2", "chargeback-2")
 for part in q.refund("return-2", "paid-2"):
     print("Refund after the dispute:", part.amount, "to", part.credit_account)
@@ -62,6 +62,6 @@ sellers = q.sums("usd", "sellers:")
 print("All sellers:", sellers.balance, sellers.asset)
 
 # After the close, the figures of January never change.
-q.close_ledger("usd", "2026-02-01", time_zone="Europe/Berlin")
+q.close_ledger("usd", "2026-02-01")
 revenue = q.turnover("usd", "fees", from_="2026-01-01", to="2026-02-01", by="date")
 print("Revenue of January:", revenue.balance, revenue.asset)

@@ -50,7 +50,7 @@ class Payments:
 
         [fees], chargeback = self.open("fees"), f"{self.tid}c"
         self.q.transfer(self.tid, self.wallet, self.bank, "100.00", fee=new("Fee", account=fees, share="20%"))
-        self.q.refund(chargeback, self.tid, force=True, keep_fee=True)
+        self.q.chargeback(chargeback, self.tid, keep_fee=True)
         part = self.q.win_dispute(f"{self.tid}p", chargeback, amount="40.00", code=9, metadata={"case": "1"})
         self.assertEqual(fields(part, "amount", "reversal", "forced", "code", "metadata"), [("40.00", True, True, 9, {"case": "1"})])
         self.assertEqual(disputes(), [[chargeback], [], [chargeback]])
@@ -60,6 +60,44 @@ class Payments:
         [[listed]] = self.q.transactions(ledger=self.name, dispute="won")
         self.assertEqual(fields([listed, self.q.get_transfer(chargeback)], "dispute", "reversal"), [("won", False)] * 2)
         self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid), "amount", "credit_account"), [("100.00", self.wallet), ("20.00", self.bank)])
+
+    def test_only_a_chargeback_has_a_dispute_and_a_lost_one_cannot_be_won(self) -> None:
+        [fees], goodwill, chargeback = self.open("fees"), f"{self.tid}g", f"{self.tid}c"
+        self.q.refund(goodwill, self.name, amount="10.00", force=True, chargeback=False)
+        with self.fails("Refused", "wrong_kind"):
+            self.q.win_dispute(f"{self.tid}x", goodwill)
+        taken = self.q.chargeback(chargeback, self.name, bank_fee=new("BankFee", account=fees, amount="15.00", code=4))
+        self.assertEqual(fields(taken, "amount", "credit_account", "code"), [("90.00", self.bank, 0), ("15.00", fees, 4)])
+        self.assertEqual(fields(self.q.lose_dispute(chargeback), "dispute"), [("lost",), (None,)])
+        self.assertEqual([ids(self.q.transfers(self.wallet, dispute=state)) for state in ("open", "lost")], [[], [chargeback]])
+        with self.fails("Refused", "dispute_ended"):
+            self.q.win_dispute(f"{self.tid}w", chargeback)
+
+    def test_a_step_names_the_postings_that_it_skips(self) -> None:
+        self.q.transaction(self.tid, [self.posting("1.00", kind="hold", name=name) for name in ("books", "bikes")])
+        self.q.void(f"{self.tid}v", f"{self.tid}/bikes")
+        self.q.warnings()
+        self.assertEqual(self.q.skipped_by_capture(f"{self.tid}c", self.tid), [{"id": f"{self.tid}/2", "name": "bikes"}])
+        [warning] = self.q.warnings()
+        self.assertIn("bikes", warning)
+
+    def test_a_debt_is_paid_with_all_that_is_owed(self) -> None:
+        [loan] = self.open("loan")
+        self.q.transfer(self.tid, loan, self.bank, "130.00")
+        payments = [(self.bank, new("Owed", max_amount="5.00")), (self.wallet, new("Available", max_amount=new("Owed"))), (self.bank, new("Owed"))]
+        paid = [self.q.transfer(f"{self.tid}{number}", payer, loan, amount) for number, (payer, amount) in enumerate(payments)]
+        self.assertEqual([row["amount"] for row in paid], ["5.00", "100.00", "25.00"])
+
+    def test_a_ledger_gets_its_time_zone_once(self) -> None:
+        zone = "Australia/Sydney"
+        self.q.create_ledger(self.tid, "AUD", 2, time_zone=zone)
+        self.assertIsNone(self.q.get_ledger(self.name).get("time_zone"))
+        self.q.set_time_zone(self.name, zone)
+        self.assertEqual([self.q.get_ledger(id)["time_zone"] for id in (self.tid, self.name)], [zone] * 2)
+        with self.fails("Refused"):
+            self.q.set_time_zone(self.tid, "UTC")
+        self.q.transfer(self.tid, self.bank, self.wallet, "7.00", metadata={"date": "2020-01-31"})
+        self.assertEqual(self.q.account(self.wallet, at="2020-02-01", by="date")["balance"], "7.00")
 
     def test_a_wrong_refund_is_reversed_without_force(self):
         self.q.refund(self.tid, self.name, amount="30.00")

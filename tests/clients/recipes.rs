@@ -21,7 +21,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         asset: "USD".into(),
         scale: 2,
     };
-    q.create_ledger(&usd).await?;
+    q.create_ledger_in(&usd, "America/New_York").await?;
     for id in ["bank", "shop", "fees", "alice"] {
         let limits = Limits {
             debits_must_not_exceed_credits: id == "alice",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Sequence
 
-from ._amounts import Amount, Available, Fee, MinorUnits, Split
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split
 from ._blocking import Client
 from ._call import Caller, Error, File, Level, Refused, Unavailable, Unknown
 from ._client import AsyncClient
@@ -16,17 +16,17 @@ from ._key_transactions import Comparison, KeyTransaction, Operation, OperationR
 from ._lock import Lock, LockLost
 from ._records import (
     Account, BatchResult, Change, CodeSums, Entry, Event, Group, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction,
-    NewTransfer, Page, Posting, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
+    NewTransfer, Page, Posting, Response, SkippedPosting, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
 )
 from ._times import Duration, Time, Zone
 
 __all__ = [
     "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock", "escape_key", "unescape_key",
     "Error", "Refused", "Unavailable", "Unknown", "LockLost",
-    "Amount", "Available", "Fee", "MinorUnits", "Split", "Duration", "Time", "Zone",
+    "Amount", "Available", "BankFee", "Fee", "MinorUnits", "Owed", "Split", "Duration", "Time", "Zone",
     "AccountFilter", "Moment", "Period", "StatementFilter", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
     "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "StatementLine", "Sums", "TrialBalance", "Turnover",
-    "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "Transaction", "Transfer",
+    "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "SkippedPosting", "Transaction", "Transfer",
     "Change", "Comparison", "Entry", "KeyHistory", "KeyTransaction", "Lease", "Listing", "Operation", "OperationResult",
 ]
 

@@ -26,13 +26,20 @@ Amount = Union[Decimal, str]
 
 
 @dataclass(frozen=True)
+class Owed:
+    """All that the credit account owes: its debits, less its credits and the money that is held for it."""
+
+    max_amount: Amount | MinorUnits | None = None
+
+
+@dataclass(frozen=True)
 class Available:
     """All that the debit account has, without held money and without its credit limit.
 
-    It is no string, so that the text of a form cannot empty an account.
+    It is no string, so that the text of a form cannot empty an account. `Available(Owed())` takes at most what the credit account owes.
     """
 
-    max_amount: Amount | MinorUnits | None = None
+    max_amount: Amount | MinorUnits | Owed | None = None
 
 
 @dataclass(frozen=True)
@@ -57,6 +64,15 @@ class Split:
     amount: Amount | MinorUnits | None = None
     share: str | None = None
     name: str | None = None
+    code: int | None = None
+
+
+@dataclass(frozen=True)
+class BankFee:
+    """What a bank charges the payee for a chargeback."""
+
+    account: str
+    amount: Amount | MinorUnits
     code: int | None = None
 
 

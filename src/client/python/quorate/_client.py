@@ -6,19 +6,19 @@ from datetime import date
 from decimal import Decimal
 from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable, Iterable, Literal, Mapping, Sequence
 
-from ._amounts import Amount, Available, Fee, MinorUnits, Split, WholeNumbers, amount_text
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, WholeNumbers, amount_text
 from ._call import Caller, Error, Json, Level, Refused, Source, Unknown, keyed, present, segment
 from ._filters import (
     AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list,
 )
 from ._key_transactions import Comparison, KeyTransaction, Operation, comparison_row, operation_row, to_key_transaction
 from ._lock import Lock, locked
-from ._postings import amounts_of, in_minor_units, is_about_amount, posting_row
+from ._postings import amounts_of, in_minor_units, is_about_amount, lacks_wins, posting_row
 from ._records import (
     Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction, NewTransfer, Page, Posting,
     Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
-    to_account, to_batch_result, to_bytes, to_change, to_close, to_entry, to_lease, to_ledger, to_page, to_sums, to_transfer,
-    to_trial_balance, to_turnover, unit_of,
+    to_account, to_batch_result, to_bytes, to_change, to_close, to_entry, to_lease, to_ledger, to_page, to_skipped, to_sums,
+    to_transfer, to_trial_balance, to_turnover, unit_of,
 )
 from ._times import Duration, Time, Zone, to_duration, to_time
 
@@ -64,9 +64,17 @@ class AsyncClient:
         answer = await self._caller.raw(method, path, query, content, headers, repeatable)
         return Response(answer.response.status_code, dict(answer.response.headers), answer.body)
 
-    async def create_ledger(self, id: str, asset: str, scale: int) -> None:
-        """Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields."""
-        await self._caller.call("POST", "/v1/ledgers", body={"id": id, "asset": asset, "scale": scale}, headers=keyed())
+    async def create_ledger(self, id: str, asset: str, scale: int, *, time_zone: Zone | None = None) -> None:
+        """Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields.
+
+        Its days begin at midnight in `time_zone`. Without one, the dates of its transfers move when the ledger gets one.
+        """
+        body = present({"id": id, "asset": asset, "scale": scale, "time_zone": None if time_zone is None else str(time_zone)})
+        await self._caller.call("POST", "/v1/ledgers", body=body, headers=keyed())
+
+    async def set_time_zone(self, ledger: str, time_zone: Zone) -> None:
+        """Gives a ledger without a time zone this one. This cannot be undone."""
+        await self._caller.call("PUT", f"/v1/ledgers/{segment(ledger)}/time-zone", body={"time_zone": str(time_zone)})
 
     async def get_ledger(self, id: str) -> Ledger | None:
         """Reads a ledger. Returns None if there is none."""
@@ -130,16 +138,23 @@ class AsyncClient:
         })
         return self._account((await self._caller.call("POST", "/v1/accounts", body=body, headers=keyed())).data)
 
-    async def account(self, id: str, *, at: Time | None = None, at_index: str | None = None, time_zone: Zone | None = None) -> Account:
-        """Reads an account that must exist: as it is now, right before `at`, or after the log entry `at_index`."""
-        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone}
+    async def account(
+        self, id: str, *, at: Time | None = None, at_index: str | None = None, time_zone: Zone | None = None,
+        by: Literal["date"] | None = None,
+    ) -> Account:
+        """Reads an account that must exist: as it is now, right before `at`, or after the log entry `at_index`.
+
+        With `by="date"`, a transfer counts on its `date`.
+        """
+        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone, "by": by}
         return self._account(await self._read(f"/v1/accounts/{segment(id)}", query))
 
     async def get_account(
         self, id: str, *, at: Time | None = None, at_index: str | None = None, time_zone: Zone | None = None,
+        by: Literal["date"] | None = None,
     ) -> Account | None:
         """Reads an account as `account` does. Returns None if there is none."""
-        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone}
+        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone, "by": by}
         row = await self._find(f"/v1/accounts/{segment(id)}", "account_not_found", query)
         return None if row is None else self._account(row)
 
@@ -175,7 +190,7 @@ class AsyncClient:
         return await self._freeze(id, "none", idempotency_key)
 
     async def transfer(
-        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available, *, fee: Fee | None = None,
+        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available | Owed, *, fee: Fee | None = None,
         splits: Sequence[Split] = (), force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transfer:
         """Posts a transfer, or finds the existing one with the same fields. `get_transaction` also shows its fee and splits."""
@@ -183,7 +198,7 @@ class AsyncClient:
         return (await self._step(id, posting, metadata))[0]
 
     async def hold(
-        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available, *,
+        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available | Owed, *,
         expires_in: Duration | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transfer:
         """Reserves an amount. With `expires_in`, the hold ends by itself after that time."""
@@ -203,20 +218,40 @@ class AsyncClient:
 
     async def refund(
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep_fee: bool = False, force: bool = False,
-        reversal: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
+        reversal: bool = False, chargeback: Literal[False] | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transaction:
         """Moves money back, by default all that is left, with the same fraction of each split and, unless `keep_fee` is set, of the fee.
 
-        With `reversal`, `of` is a wrong refund, whose payment becomes refundable again.
+        With `reversal`, `of` is a wrong refund, whose payment becomes refundable again. `chargeback=False` says that a forced refund
+        is no chargeback, or that a reversal withdraws a wrong one.
         """
-        posting = Posting(amount=amount, kind="refund", of=of, code=code, keep_fee=keep_fee, force=force, reversal=reversal)
+        posting = Posting(
+            amount=amount, kind="refund", of=of, code=code, keep_fee=keep_fee, force=force, reversal=reversal, chargeback=chargeback,
+        )
+        return await self._step(id, posting, metadata)
+
+    async def chargeback(
+        self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep_fee: bool = False, bank_fee: BankFee | None = None,
+        code: int | None = None, metadata: Mapping[str, str] = {},
+    ) -> Transaction:
+        """Lets a bank take the payment `of` back, whatever the payee has, and opens a dispute. The payee also pays `bank_fee`."""
+        posting = Posting(amount=amount, kind="refund", of=of, code=code, keep_fee=keep_fee, chargeback=True, bank_fee=bank_fee)
         return await self._step(id, posting, metadata)
 
     async def win_dispute(
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transaction:
-        """Reverses the chargeback `of` with force, by default all of it. Its payment becomes refundable again, with its fee and splits."""
+        """Takes the chargeback `of` back, by default all of it. Its payment becomes refundable again, with its fee and splits."""
+        try:
+            return await self._step(id, Posting(amount=amount, kind="refund", of=of, code=code, dispute="won"), metadata)
+        except Refused as refusal:
+            if not lacks_wins(refusal):
+                raise
         return await self.refund(id, of, amount=amount, force=True, reversal=True, code=code, metadata=metadata)
+
+    async def lose_dispute(self, chargeback: str) -> Transaction:
+        """Ends the dispute about a chargeback as lost. No money moves."""
+        return await self._write("PUT", f"/v1/transfers/{segment(chargeback)}/dispute", chargeback, {"dispute": "lost"})
 
     async def transaction(self, id: str, postings: Sequence[Posting], *, metadata: Mapping[str, str] = {}) -> Transaction:
         """Posts all postings or none."""
@@ -301,7 +336,7 @@ class AsyncClient:
     ) -> AsyncGenerator[Event, None]:
         """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes.
 
-        `closes` adds the events of the kind `close`, which can change the dates of earlier transfers.
+        `closes` adds the events of the kinds `close` and `time_zone`, which can change the dates of earlier transfers.
         """
         headers = {"prefer": "closes"} if closes else {}
         async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since), headers):
@@ -443,7 +478,9 @@ class AsyncClient:
         return to_transfer(row, unit, created)
 
     async def _transaction(self, data: Json, created: bool = False) -> Transaction:
-        return Transaction([await self._transfer(row, created) for row in data.get("postings", [data])])
+        transaction = Transaction([await self._transfer(row, created) for row in data.get("postings", [data])])
+        transaction.skipped = to_skipped(data)
+        return transaction
 
     async def _step(self, id: str, posting: Posting, metadata: Mapping[str, str]) -> Transaction:
         if posting.fee is not None or posting.splits:

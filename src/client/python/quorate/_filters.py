@@ -65,7 +65,7 @@ class TransactionFilter(TurnoverFilter, total=False):
     author: str | None
     forced: Literal[True] | None
     #: Selects chargebacks.
-    dispute: Literal["open", "won", "any"] | None
+    dispute: Literal["open", "won", "lost", "any"] | None
     newest_first: bool
     #: Shows the list after this recent log entry, such as the `index` of an account.
     at_index: str | None

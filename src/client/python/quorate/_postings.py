@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from ._amounts import Amount, Available, Fee, MinorUnits, Split, amount_text, to_minor_units
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_text, to_minor_units
 from ._call import Json, Refused, present
 from ._records import Posting
 from ._times import to_duration
@@ -13,27 +13,35 @@ from ._times import to_duration
 
 def posting_row(posting: Posting) -> Json:
     row = {**vars(posting), "expires_in": to_duration(posting.expires_in), "splits": list(map(part_row, posting.splits))}
-    if isinstance(posting.amount, Available):
-        row.update(amount="available", max_amount=amount_text(posting.amount.max_amount))
+    if isinstance(posting.amount, (Available, Owed)):
+        row.update(amount="owed" if isinstance(posting.amount, Owed) else "available", max_amount=maximum_text(posting.amount))
     else:
         row["amount"] = amount_text(posting.amount)
-    if posting.fee is not None:
-        row["fee"] = part_row(posting.fee)
+    for name, part in (("fee", posting.fee), ("bank_fee", posting.bank_fee)):
+        row[name] = None if part is None else part_row(part)
     # Older nodes refuse these fields even if they ask for nothing.
     for name in ("splits", "force", "keep_fee", "reversal", "optional"):
         row[name] = row[name] or None
     return present(row)
 
 
-def part_row(part: Fee | Split) -> Json:
+def maximum_text(amount: Available | Owed) -> str | None:
+    if not isinstance(amount.max_amount, Owed):
+        return amount_text(amount.max_amount)
+    if amount.max_amount.max_amount is not None:
+        raise ValueError("an amount can have only one maximum: a number, or Owed()")
+    return "owed"
+
+
+def part_row(part: Fee | Split | BankFee) -> Json:
     return present({**vars(part), "amount": amount_text(part.amount)})
 
 
 def amounts_of(posting: Posting) -> list[Amount | MinorUnits]:
     """Returns the amounts that a posting and its parts name."""
-    own = posting.amount.max_amount if isinstance(posting.amount, Available) else posting.amount
-    parts = [part.amount for part in (posting.fee, *posting.splits) if part is not None]
-    return [amount for amount in (own, *parts) if amount is not None]
+    own = posting.amount.max_amount if isinstance(posting.amount, (Available, Owed)) else posting.amount
+    parts = [part.amount for part in (posting.fee, posting.bank_fee, *posting.splits) if part is not None]
+    return [amount for amount in (own, *parts) if amount is not None and not isinstance(amount, Owed)]
 
 
 def is_about_amount(refusal: Refused) -> bool:
@@ -41,11 +49,24 @@ def is_about_amount(refusal: Refused) -> bool:
     return any(re.search(r"/(amount|max_amount|fee|splits)$", error.get("pointer", "")) for error in refusal.problem.get("errors", []))
 
 
+def lacks_wins(refusal: Refused) -> bool:
+    """Tells whether the leader is of release 0.1.6, which knows a win only as a forced reversal."""
+    return any(error.get("code") == "unknown_field" and error.get("pointer") == "/dispute" for error in refusal.problem.get("errors", []))
+
+
+def own_in_minor_units(amount: Amount | MinorUnits | Available | Owed | None, scale: int) -> MinorUnits | Available | Owed | None:
+    if isinstance(amount, Owed):
+        return Owed(to_minor_units(amount.max_amount, scale))
+    if isinstance(amount, Available):
+        return amount if isinstance(amount.max_amount, Owed) else Available(to_minor_units(amount.max_amount, scale))
+    return to_minor_units(amount, scale)
+
+
 def in_minor_units(posting: Posting, scale: int) -> Posting:
-    own, fee = posting.amount, posting.fee
+    fee = posting.fee
     return replace(
         posting,
-        amount=Available(to_minor_units(own.max_amount, scale)) if isinstance(own, Available) else to_minor_units(own, scale),
+        amount=own_in_minor_units(posting.amount, scale),
         fee=None if fee is None else replace(fee, amount=to_minor_units(fee.amount, scale)),
         splits=[replace(split, amount=to_minor_units(split.amount, scale)) for split in posting.splits],
     )

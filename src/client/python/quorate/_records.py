@@ -9,7 +9,7 @@ from datetime import timedelta
 from decimal import Decimal
 from typing import Any, Generic, Literal, Mapping, Sequence, TypeVar
 
-from ._amounts import Amount, Available, Fee, MinorUnits, Split, to_decimal, to_optional_decimal
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, to_decimal, to_optional_decimal
 from ._call import Json
 from ._times import Duration, to_timedelta
 
@@ -22,7 +22,7 @@ class Posting:
 
     debit_account: str | None = None
     credit_account: str | None = None
-    amount: Amount | MinorUnits | Available | None = None
+    amount: Amount | MinorUnits | Available | Owed | None = None
     kind: Literal["hold", "capture", "void", "refund"] | None = None
     of: str | None = None
     keep: bool | None = None
@@ -39,8 +39,13 @@ class Posting:
     keep_fee: bool = False
     #: A refund takes back the refund `of`, whose payment becomes refundable again.
     reversal: bool = False
-    #: A transaction skips this posting if its amount is `Available` and nothing is available.
+    #: A transaction skips this posting if its amount is `Available` or `Owed`, and there is nothing to take.
     optional: bool = False
+    #: True makes a refund a chargeback. False says that a forced refund is none, or that a reversal withdraws a wrong one.
+    chargeback: bool | None = None
+    bank_fee: BankFee | None = None
+    #: Makes the refund of a chargeback the win of its dispute.
+    dispute: Literal["won"] | None = None
 
 
 @dataclass(frozen=True)
@@ -63,6 +68,14 @@ class NewTransaction:
 
 
 @dataclass(frozen=True)
+class SkippedPosting:
+    """A posting that a step for its whole transaction has left out."""
+
+    id: str
+    name: str | None
+
+
+@dataclass(frozen=True)
 class BatchResult:
     """The result of one row. A refusal has a `code`, and in a transaction also the place of its `posting`, from 0."""
 
@@ -71,8 +84,9 @@ class BatchResult:
     code: str | None
     detail: str | None
     posting: int | None
-    #: The amount that moved if the row asked for all that is available.
+    #: The amount that moved if the row asked for all that is available or owed.
     minor_units: int | None
+    skipped: Sequence[SkippedPosting] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)
@@ -84,6 +98,8 @@ class Ledger:
     scale: int
     debits_posted: Decimal
     credits_posted: Decimal
+    #: None until the ledger has its time zone. Its days are in UTC meanwhile.
+    time_zone: str | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -217,11 +233,14 @@ class Transfer:
     #: True for a refund that has taken back another one, and has made its payment refundable again.
     reversal: bool = field(default=False, compare=False)
     #: Set in a read of a chargeback.
-    dispute: Literal["open", "won"] | None = field(default=None, compare=False)
+    dispute: Literal["open", "won", "lost"] | None = field(default=None, compare=False)
 
 
 class Transaction(list[Transfer]):
     """A list of postings, with `id` and `created` as a single transfer has them."""
+
+    #: In the answer to a write: the postings that a step stood for, but has left out.
+    skipped: Sequence[SkippedPosting] = ()
 
     @property
     def id(self) -> str:
@@ -344,7 +363,7 @@ def posted_sums(row: Json, scale: int) -> tuple[Decimal, Decimal]:
 
 
 def to_ledger(row: Json) -> Ledger:
-    return Ledger(row["id"], row["asset"], row["scale"], *posted_sums(row["totals"], row["scale"]))
+    return Ledger(row["id"], row["asset"], row["scale"], *posted_sums(row["totals"], row["scale"]), row.get("time_zone"))
 
 
 def to_trial_balance(row: Json) -> TrialBalance:
@@ -383,9 +402,13 @@ def to_account(row: Json) -> Account:
     )
 
 
+def to_skipped(row: Json) -> tuple[SkippedPosting, ...]:
+    return tuple(SkippedPosting(posting["id"], posting.get("name")) for posting in row.get("skipped", []))
+
+
 def to_batch_result(row: Json) -> BatchResult:
     moved = int(row["amount"]) if "amount" in row else None
-    return BatchResult(row["id"], row["result"], row.get("code"), row.get("detail"), row.get("posting"), moved)
+    return BatchResult(row["id"], row["result"], row.get("code"), row.get("detail"), row.get("posting"), moved, to_skipped(row))
 
 
 @dataclass(frozen=True)

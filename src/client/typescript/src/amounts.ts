@@ -10,7 +10,22 @@ export class MinorUnits {
 
 /** See `available`. It is a class, so that neither the text of a form nor JSON can empty an account. */
 export class Available {
+  constructor(readonly maxAmount: Amount | MinorUnits | Owed | undefined) {}
+}
+
+/** See `owed`. */
+export class Owed {
+  /** Keeps the compiler from taking an `Available` for this class. */
+  readonly isOwed = true;
+
   constructor(readonly maxAmount: Amount | MinorUnits | undefined) {}
+}
+
+/** What a bank charges the payee for a chargeback. */
+export interface BankFee {
+  account: string;
+  amount: Amount | MinorUnits;
+  code?: number;
 }
 
 /** What the payee passes on to `account`: an amount, a share such as "2.9%", or their sum. */
@@ -36,9 +51,14 @@ export function minorUnits(count: bigint | number): MinorUnits {
   return new MinorUnits(BigInt(count));
 }
 
-/** All that the debit account has, without held money and without its credit limit, but at most `maxAmount`. */
-export function available(maxAmount?: Amount | MinorUnits): Available {
+/** All that the debit account has, without held money and without its credit limit, but at most `maxAmount`, which can be `owed()`. */
+export function available(maxAmount?: Amount | MinorUnits | Owed): Available {
   return new Available(maxAmount);
+}
+
+/** All that the credit account owes: its debits, less its credits and the money that is held for it, but at most `maxAmount`. */
+export function owed(maxAmount?: Amount | MinorUnits): Owed {
+  return new Owed(maxAmount);
 }
 
 /** Checks the form of an amount, and returns its digits before and after the point. */

@@ -1,12 +1,12 @@
 // The requests of the client.
 
-import { type Amount, type Available, type MinorUnits, WholeNumbers, amountText, placesOf } from "./amounts.js";
+import { type Amount, type Available, type MinorUnits, type Owed, WholeNumbers, amountText, placesOf } from "./amounts.js";
 import { type Caller, type Json, type Level, type Query, Refused, Unknown, keyed, only, segment, sleep } from "./call.js";
 import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 import { accountQuery, momentQuery, periodQuery, transactionList, transferList, turnoverQuery } from "./filters.js";
 import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
 import { type Lock, locked } from "./lock.js";
-import { amountsOf, inMinorUnits, isAboutAmount, postingRow } from "./postings.js";
+import { amountsOf, inMinorUnits, isAboutAmount, lacksWins, postingRow, toSkipped } from "./postings.js";
 import type {
   Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting, NewTransaction,
   NewTransfer, Page, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
@@ -74,9 +74,18 @@ export class Client {
     return { status: reply.status, body: content, header: (name) => reply.header(name.toLowerCase()), json };
   }
 
-  /** Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields. */
-  async createLedger(id: string, asset: string, scale: number): Promise<void> {
-    await this.#caller.call("POST", "/v1/ledgers", { body: { id, asset, scale }, headers: keyed() });
+  /**
+   * Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields.
+   * Its days begin at midnight in `timeZone`. Without one, the dates of its transfers move when the ledger gets one.
+   */
+  async createLedger(id: string, asset: string, scale: number, { timeZone, ...rest }: { timeZone?: string } = {}): Promise<void> {
+    only(rest);
+    await this.#caller.call("POST", "/v1/ledgers", { body: { id, asset, scale, time_zone: timeZone }, headers: keyed() });
+  }
+
+  /** Gives a ledger without a time zone this one. This cannot be undone. */
+  async setTimeZone(ledger: string, timeZone: string): Promise<void> {
+    await this.#caller.call("PUT", `/v1/ledgers/${segment(ledger)}/time-zone`, { body: { time_zone: timeZone } });
   }
 
   /** Reads a ledger. Returns null if there is none. */
@@ -151,12 +160,12 @@ export class Client {
   }
 
   /** Reads an account that must exist, as it is now or as it was. */
-  async account(id: string, moment: Omit<Moment, "by"> = {}): Promise<Account> {
+  async account(id: string, moment: Moment = {}): Promise<Account> {
     return this.#account(await this.#read(`/v1/accounts/${segment(id)}`, momentQuery(moment)));
   }
 
   /** Reads an account as `account` does. Returns null if there is none. */
-  async getAccount(id: string, moment: Omit<Moment, "by"> = {}): Promise<Account | null> {
+  async getAccount(id: string, moment: Moment = {}): Promise<Account | null> {
     const row = await this.#find(`/v1/accounts/${segment(id)}`, "account_not_found", momentQuery(moment));
     return row && this.#account(row);
   }
@@ -195,7 +204,7 @@ export class Client {
     id: string,
     debitAccount: string,
     creditAccount: string,
-    amount: Amount | MinorUnits | Available,
+    amount: Amount | MinorUnits | Available | Owed,
     options: Described & Pick<NewPosting, "fee" | "splits" | "force" | "code"> = {},
   ): Promise<Transfer> {
     return (await this.#step(id, options, { debitAccount, creditAccount, amount }))[0]!;
@@ -206,7 +215,7 @@ export class Client {
     id: string,
     debitAccount: string,
     creditAccount: string,
-    amount: Amount | MinorUnits | Available,
+    amount: Amount | MinorUnits | Available | Owed,
     options: Described & { expiresIn?: Duration; code?: number } = {},
   ): Promise<Transfer> {
     return (await this.#step(id, options, { kind: "hold", debitAccount, creditAccount, amount }))[0]!;
@@ -225,14 +234,34 @@ export class Client {
   /**
    * Moves money back, by default all that is left, with the same fraction of each split and, unless `keepFee` is set, of the fee.
    * With `reversal`, `of` is a wrong refund, whose payment becomes refundable again.
+   * `chargeback: false` says that a forced refund is no chargeback, or that a reversal withdraws a wrong one.
    */
-  refund(id: string, of: string, options: Step & Pick<NewPosting, "keepFee" | "force" | "reversal"> = {}): Promise<Transaction> {
+  refund(
+    id: string,
+    of: string,
+    options: Step & Pick<NewPosting, "keepFee" | "force" | "reversal"> & { chargeback?: false } = {},
+  ): Promise<Transaction> {
     return this.#step(id, options, { kind: "refund", of });
   }
 
-  /** Reverses the chargeback `of` with force, by default all of it. Its payment becomes refundable again, with its fee and splits. */
-  winDispute(id: string, of: string, options: Step = {}): Promise<Transaction> {
+  /** Lets a bank take the payment `of` back, whatever the payee has, and opens a dispute. The payee also pays `bankFee`. */
+  chargeback(id: string, of: string, options: Step & Pick<NewPosting, "keepFee" | "bankFee"> = {}): Promise<Transaction> {
+    return this.#step(id, options, { kind: "refund", of, chargeback: true });
+  }
+
+  /** Takes the chargeback `of` back, by default all of it. Its payment becomes refundable again, with its fee and splits. */
+  async winDispute(id: string, of: string, options: Step = {}): Promise<Transaction> {
+    try {
+      return await this.#step(id, options, { kind: "refund", of, dispute: "won" });
+    } catch (error) {
+      if (!lacksWins(error)) throw error;
+    }
     return this.#step(id, options, { kind: "refund", of, force: true, reversal: true });
+  }
+
+  /** Ends the dispute about a chargeback as lost. No money moves. */
+  loseDispute(chargeback: string): Promise<Transaction> {
+    return this.#write("PUT", `/v1/transfers/${segment(chargeback)}/dispute`, chargeback, { dispute: "lost" });
   }
 
   /** Posts all postings or none. */
@@ -505,7 +534,8 @@ export class Client {
 
   async #transaction(data: Json, created = false): Promise<Transaction> {
     // The properties are not enumerable, so the result equals a plain array.
-    return Object.defineProperties(await this.#transfers(data.postings ?? [data], created), { id: { value: data.id }, created: { value: created } });
+    const properties = { id: { value: data.id }, created: { value: created }, skipped: { value: toSkipped(data) } };
+    return Object.defineProperties(await this.#transfers(data.postings ?? [data], created), properties);
   }
 
   async #step(id: string, options: Described, fields: NewPosting): Promise<Transaction> {
@@ -590,8 +620,8 @@ export class Client {
   async #batch(path: string, body: Json, key: Keyed): Promise<BatchResult[]> {
     // Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.
     const { results } = await this.#caller.call("POST", path, { body, headers: keyHeader(key) });
-    return results.map(({ id, result, code = null, detail = null, posting = null, amount = null }: Json) => (
-      { id, result, code, detail, posting, minorUnits: amount }
+    return results.map(({ id, result, code = null, detail = null, posting = null, amount = null, skipped }: Json) => (
+      { id, result, code, detail, posting, minorUnits: amount, ...(skipped && { skipped: toSkipped({ skipped }) }) }
     ));
   }
 }

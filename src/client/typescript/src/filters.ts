@@ -58,7 +58,7 @@ export interface TransactionFilter extends TurnoverFilter {
   author?: string;
   forced?: true;
   /** Selects chargebacks. */
-  dispute?: "open" | "won" | "any";
+  dispute?: "open" | "won" | "lost" | "any";
   newestFirst?: boolean;
   /** Shows the list after this recent log entry, such as the `index` of an account. */
   atIndex?: string;

@@ -3,7 +3,9 @@
 import { Caller, type Options, type Transport } from "./call.js";
 import { Client } from "./client.js";
 
-export { type Amount, type Available, type Fee, type MinorUnits, type Split, available, minorUnits } from "./amounts.js";
+export {
+  type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Split, available, minorUnits, owed,
+} from "./amounts.js";
 export { type Level, type Options, QuorateError, Refused, Unavailable, Unknown } from "./call.js";
 export type { Client } from "./client.js";
 export { escapeKey, unescapeKey } from "./escaped.js";
@@ -12,7 +14,7 @@ export type { Comparison, KeyTransaction, Operation, OperationResult } from "./k
 export { type Lock, LockLost } from "./lock.js";
 export type {
   Account, BatchResult, Change, CodeSums, Entry, Event, Group, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting,
-  NewTransaction, NewTransfer, Page, Posting, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
+  NewTransaction, NewTransfer, Page, Posting, Response, SkippedPosting, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
 } from "./records.js";
 export type { Duration, Time } from "./times.js";
 

@@ -1,13 +1,13 @@
 // Writes postings as the API takes them.
 
-import { type Amount, Available, type Fee, type MinorUnits, type Split, amountText, toMinorUnits } from "./amounts.js";
+import { type Amount, Available, type Fee, type MinorUnits, Owed, type Split, amountText, toMinorUnits } from "./amounts.js";
 import { type Json, Refused, only } from "./call.js";
-import type { NewPosting } from "./records.js";
+import type { NewPosting, SkippedPosting } from "./records.js";
 import { toDuration } from "./times.js";
 
 export function postingRow(posting: NewPosting): Json {
   const { debitAccount, creditAccount, amount, kind, of, keep, expiresIn, code, fee, splits, name, ...flags } = posting;
-  const { force, keepFee, reversal, optional, ...rest } = flags;
+  const { force, keepFee, reversal, optional, chargeback, bankFee, dispute, ...rest } = flags;
   only(rest);
   const row: Json = { debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code, name };
   if (fee !== undefined) row.fee = partRow(fee);
@@ -17,8 +17,16 @@ export function postingRow(posting: NewPosting): Json {
   if (keepFee) row.keep_fee = keepFee;
   if (reversal) row.reversal = reversal;
   if (optional) row.optional = optional;
-  if (amount instanceof Available) return { ...row, amount: "available", max_amount: amountText(amount.maxAmount) };
-  return { ...row, amount: amountText(amount) };
+  if (bankFee !== undefined) row.bank_fee = partRow(bankFee);
+  return { ...row, chargeback, dispute, ...amountFields(amount) };
+}
+
+function amountFields(amount: NewPosting["amount"]): Json {
+  if (amount instanceof Owed) return { amount: "owed", max_amount: amountText(amount.maxAmount) };
+  if (!(amount instanceof Available)) return { amount: amountText(amount) };
+  if (!(amount.maxAmount instanceof Owed)) return { amount: "available", max_amount: amountText(amount.maxAmount) };
+  if (amount.maxAmount.maxAmount !== undefined) throw new TypeError("an amount can have only one maximum: a number, or owed()");
+  return { amount: "available", max_amount: "owed" };
 }
 
 function partRow({ account, amount, share, remainder, name, code, ...rest }: Fee & Split): Json {
@@ -27,9 +35,20 @@ function partRow({ account, amount, share, remainder, name, code, ...rest }: Fee
 }
 
 /** Returns the amounts that a posting and its parts name. */
-export function amountsOf({ amount, fee, splits = [] }: NewPosting): (Amount | MinorUnits)[] {
-  const own = amount instanceof Available ? amount.maxAmount : amount;
-  return [own, fee?.amount, ...splits.map((split) => split.amount)].filter((named) => named !== undefined);
+export function amountsOf({ amount, fee, bankFee, splits = [] }: NewPosting): (Amount | MinorUnits)[] {
+  const own = amount instanceof Available || amount instanceof Owed ? amount.maxAmount : amount;
+  const parts = [fee, bankFee, ...splits].map((part) => part?.amount);
+  return [own instanceof Owed ? undefined : own, ...parts].filter((named) => named !== undefined);
+}
+
+export function toSkipped({ skipped = [] }: Json): SkippedPosting[] {
+  return skipped.map(({ id, name = null }: Json) => ({ id, name }));
+}
+
+/** Tells whether the leader is of release 0.1.6, which knows a win only as a forced reversal. */
+export function lacksWins(error: unknown): boolean {
+  const errors: Json[] = error instanceof Refused ? (error.problem.errors ?? []) : [];
+  return errors.some(({ code, pointer }) => code === "unknown_field" && pointer === "/dispute");
 }
 
 /** Tells whether a node has found an amount in the request invalid. Such a request leaves its id free. */
@@ -38,10 +57,16 @@ export function isAboutAmount(error: unknown): boolean {
   return errors.some(({ pointer = "" }) => /\/(amount|max_amount|fee|splits)$/.test(pointer));
 }
 
+function ownInMinorUnits(amount: NewPosting["amount"], scale: number): NewPosting["amount"] {
+  if (amount instanceof Owed) return new Owed(toMinorUnits(amount.maxAmount, scale));
+  if (!(amount instanceof Available)) return toMinorUnits(amount, scale);
+  return amount.maxAmount instanceof Owed ? amount : new Available(toMinorUnits(amount.maxAmount, scale));
+}
+
 export function inMinorUnits({ amount, fee, splits, ...rest }: NewPosting, scale: number): NewPosting {
   return {
     ...rest,
-    amount: amount instanceof Available ? new Available(toMinorUnits(amount.maxAmount, scale)) : toMinorUnits(amount, scale),
+    amount: ownInMinorUnits(amount, scale),
     fee: fee && { ...fee, amount: toMinorUnits(fee.amount, scale) },
     splits: splits?.map((split) => ({ ...split, amount: toMinorUnits(split.amount, scale) })),
   };

@@ -1,6 +1,8 @@
 // The values that the client takes and returns. Times are strings in the format of RFC 3339.
 
-import { type Amount, type Available, type Fee, type MinorUnits, type Split, placesOf, toDecimal, toOptionalDecimal } from "./amounts.js";
+import {
+  type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Split, placesOf, toDecimal, toOptionalDecimal,
+} from "./amounts.js";
 import type { Json } from "./call.js";
 import { type Duration, parseSeconds } from "./times.js";
 
@@ -11,7 +13,7 @@ export type Metadata = Record<string, string>;
 export interface NewPosting {
   debitAccount?: string;
   creditAccount?: string;
-  amount?: Amount | MinorUnits | Available;
+  amount?: Amount | MinorUnits | Available | Owed;
   kind?: "hold" | "capture" | "void" | "refund";
   of?: string;
   keep?: boolean;
@@ -28,8 +30,19 @@ export interface NewPosting {
   keepFee?: boolean;
   /** A refund takes back the refund `of`, whose payment becomes refundable again. */
   reversal?: boolean;
-  /** A transaction skips this posting if its amount is `available` and nothing is available. */
+  /** A transaction skips this posting if its amount is `available` or `owed`, and there is nothing to take. */
   optional?: boolean;
+  /** True makes a refund a chargeback. False says that a forced refund is none, or that a reversal withdraws a wrong one. */
+  chargeback?: boolean;
+  bankFee?: BankFee;
+  /** Makes the refund of a chargeback the win of its dispute. */
+  dispute?: "won";
+}
+
+/** A posting that a step for its whole transaction has left out. */
+export interface SkippedPosting {
+  id: string;
+  name: string | null;
 }
 
 /** A posting whose amount is a decimal, and whose duration is in seconds. */
@@ -41,7 +54,7 @@ export interface Posting extends NewPosting {
 /** A row of a batch. With `linked`, it is posted together with the next row or not at all. */
 export interface NewTransfer {
   id: string;
-  posting: Omit<NewPosting, "fee" | "splits" | "name" | "optional">;
+  posting: Omit<NewPosting, "fee" | "splits" | "name" | "optional" | "bankFee">;
   metadata?: Metadata;
   linked?: boolean;
 }
@@ -60,8 +73,10 @@ export interface BatchResult {
   code: string | null;
   detail: string | null;
   posting: number | null;
-  /** The amount that moved if the row asked for all that is available. */
+  /** The amount that moved if the row asked for all that is available or owed. */
   minorUnits: string | null;
+  /** Absent if no posting was left out. */
+  skipped?: SkippedPosting[];
 }
 
 interface PostedSums {
@@ -74,6 +89,8 @@ export interface Ledger extends PostedSums {
   id: string;
   asset: string;
   scale: number;
+  /** Absent until the ledger has its time zone. Its days are in UTC meanwhile. */
+  timeZone?: string;
 }
 
 /** The sums over all accounts of a ledger. For the past, `final` is false if a later transfer could still count. */
@@ -187,13 +204,15 @@ export interface Transfer {
   /** True for a refund that has taken back another one, and has made its payment refundable again. */
   reversal?: boolean;
   /** Set in a read of a chargeback. */
-  dispute?: "open" | "won" | null;
+  dispute?: "open" | "won" | "lost" | null;
 }
 
 /** An array of postings, with `id` and `created` as a single transfer has them. */
 export interface Transaction extends Array<Transfer> {
   readonly id?: string;
   readonly created?: boolean;
+  /** In the answer to a write: the postings that a step stood for, but has left out. */
+  readonly skipped?: SkippedPosting[];
 }
 
 /** A part of a list. It can be short or empty although `nextCursor` leads to more. Rows before `completeFrom` may be missing. */
@@ -279,8 +298,8 @@ function postedSums(row: Json, scale: number): PostedSums {
   return { debitsPosted: toDecimal(row.debits_posted, scale), creditsPosted: toDecimal(row.credits_posted, scale) };
 }
 
-export function toLedger({ id, asset, scale, totals }: Json): Ledger {
-  return { id, asset, scale, ...postedSums(totals, scale) };
+export function toLedger({ id, asset, scale, totals, time_zone: timeZone }: Json): Ledger {
+  return { id, asset, scale, ...postedSums(totals, scale), ...(timeZone && { timeZone }) };
 }
 
 export function toTrialBalance({ asset, scale, accounts, summed, balanced, index, final = null }: Json): TrialBalance {
