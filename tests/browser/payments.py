@@ -52,6 +52,41 @@ def test_dispute(browser: Browser) -> None:
     tab.end()
 
 
+def test_lost_dispute(browser: Browser) -> None:
+    """A forced refund opens no dispute. A chargeback does, and has the fee of the bank."""
+    open_wallet("lost")
+    pay("lost:1", move("lost", "wallet", "shop", "50.00"))
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?transfer=lost:1")
+    fill_in(page, "Refund", {"amount": "10", "force": True})
+    expect(page.locator("#timeline li").last).to_contain_text("Forced")
+    expect(button(page, "Lose dispute")).to_have_count(0)
+    fill_in(page, "Chargeback", {"bank_fee": "15", "bank_fee_account": "lost:bank"})
+    expect(page.locator("#net dd")).to_have_text(["0.00 USD", "-15.00 USD", "+15.00 USD"])
+    tab.shoot("bank-fee")
+    fill_in(page, "Lose dispute", {})
+    expect(button(page, "Win dispute")).to_have_count(0)
+    tab.open("ledger?ledger=lost&tab=payments")
+    page.get_by_label("Chargebacks").select_option("any")
+    expect(page.locator("#payment-list .badge:first-child")).to_have_text(["Dispute lost"])
+    tab.end()
+
+
+def test_time_zone(browser: Browser) -> None:
+    """A ledger gets its time zone at its creation, or once later."""
+    open_wallet("zone")
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=zone&tab=month")
+    fill_in(page, "Set the time zone", {"zone": "Asia/Tokyo"})
+    expect(button(page, "Set the time zone")).to_have_count(0)
+    fill_in(page, "New ledger", {"id": "zoned", "asset": "JPY", "zone": "Asia/Tokyo"})
+    expect(page.locator("#ledger")).to_have_value("zoned")
+    assert [ask("GET", f"/v1/ledgers/{ledger}")["time_zone"] for ledger in ["zone", "zoned"]] == ["Asia/Tokyo"] * 2
+    tab.end()
+
+
 def test_kept_fee(browser: Browser) -> None:
     """The return of a fee is no refund. A wrong refund is reversed without force."""
     open_wallet("kept")

@@ -77,7 +77,7 @@ export const change = (shown, name) => (event) =>
 export const Filter = ({ name, shown, ...rest }) => html`
   <${rest.options ? Select : Field} value=${shown[name] ?? ''} onInput=${change(shown, name)} ...${rest} />`;
 
-/** Dates of payments are in the time zone of the close, and all other days in UTC. */
+/** Dates of payments are in the time zone of their ledger, and all other days in UTC. */
 export const Day = ({ label, name, shown }) => html`
   <${Filter} label=${shown.by ? label : `${label} (UTC)`} type="date" name=${name} shown=${shown} />`;
 
@@ -112,7 +112,7 @@ export const Metadata = ({ pairs }) => Object.entries(pairs ?? {})
 export const Route = ({ row }) => html`<span class="route">
   ${accountLink(row.ledger, row.debit_account)} → ${accountLink(row.ledger, row.credit_account)}</span>`;
 
-const DISPUTES = { open: ['Dispute open', 'warn'], won: ['Dispute won', 'good'] };
+const DISPUTES = { open: ['Dispute open', 'warn'], won: ['Dispute won', 'good'], lost: ['Dispute lost', 'bad'] };
 
 function stateOfRefund(row) {
   if (row.dispute) return DISPUTES[row.dispute];

@@ -152,14 +152,34 @@ export function NewAccount({ ledger, done }) {
     <${Field} label="Name" name="name" /><${Limit} ledger=${ledger} /><//>`;
 }
 
+const ZONES = ['UTC', ...Intl.supportedValuesOf('timeZone')];
+
+/** The zone of the browser, which is usually that of the business. */
+export const ownZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+export const Zone = (rest) => html`<${Field} label="Time zone" name="zone" list="zones" required ...${rest} />`;
+
+/** The suggestions for each `Zone` of a page. */
+export const Zones = () => html`<datalist id="zones">${ZONES.map((name) => html`<option value=${name} />`)}</datalist>`;
+
+export const BankFee = ({ ledger }) => html`<${Amount} ledger=${ledger} label="Fee of the bank" name="bank_fee" placeholder="none" />
+  <${Field} label="Account for that fee" name="bank_fee_account" autocapitalize="off" />`;
+
+export function bankFeeOf({ bank_fee: amount, bank_fee_account: account }, ledger) {
+  if (!amount !== !account) throw new Error('the fee of the bank needs an amount and an account');
+  return amount ? { account, amount: decimal(amount, ledger.scale) } : undefined;
+}
+
 export function NewLedger({ main, done }) {
-  const send = async ({ id, asset, scale }) => {
-    await post('/v1/ledgers', { id, asset, scale: Number(scale) });
+  const send = async ({ id, asset, scale, zone }) => {
+    await post('/v1/ledgers', { id, asset, scale: Number(scale), time_zone: zone || undefined });
     location.hash = address('ledger', { ledger: id });
     done();
   };
   return html`<${Dialog} main=${main} title="New ledger" label="Create" send=${send}>
     <div class="wide"><${Field} label="Id" name="id" placeholder="such as usd" required /></div>
     <${Field} label="Asset" name="asset" placeholder="such as USD" required />
-    <${Field} label="Decimals" name="scale" type="number" min="0" max="38" defaultValue="2" required /><//>`;
+    <${Field} label="Decimals" name="scale" type="number" min="0" max="38" defaultValue="2" required />
+    <div class="wide"><${Zone} defaultValue=${ownZone()} required=${false} /><${Zones} /></div>
+    <p class="quiet">The days of the ledger begin at midnight in this zone. It cannot be changed later.</p><//>`;
 }

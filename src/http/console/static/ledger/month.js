@@ -3,14 +3,12 @@
 import { html, useState } from '../vendor/preact.js';
 import { Act, Action, Dialog, Empty, Field, Pending, Select, address, money, useData } from '../parts.js';
 import { Export, Finality, MONTH, Tile, dayAfter, dayBefore, endOf, link } from './elements.js';
+import { Zone, Zones, ownZone } from './forms.js';
 import { LIMIT, get, getTree, put } from './requests.js';
 
 const PAUSE_MS = 1000;
-const ZONES = ['UTC', ...Intl.supportedValuesOf('timeZone')];
 
 const thisMonth = () => new Date().toISOString().slice(0, 7);
-
-const Zone = (rest) => html`<${Field} label="Time zone" name="zone" list="zones" required ...${rest} />`;
 
 function Sums({ id, title, rows, name, ledger }) {
   const [limit, setLimit] = useState(LIMIT);
@@ -48,6 +46,14 @@ function Turnover({ ledger, month, filter, shown, turn }) {
     ${!sums.codes.length && html`<${Empty} title="No money has moved">Choose another month, or fewer filters.<//>`}`;
 }
 
+function SetZone({ ledger, done }) {
+  const send = ({ zone }) => put(`/v1/ledgers/${ledger.id}/time-zone`, { time_zone: zone }).then(() => done());
+  return html`<${Dialog} title="Set the time zone" label="Set for ever" send=${send}>
+    <p class="notice"><b>This cannot be undone.</b> Transfers without an own date will count on their day of posting in this zone,
+      ${' '}also the earlier ones.</p>
+    <div class="wide"><${Zone} defaultValue=${ownZone()} /></div><//>`;
+}
+
 function Close({ ledger, close, month, zone, root, done }) {
   const request = (body) => put(`/v1/ledgers/${ledger.id}/close`, body);
   const send = async ({ until, zone, confirmation }) => {
@@ -63,18 +69,21 @@ function Close({ ledger, close, month, zone, root, done }) {
     done();
   };
   const lastDay = dayBefore(month < thisMonth() ? endOf(month) : `${thisMonth()}-01`);
+  const hasZone = Boolean(close.has_time_zone || close.before);
   const lacksSums = close.before && !close.complete;
   return html`<section class="card" id="close"><h2>Close</h2>
     <p>${close.before
       ? html`All days up to and including <b>${dayBefore(close.before)}</b> are closed, in the time zone ${close.time_zone}.`
       : 'No day is closed. A transfer with an earlier date can still change a past month.'}</p>
+    ${!hasZone && html`<p class="notice">The ledger has no time zone. Its days are in UTC until it gets one, which can move dates.</p>`}
     ${lacksSums && html`<p class="notice">The sums of the closed days are not stored yet.</p>`}
     ${!root && html`<div class="actions">${lacksSums && html`<${Act} act=${complete}>Store the sums<//>`}
+      ${!hasZone && html`<${SetZone} ledger=${ledger} done=${done} />`}
       <${Dialog} title="Close the books" label="Close for ever" send=${send}>
         <p class="notice"><b>A close cannot be undone.</b> All accounts of ${ledger.id} will refuse every transfer, capture and
-          ${' '}refund that is dated on this day or earlier. The first close also fixes the time zone.</p>
+          ${' '}refund that is dated on this day or earlier.${!hasZone && ' This close also fixes the time zone.'}</p>
         <${Field} label="Last day to close" name="until" type="date" defaultValue=${lastDay} required />
-        <${Zone} defaultValue=${close.before ? close.time_zone : zone} readOnly=${Boolean(close.before)} />
+        <${Zone} defaultValue=${hasZone ? close.time_zone : zone} readOnly=${hasZone} />
         <div class="wide"><${Field} label=${`Type ${ledger.id} to confirm`} name="confirmation" autocapitalize="off" required /></div>
       <//></div>`}</section>`;
 }
@@ -97,7 +106,7 @@ export function Month({ ledger, root, shown, turn, done }) {
       <${Field} label="Account begins with" name="prefix" size="12" defaultValue=${prefix} />
       <${Field} label="Code" name="code" size="6" inputmode="numeric" placeholder="all" defaultValue=${code} />
       <${Select} label="Count by" name="by" initial=${by} options=${{ date: 'date of payment', time: 'time of posting' }} /><//>
-    <datalist id="zones">${ZONES.map((name) => html`<option value=${name} />`)}</datalist>
+    <${Zones} />
     <div class="panels"><div><${Turnover} key=${key} ...${{ ledger, month, filter, shown, turn }} /></div>
       <${Close} ...${{ ledger, close, month, zone, root, done }} /></div>`;
 }

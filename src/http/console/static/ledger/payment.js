@@ -11,7 +11,7 @@ import {
 } from './postings.js';
 import { getPayment, getTransfers, transferPath } from './requests.js';
 import { Find } from './search.js';
-import { Refund, ReverseRefund, Settle, WinDispute } from './steps.js';
+import { EndDispute, Refund, ReverseRefund, Settle } from './steps.js';
 
 const TITLES = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
 
@@ -38,7 +38,7 @@ function Timeline({ id, steps, hasAllSteps, done }) {
     const postings = postingsIn(steps, transactionId(row.id));
     return row === postings.at(-1) && transactionId(row.id) !== id && html`<div class="actions">
       ${isOfHold && postings.some(({ kind }) => kind === 'capture') && html`<${Refund} postings=${postings} done=${done} />`}
-      <${WinDispute} postings=${postings} done=${done} /></div>`;
+      <${EndDispute} postings=${postings} done=${done} /></div>`;
   };
   const entry = (row) => html`<li key=${row.id} class=${row.status === 'refused' ? 'refused' : row.kind}
       aria-current=${transactionId(row.id) === id ? 'step' : null}>
@@ -141,7 +141,7 @@ export function Payment({ shown, turn, done, refresh }) {
   return html`${trail}<div class="title"><h1>${total(postings)}<${Badges} rows=${postings} /></h1>${renew}
       ${!isRefused && html`<div class="actions"><${Settle} main postings=${postings} done=${done} />
         ${knowsParts && html`<${Refund} main=${isRefundLikely} postings=${postings} done=${done} />
-          <${WinDispute} main postings=${postings} done=${done} /><${ReverseRefund} postings=${postings} done=${done} />`}
+          <${EndDispute} main postings=${postings} done=${done} /><${ReverseRefund} postings=${postings} done=${done} />`}
         <${EditMetadata} targets=${metadataTargets(id, postings)} done=${done} /></div>`}</div>
     <${Pending} of=${state} />
     ${payment.isPartial && html`<p class="notice">This is only a part of the payment. The token may not read all its postings.</p>`}

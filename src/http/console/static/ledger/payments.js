@@ -8,7 +8,7 @@ import {
 } from './elements.js';
 import { distinct, hasMoved, mergedMetadata, originsOf, principal } from './postings.js';
 import { get, getPayments, optional, transferPath } from './requests.js';
-import { Settle, WinDispute } from './steps.js';
+import { EndDispute, Settle } from './steps.js';
 
 const RECENT = 8;
 /** The number of postings that a row shows. */
@@ -22,7 +22,7 @@ const STATUSES = {
   forced: 'forced',
 };
 
-const DISPUTES = { '': 'no filter', any: 'open and won', open: 'open', won: 'won' };
+const DISPUTES = { '': 'no filter', any: 'all', open: 'open', won: 'won', lost: 'lost' };
 
 const NoPayments = () => html`<${Empty} title="No payments yet">Move money with "New transfer".<//>`;
 
@@ -86,7 +86,7 @@ function Row({ id, postings, account, known, turn, done }) {
       <${Metadata} pairs=${withoutDate({ ...inherited, ...mergedMetadata(postings) })} />
       ${postings.some((row) => row.status === 'held') && html`<div class="actions">
         <${Settle} postings=${postings} done=${done} /><small>${heldBy(postings, account)}</small></div>`}
-      <div class="actions"><${WinDispute} postings=${postings} done=${done} /></div></td>
+      <div class="actions"><${EndDispute} postings=${postings} done=${done} /></div></td>
     <td>${postings.slice(0, LINES).map((row) => html`<${Line} row=${row} postings=${postings} />`)}
       ${postings.length > LINES && html`<small>and ${postings.length - LINES} more</small>`}</td>
     <td class="number time quiet">${moment(time)}<div class="date">${dated(postings)}</div>

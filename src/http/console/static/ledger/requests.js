@@ -172,6 +172,13 @@ export async function getPayment(name) {
 /** Returns a new transfer id. Browsers have `randomUUID` only on encrypted and local pages. */
 const newId = () => crypto.randomUUID?.() ?? `${Date.now()}-${Math.random()}`;
 
+/** Returns whether the cluster is in an upgrade from a release that takes no statement about disputes. */
+const lacksStatements = (failure) => failure.code === 'upgrade_pending' || failure.code === 'unknown_field';
+
+/** Returns the posting as such a release takes it. */
+const withoutStatement = ({ chargeback, dispute, ...posting }) =>
+  ({ ...posting, ...((chargeback || dispute) && { force: true }), ...(dispute && { reversal: true }) });
+
 /**
  * Returns a function that sends postings. The next attempt has the same id until the cluster has
  * posted or refused the transfer, so that nothing moves twice. An error of a single node proves
@@ -180,11 +187,15 @@ const newId = () => crypto.randomUUID?.() ?? `${Date.now()}-${Math.random()}`;
 export function useTransfer(done) {
   const [id, setId] = useState(newId);
   return async (postings, metadata) => {
+    const send = (rows) => (rows.length > 1 || rows[0].fee
+      ? post('/v1/transactions', { id, metadata, postings: rows })
+      : post('/v1/transfers', { id, metadata, ...rows[0] }));
     let answer;
     try {
-      answer = await (postings.length > 1 || postings[0].fee
-        ? post('/v1/transactions', { id, metadata, postings })
-        : post('/v1/transfers', { id, metadata, ...postings[0] }));
+      answer = await send(postings).catch((failure) => {
+        if (!lacksStatements(failure) || postings.some((posting) => posting.bank_fee)) throw failure;
+        return send(postings.map(withoutStatement));
+      });
     } catch (failure) {
       if (failure.code === 'exists_with_different_fields') {
         failure.message = `An earlier attempt was processed as transfer ${id}. `

@@ -1,11 +1,11 @@
-// The buttons that capture, void and refund a payment or one of its postings, and that take a refund back.
+// The buttons that capture, void and refund a payment or one of its postings, that take a refund back, and that record a dispute.
 
 import { html, useState } from '../vendor/preact.js';
 import { Check, Dialog, Select } from '../parts.js';
 import { nameOf, postingLabel, withAsset } from './elements.js';
-import { Amount, Fee, Force, Notes, feeOf, metadataOf, optionalAmount } from './forms.js';
+import { Amount, BankFee, Fee, Force, Notes, bankFeeOf, feeOf, metadataOf, optionalAmount } from './forms.js';
 import { distinct, hasMoved, isFee, isPaid, isRefund, postingId, referenceTo, transactionId, withParts, withoutParts } from './postings.js';
-import { useTransfer } from './requests.js';
+import { put, transferPath, useTransfer } from './requests.js';
 
 const isHold = (row) => row.kind === 'hold' && row.status !== 'refused';
 const leftOf = (row) => row.remaining ?? row.refundable ?? row.amount;
@@ -89,12 +89,16 @@ const Returns = ({ rows, single }) => html`<${Effects} rows=${rows}
   ${single && html`<${PartialAmount} row=${single} />`}
   ${single && rows.length > 1 && html`<p class="quiet">A part of the amount returns the same part of each fee and split above.</p>`}`;
 
-function RefundFields({ rows, single }) {
+function ReturnsWithFee({ rows, single }) {
   const [keepsFee, setKeepsFee] = useState(false);
   return html`<${Returns} rows=${keepsFee ? rows.filter((row) => !isFee(row)) : rows} single=${single} />
-    ${rows.some(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" set=${setKeepsFee} />`}
-    <${Force} /><p class="quiet">A forced refund of a payment is a chargeback, and opens a dispute.</p>`;
+    ${rows.some(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" set=${setKeepsFee} />`}`;
 }
+
+const RefundFields = (target) => html`<${ReturnsWithFee} ...${target} /><${Force} />`;
+
+const ChargebackFields = (target) => html`<p>The bank has taken the money back, in spite of limits, freezes and closed accounts. This
+  ${' '}opens a dispute.</p><${ReturnsWithFee} ...${target} />${target.single && html`<${BankFee} ledger=${target.single.ledger} />`}`;
 
 const FeeFields = (target) => html`<p>Only the fee moves. The payer gets nothing back.</p><${Returns} ...${target} /><${Force} />`;
 
@@ -106,21 +110,29 @@ function refund({ references, single }, { amount, keep_fee: keepsFee, force }) {
     amount: optionalAmount(amount, single?.ledger),
     keep_fee: keepsFee && true,
     force: force && true,
+    chargeback: force && false,
   }));
 }
 
-/** The two steps that can follow a payment. A fee that has outlasted its payment is no part of a refund. */
+const chargeback = (target, values) => refund(target, values).map((posting) => ({
+  ...posting, chargeback: true, bank_fee: bankFeeOf(values, target.single?.ledger),
+}));
+
+/** The steps that can follow a payment. A fee that has outlasted its payment is no part of a refund. */
 export function Refund({ postings, main, done }) {
   const isKept = (row) => isFee(row) && leftOf(row) !== '0'
     && !postings.some((payment) => payment.id === row.part_of && leftOf(payment) !== '0');
   const payments = targetsOf(postings, (row) => isPaid(row) && !isKept(row));
+  const disputable = payments.filter(({ rows }) => withoutParts(rows).every((row) => !row.role && !isRefund(row)));
   const fees = targetsOf(postings, (row) => isPaid(row) && isFee(row));
   return html`<${Step} main=${main} title="Refund" targets=${payments} Fields=${RefundFields} request=${refund} done=${done} />
+    <${Step} title="Chargeback" targets=${disputable} Fields=${ChargebackFields} request=${chargeback} done=${done} />
     <${Step} title="Return fee" targets=${fees} Fields=${FeeFields} request=${refund} done=${done} />`;
 }
 
-const reverse = (target, values) => refund(target, values).map((posting) => ({ ...posting, reversal: true }));
-const win = (target, values) => reverse(target, { ...values, force: true });
+// A chargeback that is taken back in this way was a mistake, so its dispute does not count as won.
+const reverse = (target, values) => refund(target, values).map((posting) => ({ ...posting, reversal: true, chargeback: false }));
+const win = (target, values) => refund(target, values).map((posting) => ({ ...posting, dispute: 'won' }));
 
 const ReversalFields = (target) => html`<p>What you take back can be refunded again.</p><${Returns} ...${target} /><${Force} />`;
 
@@ -130,10 +142,14 @@ const WinFields = (target) => html`<p>The chargeback is reversed, in spite of li
 /** Returns the open chargebacks with their parts. */
 const disputedIn = (postings) => postings.filter((row) => row.dispute === 'open').flatMap((row) => withParts(row, postings));
 
-export function WinDispute({ postings, ...rest }) {
+/** The two ends of an open dispute. */
+export function EndDispute({ postings, main, done }) {
   const disputed = disputedIn(postings);
   const targets = targetsOf(postings, (row) => disputed.includes(row));
-  return html`<${Step} title="Win dispute" targets=${targets} Fields=${WinFields} request=${win} ...${rest} />`;
+  const lose = () => put(`${transferPath(transactionId(disputed[0].id))}/dispute`, { dispute: 'lost' }).then(() => done());
+  return html`<${Step} main=${main} title="Win dispute" targets=${targets} Fields=${WinFields} request=${win} done=${done} />
+    ${disputed.length > 0 && html`<${Dialog} title="Lose dispute" send=${lose}>
+      <p class="wide">No money moves. The payer keeps what has not come back, and the dispute can no longer be won.</p><//>`}`;
 }
 
 export function ReverseRefund({ postings, done }) {
