@@ -123,7 +123,7 @@ def released_copy(query="", file="released.sql"):
 class Feed(unittest.TestCase):
     def assert_continues(self, copy, ledger=None):
         self.assertEqual(copy.feed(f"--ledger {ledger}" if ledger else ""), "")
-        ledgers = [ledger] if ledger else ["usd", "eur"]
+        ledgers = [ledger] if ledger else [row["id"] for row in ask("GET", "/v1/ledgers")["data"]]
         posted = [row for name in ledgers for row in ask("GET", f"/v1/transfers?ledger={name}&limit=1000")["data"]]
         copied = json.loads(copy.sql("select json_agg(json_build_array(id, amount::text, metadata)) from quorate_transfers"))
         self.assertCountEqual(copied, [[row["id"], row["amount"], row["metadata"]] for row in posted])
@@ -230,14 +230,35 @@ class Feed(unittest.TestCase):
             ("ride-won", "ride", forced), ("ride-a", "ride-won", won), ("ride-half", "ride", forced), ("ride-b", "ride-half", won | {"amount": "50"}),
             ("ride-plain", "ride", forced), ("ride-c", "ride-plain", forced), ("ride-d", "ride-c", won | {"amount": "10"}),
             ("undo-ride", "ride", forced), ("ride-fee", "ride/fee", {"force": True}),
+            ("ride-lost", "ride", {"chargeback": True, "amount": "100"}), ("ride-goodwill", "ride", forced | {"chargeback": False}),
+            ("ride-wrong", "ride", forced), ("ride-e", "ride-wrong", won | {"chargeback": False}),
         ]:
             ask("POST", "/v1/transfers", id=name, kind="refund", of=earlier, **terms)
+        ask("PUT", "/v1/transfers/ride-lost/dispute", dispute="lost")
         self.assert_continues(copy := new_copy())
         columns = "id, reversal, refunded::text, refundable::text, dispute"
         copied = json.loads(copy.sql(f"select json_agg(json_build_array({columns})) from quorate_transfers where id ~ 'ride'"))
         rows = [row for whole in ask("GET", "/v1/transactions?ledger=usd&limit=1000")["data"] for row in whole["postings"] if "ride" in row["id"]]
         self.assertCountEqual(copied, [[row["id"], "reversal" in row, row["refunded"], row["refundable"], row.get("dispute")] for row in rows])
-        self.assertEqual({row[-1] for row in copied}, {None, "open", "won"})
+        self.assertEqual({row[-1] for row in copied}, {None, "open", "won", "lost"})
+
+    def test_the_dates_follow_a_new_time_zone(self) -> None:
+        # At any time, one of these zones has another day than UTC.
+        zones = {"wst": "Pacific/Pago_Pago", "est": "Pacific/Kiritimati"}
+        transfers = []
+        for ledger in zones:
+            ask("POST", "/v1/ledgers", id=ledger, asset=ledger.upper(), scale=2)
+            for side in "ab":
+                ask("POST", "/v1/accounts", id=f"{ledger}:{side}", ledger=ledger)
+            transfers.append(post(ledger))
+        self.assert_continues(copy := new_copy())
+        for ledger, zone in zones.items():
+            ask("PUT", f"/v1/ledgers/{ledger}/time-zone", time_zone=zone)
+        self.assert_continues(copy)
+        for zone, transfer in zip(zones.values(), transfers, strict=True):
+            query = f"""select time_zone, date = (created_at at time zone time_zone)::date
+                from quorate_transfers moved join quorate_ledgers ledgers on ledgers.id = ledger where moved.id = '{transfer}'"""
+            self.assertEqual(copy.sql(query), f"{zone}|t")
 
     def test_the_last_nanosecond_of_a_day_belongs_to_it(self):
         midnight = "2026-01-31T23:00:00.000000000Z"

@@ -15,19 +15,24 @@ create index if not exists quorate_hold_steps
   on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event in ('capture', 'void');
 create index if not exists quorate_expiries on quorate_events ((data->>'created_index'), (data->>'seq')) where event = 'expired';
 create index if not exists quorate_refunds on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event = 'refund';
-create index if not exists quorate_closes on quorate_events (log_index) where event = 'close';
+create index if not exists quorate_days on quorate_events (log_index) where event in ('close', 'time_zone');
+drop index if exists quorate_closes;
 -- An amount times `minor_unit` has exactly the decimal places of the asset. A division would round.
 create or replace view quorate_ledgers as
   select data->>'id' as id, data->>'asset' as asset, (data->>'scale')::int as scale,
-    ('1e-' || (data->>'scale'))::numeric as minor_unit
-  from quorate_events where event = 'ledger';
--- The days of all closes as one object, so that a query builds it once. A key is a ledger and a day in UTC, which these days overlap.
+    ('1e-' || (data->>'scale'))::numeric as minor_unit,
+    coalesce(data->>'time_zone', (
+      select days.data->>'time_zone' from quorate_events days
+      where days.event in ('close', 'time_zone') and days.data->>'ledger' = created.data->>'id' limit 1
+    )) as time_zone
+  from quorate_events created where event = 'ledger';
+-- The days of all closes and new time zones as one object, so that a query builds it once. A key is a ledger and a day in UTC, which these days overlap.
 create or replace view quorate_calendar as
   select jsonb_object_agg(key, days) as days from (
     select (data->>'ledger') || to_char(utc_day, ' YYYY-MM-DD') as key, jsonb_agg(day || jsonb_build_object('close', log_index)) as days
     from quorate_events, jsonb_array_elements(data->'days') as days (day),
       generate_series(left(day->>'from', 10)::timestamp, left(day->>'to', 10)::timestamp, '1 day') utc_day
-    where event = 'close' group by 1
+    where event in ('close', 'time_zone') group by 1
   ) keys;
 -- New columns go at the end, because PostgreSQL cannot replace the view otherwise.
 create or replace view quorate_postings as
@@ -71,9 +76,20 @@ create or replace view quorate_postings as
 create or replace view quorate_transfers as
   select log_index, seq, event, id, ledger, debit_account, credit_account, amount, code, created_at, metadata, decimal_amount, asset, "of",
     name, role, part_of, forced, author, date, reversal, refunded, case when reversal then 0 else amount - refunded end as refundable,
-    case when event = 'refund' and forced and role is null and not reversal and id not like 'undo-%'
-      and not exists (select from quorate_events earlier where earlier.data->>'id' = moved."of" and earlier.event = 'refund')
-    then case when refunded = amount then 'won' else 'open' end end as dispute
+    case when event = 'refund' and forced then (
+      select case when data ? 'chargeback' then data->>'dispute'
+        -- Up to cluster version 6, an event lacks the answer of the node. This is the rule of those versions.
+        when role is null and not reversal and id not like 'undo-%'
+          and not exists (select from quorate_events earlier where earlier.data->>'id' = moved."of" and earlier.event = 'refund')
+        then case when refunded = amount then 'won' else 'open' end end
+      from (
+        select change.log_index, change.seq, change.data from quorate_events change
+        where change.event = 'transfer_changed'
+          and change.data->>'created_index' = moved.log_index::text and change.data->>'seq' = moved.seq::text
+        union all select own.log_index, own.seq, own.data from quorate_events own where (own.log_index, own.seq) = (moved.log_index, moved.seq)
+        order by 1 desc, 2 desc limit 1
+      ) latest
+    ) end as dispute
   from (
     select *, (
       -- A refund counts as far as no reversal has taken it back.
