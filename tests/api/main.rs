@@ -34,6 +34,7 @@ mod holds;
 mod idempotency;
 mod journals;
 mod kv;
+mod laws;
 mod ledger;
 mod locks;
 mod market;
