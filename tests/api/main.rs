@@ -49,6 +49,7 @@ mod permissions;
 mod postings;
 mod problems;
 mod reasons;
+mod recipes;
 mod reposting;
 mod revision;
 mod search;

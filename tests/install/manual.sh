@@ -22,7 +22,7 @@ RENEW=${QUORATE_RENEW:+renew}
 case ${1:-} in
   help | --help | -h) usage && exit ;;
   release) IS_RELEASE=yes && shift ;;
-  guides) set -- docs/{accounts,api,consistency,keys,etcd,deployment,security,backups,undo,operations,upgrades,retention,troubleshooting,migration}.md ;;
+  guides) set -- docs/{accounts,api,payments,consistency,keys,etcd,deployment,security,backups,undo,operations,upgrades,retention,troubleshooting,migration}.md ;;
 esac
 (($# > 0)) || set -- README.md docs/tour.md docs/ledger.md
 need python3-venv jq
