@@ -198,7 +198,7 @@ def measure(clusters: list[Cluster], busy_processes: int, ends: ExitStack) -> No
     ends.callback(stop.set)
     for cluster, leader in zip(clusters, leaders, strict=True):
         begin_delay(cluster, leader, stop)
-        targets.append(itertools.cycle(node for node in cluster.processes if node is not leader))
+        targets.append(itertools.cycle([node for node in cluster.processes if node is not leader]))
 
     # The writes follow a clock. If each waited for the one before it, a long outage would count as only a few failed writes.
     count, began = round(DELAY_TIME / WRITE_PAUSE), time.monotonic()
