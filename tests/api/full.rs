@@ -80,7 +80,7 @@ fn a_full_leader_answers_probes_and_its_followers() {
             held.borrow_mut().extend(uploads);
             held.borrow().len() == 16
         };
-        nodes.wait_for(|| is_full()).await;
+        nodes.wait_for(&is_full).await;
 
         for probe in ["/livez", "/readyz?exclude=shared", "/metrics"] {
             assert_eq!(nodes.get(leader, probe).await.status, 200, "{probe}");

@@ -26,6 +26,8 @@
 //! Openraft has a similar mechanism (`quorum_loss_probe_interval`), which does not suffice, because it counts the time during
 //! which the process was suspended. After a suspension that is slightly shorter than the lease, the leader would send no
 //! heartbeats, although nothing is wrong with its connections, and the followers would elect another leader.
+//! But a leader that is suspended for longer than the lease again and again serves nothing, and each of its returns would interrupt
+//! the election. Its suspensions therefore count as time without a majority.
 //!
 //! A leader also falls silent if it makes no progress and cannot hand over: see [`crate::members::succession`].
 
@@ -272,9 +274,15 @@ enum Phase {
 /// Decides when a leader is silent.
 struct Majority {
     suspensions: Suspensions,
+    /// The ends of the recent suspensions that were longer than the lease.
+    lapses: VecDeque<Instant>,
+    lapse_kept_for: Duration,
     lease: Duration,
     period: Duration,
 }
+
+/// With more recent lapses of its lease than this, no suspension excuses a leader.
+const LAPSES_EXCUSED: usize = 2;
 
 impl Majority {
     fn new(now: Instant, options: &Options) -> Majority {
@@ -283,6 +291,8 @@ impl Majority {
         // heartbeats in an election timeout.
         Majority {
             suspensions: Suspensions::new(now, options.heartbeat, lease / 4),
+            lapses: VecDeque::new(),
+            lapse_kept_for: times::probation(options),
             lease,
             period: options.quorum_loss_probe,
         }
@@ -291,8 +301,17 @@ impl Majority {
     /// Returns the phase of the leader from `now` on. The caller must call this function once per heartbeat interval.
     /// `unconfirmed` is the time since the last acknowledgement by a majority.
     fn phase(&mut self, now: Instant, unconfirmed: Duration) -> Phase {
+        if now.saturating_duration_since(self.suspensions.last) > self.lease {
+            self.lapses.push_back(now);
+        }
+        self.lapses.retain(|at| now - *at < self.lapse_kept_for);
         self.suspensions.tick(now);
-        let age = self.suspensions.awake(now, unconfirmed);
+        let awake = self.suspensions.awake(now, unconfirmed);
+        let age = if self.lapses.len() > LAPSES_EXCUSED {
+            unconfirmed
+        } else {
+            awake
+        };
         phase(age, self.lease, self.period)
     }
 }
@@ -430,6 +449,19 @@ mod quorum_loss_tests {
             assert!(now < wakes + 2 * lease, "the leader never becomes silent");
         }
         assert!(now >= wakes + lease / 2);
+    }
+
+    #[test]
+    fn the_third_long_suspension_in_a_short_time_silences_a_leader() {
+        let (options, mut now) = (Options::default(), Instant::now());
+        let mut majority = Majority::new(now, &options);
+        let mut is_silent_after = |seconds| {
+            let suspension = Duration::from_secs(seconds);
+            now += suspension;
+            majority.phase(now, suspension) == Phase::Silent
+        };
+        assert_eq!([1, 1, 1].map(&mut is_silent_after), [false, false, true]);
+        assert_eq!([11, 1].map(&mut is_silent_after), [false, false]);
     }
 }
 

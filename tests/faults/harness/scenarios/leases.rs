@@ -29,7 +29,8 @@ fn paused_leader(stage: &mut Stage) -> anyhow::Result<Tried> {
     let probe = stage.probe(leader)?;
     let reader = stage.target(leader);
     let writers: Vec<_> = others.iter().map(|id| stage.target(*id)).collect();
-    let frozen = stage.part(200) + stage.chance(stage.part(100));
+    // The trial, the election and the first write of the new leader take about ten round trips.
+    let frozen = stage.part(200) + stage.chance(stage.part(100)) + stage.round_trip * 10;
     let after = |number: u32| frozen * number / WAITING;
     let probe_at = |level: Level, after: Duration| {
         let probe = &probe;

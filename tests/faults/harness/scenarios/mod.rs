@@ -200,9 +200,8 @@ fn side_of(
 ) -> anyhow::Result<()> {
     let pace = Pace::of_lease(Duration::from_millis(options.lease_ms));
     let mut nodes = Nodes::new(dir, &options.common.binary(), 3, pace, &[])?;
-    nodes
-        .net
-        .set_round_trip(Duration::from_millis(options.round_trip_ms));
+    let round_trip = Duration::from_millis(options.round_trip_ms);
+    nodes.net.set_round_trip(round_trip);
     if !scenario.rates.is_empty() {
         nodes.make_clocks()?;
         let rates = nodes.ids().into_iter().zip(scenario.rates);
@@ -213,7 +212,7 @@ fn side_of(
     }
     (scenario.equip)(&mut nodes)?;
     super::form(&mut nodes)?;
-    let mut stage = Stage::new(nodes, random);
+    let mut stage = Stage::new(nodes, random, round_trip);
     loop {
         let Some(number) = lock(found).begin(options) else {
             return Ok(());

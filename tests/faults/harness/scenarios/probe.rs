@@ -19,7 +19,7 @@ use crate::world::lock;
 
 /// Between two attempts of a loop.
 const PAUSE: Duration = Duration::from_millis(1);
-/// The longest time that a node may take for a request of a loop.
+/// The longest time that a node may take for a request of a loop, apart from the round trips between the nodes.
 const TIMEOUT: Duration = Duration::from_millis(150);
 /// The additional time that the loop waits for the response.
 const GRACE: Duration = Duration::from_millis(350);
@@ -30,6 +30,7 @@ pub(crate) type Target = (u64, SocketAddr);
 /// The key and its observations.
 pub(crate) struct Probe {
     key: String,
+    timeout: Duration,
     start: Instant,
     next: AtomicI64,
     stop: AtomicBool,
@@ -91,9 +92,11 @@ pub(super) fn ms(time: Duration) -> String {
 
 impl Probe {
     /// Returns a probe for an otherwise unused key.
-    pub(crate) fn new(key: String) -> Probe {
+    pub(crate) fn new(key: String, round_trip: Duration) -> Probe {
         Probe {
             key,
+            // A follower forwards a write, and the leader replicates it.
+            timeout: TIMEOUT + round_trip * 2,
             start: Instant::now(),
             next: AtomicI64::new(1),
             stop: AtomicBool::new(false),
@@ -129,11 +132,11 @@ impl Probe {
         let value = self.next.fetch_add(1, Ordering::Relaxed);
         let request = Request {
             method: "PUT",
-            path: format!("/v1/kv/{}?timeout={}ms", self.key, TIMEOUT.as_millis()),
+            path: format!("/v1/kv/{}?timeout={}ms", self.key, self.timeout.as_millis()),
             body: value.to_string(),
             ..Request::default()
         };
-        let response = connection.ask(addr, &request, TIMEOUT + GRACE).ok()?;
+        let response = connection.ask(addr, &request, self.timeout + GRACE).ok()?;
         let index = response.number("quorate-index")?;
         if !(200..300).contains(&response.status) {
             return None;
@@ -223,7 +226,7 @@ impl Probe {
     pub(crate) fn keep_reading(&self, target: Target, level: Level) {
         let mut connection = LazyConnection::default();
         while !self.is_stopped() {
-            self.read(target, &mut connection, level, TIMEOUT);
+            self.read(target, &mut connection, level, self.timeout);
             thread::sleep(PAUSE);
         }
     }

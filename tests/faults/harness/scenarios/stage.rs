@@ -18,15 +18,18 @@ pub(crate) struct Stage {
     pub(crate) nodes: Nodes,
     /// The source of all random choices.
     pub(crate) random: Random,
+    /// The delay of the network between two nodes and back.
+    pub(crate) round_trip: Duration,
     keys: u64,
 }
 
 impl Stage {
     /// On a cluster that was formed.
-    pub(crate) fn new(nodes: Nodes, random: Random) -> Stage {
+    pub(crate) fn new(nodes: Nodes, random: Random, round_trip: Duration) -> Stage {
         Stage {
             nodes,
             random,
+            round_trip,
             keys: 0,
         }
     }
@@ -73,7 +76,7 @@ impl Stage {
     /// A probe whose first value every node has applied.
     pub(crate) fn probe(&mut self, leader: u64) -> anyhow::Result<Probe> {
         self.keys += 1;
-        let probe = Probe::new(format!("p{}", self.keys));
+        let probe = Probe::new(format!("p{}", self.keys), self.round_trip);
         let mut connection = LazyConnection::default();
         let start = Instant::now();
         let index = loop {
