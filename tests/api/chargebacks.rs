@@ -277,6 +277,12 @@ fn the_chargebacks_and_repayments_of_version_6_count_after_the_upgrade() {
             "exceeds_remaining"
         );
         assert_eq!(market.send("early", &[win("undo-1")]).await, "wrong_kind");
+        // Release 0.1.6 has sent the win of any refund as a forced reversal.
+        pay_with_fee(&market, "plain").await;
+        market.post("plain-back", &[step("refund", "plain")]).await;
+        let forced = refund("plain-back", json!({ "reversal": true, "force": true }));
+        market.post("older", &[forced]).await;
+        assert_eq!(market.send("older", &[win("plain-back")]).await, "exists");
         market.restart().await;
         assert_eq!(lose(&market, "lost-back").await, "upgrade_pending");
 

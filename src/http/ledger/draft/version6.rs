@@ -12,27 +12,36 @@ use crate::ledger::facts::Upgrade;
 
 /// Gives `drafts` the form of cluster version 6, as far as they have one.
 pub async fn as_version6(upgrade: Upgrade<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
-    drafts.iter_mut().try_for_each(check_win)?;
+    check_wins(upgrade, drafts).await?;
+    for terms in drafts.iter_mut().filter_map(|draft| draft.terms.as_mut()) {
+        terms.label = terms.label.without_condition();
+    }
     stop_lone_fees(upgrade, drafts).await
 }
 
-/// Turns the win of a chargeback into a forced reversal. No dispute is lost yet, so the condition needs only facts.
-fn check_win(draft: &mut Draft<'_>) -> Result<()> {
-    if draft.statement() != Some(Statement::Win) {
-        return Ok(());
-    }
-    if !draft
-        .referred
-        .as_ref()
-        .is_some_and(|referred| referred.is_chargeback)
-    {
-        let error = ApiError::from(Problem::from(Rejection::WrongKind));
-        return Err(error.explained(draft.refusal(&Rejection::WrongKind)));
-    }
-    if let Some(terms) = &mut draft.terms {
-        terms.label = terms.label.without_condition();
+/// Refuses the win of a transfer that is no chargeback. No dispute is lost yet, so any other win is a forced reversal.
+async fn check_wins(upgrade: Upgrade<'_>, drafts: &[Draft<'_>]) -> Result<()> {
+    let chains = Vec::from_iter(drafts.split_inclusive(|draft| !draft.linked));
+    for chain in chains {
+        let Some(win) = chain.iter().find(|draft| wins_no_chargeback(draft)) else {
+            continue;
+        };
+        // Release 0.1.6 has accepted such wins. A recorded id moves nothing again, and the state machine gives its result.
+        let id = chain[0].id.to_string();
+        let read = move |reading: &Reading<'_>| reading.transfer(&id);
+        let is_new = upgrade.read(read).await?.is_none();
+        if is_new {
+            let error = ApiError::from(Problem::from(Rejection::WrongKind));
+            return Err(error.explained(win.refusal(&Rejection::WrongKind)));
+        }
     }
     Ok(())
+}
+
+fn wins_no_chargeback(draft: &Draft<'_>) -> bool {
+    let referred = draft.referred.as_ref();
+    draft.statement() == Some(Statement::Win)
+        && !referred.is_some_and(|referred| referred.is_chargeback)
 }
 
 /// Lets each refund fail that would return only a kept fee, although the payer has paid again. Its first posting asks for more
