@@ -249,6 +249,21 @@ fn a_posting_sees_the_reversals_before_it() {
 }
 
 #[test]
+fn a_win_after_a_withdrawn_part_counts_in_one_transaction_too() {
+    run(async {
+        let market = Market::open().await;
+        pay_with_fee(&market, "paid").await;
+        let taken = refund("paid", json!({ "chargeback": true }));
+        market.post("taken", &[taken]).await;
+        let mistake = json!({ "reversal": true, "chargeback": false, "amount": "30.00" });
+        let postings = [refund("taken", mistake), win("taken")];
+        market.post("settled", &postings).await;
+        assert_eq!(market.ids("transactions?dispute=won").await, ["taken"]);
+        market.nodes.end().await;
+    });
+}
+
+#[test]
 fn the_chargebacks_and_repayments_of_version_6_count_after_the_upgrade() {
     run(async {
         let mut market = Market::open_at(6).await;

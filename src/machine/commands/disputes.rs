@@ -236,7 +236,9 @@ impl PostedRefund {
             return Ok(None);
         };
         let effect = if let Step::Refund { of: payment } = store.past(of)?.step {
-            let withdraws = denies_dispute(transfer.id, label);
+            // A later posting of the transaction can win the rest, so the final remainder does not tell.
+            let is_last = store.referred(of)?.left.amount == 0;
+            let withdraws = is_last && denies_dispute(transfer.id, label);
             Some(if label.is_reversal {
                 Effect::Reversal { payment, withdraws }
             } else {
