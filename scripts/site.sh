@@ -33,7 +33,10 @@ summary() {
 
 # The pages keep their places in the repository, so that the same links work there and on the site.
 mkdir "$WORK/src"
-mapfile -t linked < <(grep --no-filename --only-matching --perl-regexp '\]\(\.\./\K[^)#]+' docs/*.md | sort --unique)
+mapfile -t linked < <({
+  grep --no-filename --only-matching --perl-regexp '\]\(\.\./\K[^)#]+' docs/*.md
+  grep --no-filename --only-matching --perl-regexp '\]\(\.\./\.\./\K[^)#]+' docs/reference/*.md
+} | sort --unique)
 cp --recursive --parents docs LICENSE "${linked[@]}" "$WORK/src"
 summary >"$WORK/src/SUMMARY.md"
 cp scripts/site/{book.toml,site.css} "$WORK"

@@ -623,7 +623,7 @@ class Manual(unittest.TestCase):
         for language, ending in [("sh", "sh"), ("python", "py"), ("ts", "mts")]:
             (WORK / f"recipes.{ending}").write_text("\n".join(cls.blocks(language)))
         for name, page, language in [
-            ("first.py", "docs/clients.md", "python"), ("readme.py", "README.md", "python"),
+            ("first.py", "docs/reference/clients.md", "python"), ("readme.py", "README.md", "python"),
             ("package.py", "src/client/python/README.md", "python"), ("package.mts", "src/client/typescript/README.md", "ts"),
         ]:
             (WORK / name).write_text(code_blocks((ROOT / page).read_text(), language)[0])

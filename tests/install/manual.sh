@@ -22,11 +22,15 @@ RENEW=${QUORATE_RENEW:+renew}
 case ${1:-} in
   help | --help | -h) usage && exit ;;
   release) IS_RELEASE=yes && shift ;;
-  guides) set -- docs/{accounts,api,payments,consistency,keys,etcd,deployment,security,backups,undo,operations,upgrades,retention,troubleshooting,migration}.md ;;
+  guides)
+    set -- docs/{accounts,api,payments,bookkeeping,journals,changes,console,consistency,keys,etcd}.md \
+      docs/{deployment,security,backups,undo,operations,upgrades,retention,troubleshooting,migration}.md
+    ;;
 esac
 (($# > 0)) || set -- README.md docs/tour.md docs/ledger.md
 need python3-venv jq
 [[ " $* " != *' docs/etcd.md '* ]] || need etcd-client
+[[ " $* " != *' docs/journals.md '* ]] || need hledger
 [[ " $* " != *' docs/migration.md '* ]] || need etcd-client etcd-server
 [[ -n $IS_RELEASE ]] || build_binary
 BIN=$(realpath --canonicalize-missing "$(binary)")

@@ -19,7 +19,8 @@ from testbed import PATIENCE, wait_for
 POSTGRES = sys.argv[1]
 HERE = Path(__file__).parent
 MANUAL = (HERE.parent.parent / "docs/changes.md").read_text()
-OPTIONS, SCHEMA, LINE = re.search(r"## Into PostgreSQL\n\n```sh\n(.*?)```", MANUAL, re.DOTALL)[1].splitlines()
+REFERENCE = (HERE.parent.parent / "docs/reference/changes.md").read_text()
+OPTIONS, SCHEMA, LINE = re.search(r"## Into PostgreSQL\n.*?```sh\n(.*?)```", MANUAL, re.DOTALL)[1].splitlines()
 RECIPE = f"{OPTIONS}; {LINE}"
 RELEASED_RECIPE = """quorate feed --sql --since "$(psql -Atc 'select position from quorate_feed')" | psql --quiet"""
 NODE = unittest.enterModuleContext(testbed.Node())
@@ -275,7 +276,7 @@ class Feed(unittest.TestCase):
         copy.sql("update quorate_events set data = data - 'date'")
         self.assertEqual(copy.sql(query), "")
         self.assertIn("have no date", testbed.run("bash", "-c", SCHEMA, env=copy.env).stderr)
-        copy.sql(re.search(r"```sql\n(.*?)```", MANUAL, re.DOTALL)[1])
+        copy.sql(re.search(r"```sql\n(.*?)```", REFERENCE, re.DOTALL)[1])
         self.assert_continues(copy)
         self.assertEqual(copy.sql(query), "0001-02-29 BC")
 
