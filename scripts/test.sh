@@ -264,9 +264,11 @@ area 'tests of the installation' 'packages kubernetes playground rust-client dep
   'tests/install scripts/demo.sh scripts/playground.sh scripts/bootstrap.sh'
 area fuzzer 'fault-lints fuzz-examples fuzzing' 'tests/fuzz'
 area 'load generators' 'generator etcd-clients' 'benches/compare'
-area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md docs/undo.md'
+area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md docs/undo.md docs/bookkeeping.md docs/reference/clients.md
+  docs/reference/changes.md'
 area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
-  docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md'
+  docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md
+  docs/bookkeeping.md docs/changes.md docs/console.md docs/journals.md'
 area site 'site' 'README.md docs benches/README.md src/client/README.md scripts/site scripts/site.sh tests/openapi.json'
 
 # A first build is much faster without the files for incremental builds.
