@@ -207,6 +207,12 @@ fn a_write_waits_for_the_election_of_voters_that_are_six_heartbeats_apart() {
     cluster.kill(leader);
     // The follower has forwarded nothing, so it has no connection on which the write could be lost.
     let follower = cluster.running().into_iter().max().expect("a voter");
+    // The heartbeats that are still under way would each use up an attempt of the write.
+    wait_for("the last heartbeat", PATIENCE, || {
+        let view = cluster.ask(follower, "GET", "/v1/cluster", "").ok()?.json();
+        (view["last_contact_ms"].as_u64() > Some(1000) || view["leader"]["id"] != leader)
+            .then_some(())
+    });
     let answer = cluster.ask(follower, "PUT", "/v1/kv/after?timeout=50s", "2");
     let answer = answer.expect("an answer");
     assert_eq!(answer.status, 201, "{}", answer.text());

@@ -224,7 +224,8 @@ pub fn report_every(options: &Options) -> Duration {
     options.heartbeat * 5
 }
 
-/// Returns how long a leader keeps the log for a member that is behind, until that member shows that it is not down.
+/// Returns the time in which a member that is not down gives a sign of life. Until then, its leader keeps the log for it, and logs no
+/// failure.
 pub fn sign_of_life(options: &Options) -> Duration {
     lease(options).min(options.heartbeat * 10)
 }

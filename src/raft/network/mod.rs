@@ -105,7 +105,7 @@ impl<C: Connect> Network<C> {
                 dir,
                 options: options.clone(),
                 pools: Arc::new(Pools::new(connect, times::lease(options))),
-                reach: Reach::new(times::lease(options)),
+                reach: Reach::new(times::sign_of_life(options)),
                 health,
                 context: OnceLock::new(),
             }),
