@@ -213,9 +213,10 @@ impl Probe {
 
     /// Writes in a loop while the node reports that it leads, so that no write is forwarded.
     pub(crate) fn keep_writing(&self, target: Target) {
-        let mut connection = LazyConnection::default();
+        // A connection keeps the timeout of its first request, and that of a poll is too short for a distant majority.
+        let (mut polls, mut connection) = (LazyConnection::default(), LazyConnection::default());
         while !self.is_stopped() {
-            if leading(target.1, &mut connection).is_some() {
+            if leading(target.1, &mut polls).is_some() {
                 self.write(target, &mut connection);
             }
             thread::sleep(PAUSE);
