@@ -66,7 +66,7 @@ pub enum Quantity {
     AvailableUpTo(Amount),
     /// All that the credit account owes: its debits, less its credits and the money that is held for it.
     Owed,
-    /// What is owed, but at most this amount.
+    /// The debt of the credit account, but at most this amount.
     OwedUpTo(Amount),
     /// The available money, but at most what is owed.
     AvailableUpToOwed,

@@ -85,7 +85,7 @@ pub(crate) const POSTINGS_IN_ORDER: u8 = 7;
 pub const WHOLE_STEPS: u8 = 7;
 /// Chargebacks are stated and listed with their payments, and disputes can be lost.
 pub const DISPUTES: u8 = 7;
-/// Sweeps of what the credit account owes.
+/// A transfer can have the amount `owed`, which is the debt of its credit account.
 pub const OWED_AMOUNTS: u8 = 7;
 /// A ledger can have a time zone before its first close.
 pub const LEDGER_ZONES: u8 = 7;

@@ -267,9 +267,10 @@ impl Runs {
             ..
         } = own.last;
         let of = |voter: &u64| {
-            let run = match *voter == me {
-                true => own,
-                false => *self.others.get(voter)?,
+            let run = if *voter == me {
+                own
+            } else {
+                *self.others.get(voter)?
             };
             Some((run, run.at(at)?))
         };

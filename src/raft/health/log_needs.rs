@@ -1,8 +1,8 @@
 //! Records from where each member that catches up needs the log.
 //!
 //! The leader observes the members, and its health reports carry the result to the others. Every voter therefore keeps the same
-//! entries, and a new leader begins with what the last one knew. [`crate::maintenance::log_compactor`] decides which of these needs
-//! a node can afford.
+//! entries, so a member can go on from the log after a change of the leader. [`crate::maintenance::log_compactor`] decides for which
+//! members a node has the disk space.
 //!
 //! A member that is down must not hold the log. Its need therefore counts only for a moment, unless it has answered since it fell
 //! behind. Such a member keeps its need through a restart or a lost connection, for as long as a snapshot may stall.

@@ -242,9 +242,10 @@ impl LogCompactor {
         let needs_after = affordable.chain(self.backups_need_after()).min();
         // With the tail of the log, other nodes can catch up without a snapshot. But on a nearly full disk, free space is more
         // important.
-        let keep = match self.is_short() {
-            true => 0,
-            false => options.snapshots.log_keep_bytes,
+        let keep = if self.is_short() {
+            0
+        } else {
+            options.snapshots.log_keep_bytes
         };
         let known = seen.snapshot.map(convert::log_id);
         let upto = upto(known, log.purgeable(keep), needs_after);

@@ -1,6 +1,7 @@
 //! The size of a simulated disk, and the bounds that the manual states for its use.
 //!
-//! Every disk has room for what its node needs by itself. Only the log that it keeps for other members could fill it.
+//! Each disk is large enough for the state and the regular log of its node. A low disk therefore shows that the node has kept too
+//! much log for other members.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

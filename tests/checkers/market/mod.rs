@@ -100,7 +100,8 @@ pub struct Order {
     /// What a sweep takes.
     #[serde(default)]
     pub source: Source,
-    /// What a refund says about a dispute. A chargeback must be forced, and a win must be a forced reversal.
+    /// Whether a refund is a chargeback, is none, or wins a dispute. The API implies `force` for a chargeback, and also `reversal`
+    /// for a win, so the caller must set those flags too.
     #[serde(default)]
     pub statement: Option<Statement>,
 }

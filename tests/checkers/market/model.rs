@@ -460,7 +460,7 @@ fn swept(order: &Order, excess: &Excess) -> Option<Result<i64, &'static str>> {
     let (Some(_), Subject::New(_, accounts)) = (order.sweep, &order.subject) else {
         return None;
     };
-    // What the payee owes is the room of its credits.
+    // The debt of the payee is the amount by which its credits can grow until they equal its debits.
     let sides: &[Side] = match order.source {
         Source::Available => &[Side::Debits],
         Source::Owed => &[Side::Credits],

@@ -22,9 +22,10 @@ struct Restored {
 
 pub(super) struct Unwritten {
     cluster_version: u8,
-    /// By payment.
+    /// The effect of the reversals so far, by the position of the payment that they restore.
     restored: BTreeMap<Position, Restored>,
-    /// By payment. No posting can refer to another one of its transaction, so these claims last.
+    /// The chargebacks and repayments so far, by the position of their payment. None of them can be taken back within this
+    /// transaction, because no posting can refer to another one of its transaction.
     claims: BTreeMap<Position, Obstacle>,
     refunds: Vec<PostedRefund>,
 }
