@@ -46,7 +46,7 @@ missing_packages() {
   absent shellcheck git procps python3-venv jq openssl
   [[ -n $RELEASE && ${1:-} != required ]] || return 0
   absent python3-pip npm chromium faketime libfaketime iproute2 hledger ledger beancount postgresql etcd-server etcd-client prometheus \
-    protobuf-compiler libprotobuf-dev nginx-light openssh-server
+    protobuf-compiler libprotobuf-dev nginx-light haproxy openssh-server
 }
 
 mapfile -t packages < <(missing_packages)

@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -65,12 +66,18 @@ def run(*command, status=0, **options):
     return done
 
 
-def send(url, method, target, body=None, headers=(), meanwhile=lambda: None):
-    """Returns the status, the headers and the body of a response. A dictionary is sent as JSON."""
+def connect(url, ca=None):
+    if url.startswith("https://"):
+        return http.client.HTTPSConnection(url.removeprefix("https://"), timeout=PATIENCE, context=ssl.create_default_context(cafile=ca))
+    return http.client.HTTPConnection(url.removeprefix("http://"), timeout=PATIENCE)
+
+
+def send(url, method, target, body=None, headers=(), meanwhile=lambda: None, ca=None):
+    """Returns the status, the headers and the body of a response. A dictionary is sent as JSON. A URL with https needs the file `ca`."""
     headers = dict(headers)
     if isinstance(body, dict):
         body, headers["content-type"] = json.dumps(body), "application/json"
-    with closing(http.client.HTTPConnection(url.removeprefix("http://"), timeout=PATIENCE)) as connection:
+    with closing(connect(url, ca)) as connection:
         connection.request(method, target, body, headers)
         meanwhile()
         response = connection.getresponse()

@@ -15,6 +15,9 @@ need() { provide "$@" || skip "these packages cannot be installed (Debian's name
 # shellcheck disable=SC2034  # read by the tests
 need_python_tools() { PYTHON_TOOLS=$(python_tools) || skip "the tools for Python cannot be installed from PyPI"; }
 
+# need_deployment: skips the test unless the programs for tests/lib/deployment.py are there or can be installed.
+need_deployment() { need python3 nginx-light haproxy prometheus; }
+
 # prepare_nodes PORTS: provides the binary and that many ports, as QUORATE_BIN and QUORATE_PORT. The settings of the developer do not
 # reach the nodes.
 prepare_nodes() {
