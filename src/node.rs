@@ -247,6 +247,9 @@ impl Node {
         config.backup.check_variables()?;
         let state = config.state_settings();
         let memory_budget_bytes = config.memory_budget_bytes();
+        if let Some(limit) = profile.memory.filter(|limit| limit.is_too_small()) {
+            tracing::warn!("this node {limit}");
+        }
         let (backup, config) = (config.backup, config.base);
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
         // recovery may take long.

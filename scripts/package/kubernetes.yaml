@@ -124,10 +124,10 @@ spec:
               # The service sends new connections here until all machines know that this node stops.
               exec: {command: [sleep, "5"]}
           resources:
-            # `quorate config show` prints the memory that the settings need. The limit is above 1.5 times that, so that the alert
-            # QuorateMemoryHigh can fire before the node is killed.
-            requests: {cpu: "1", memory: 3Gi}
-            limits: {memory: 4Gi}
+            # The default caches fit this limit. With a lower one, a node shrinks them. The request equals the
+            # limit, because a node sizes its caches by the limit.
+            requests: {cpu: "1", memory: 5Gi}
+            limits: {memory: 5Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -132,12 +132,12 @@ groups:
           summary: "The journal of {{ $labels.instance }} has {{ $value }} bytes of old changes that should have left it."
           action: "Look for `cannot close` in the log of the node. After an upgrade, run `quorate upgrade finish`."
       - alert: QuorateMemoryHigh
-        expr: process_resident_memory_bytes > 1.5 * quorate_memory_budget_bytes
-        for: 15m
+        expr: process_resident_memory_bytes > quorate_memory_budget_bytes or process_resident_memory_bytes > 0.9 * quorate_memory_limit_bytes
+        for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} takes {{ $value }} bytes, over 1.5 times its budget: add memory, or lower state_cache_bytes."
-          action: "Add memory, or lower state_cache_bytes. `quorate config show` prints the budget."
+          summary: "{{ $labels.instance }} takes {{ $value }} bytes, which is above its budget or near its limit."
+          action: "Raise the memory limit, or lower the caches that are set. `quorate config show` prints the budget and its parts."
       - alert: QuorateSyncsSlow
         expr: histogram_quantile(0.99, rate(quorate_log_fsync_seconds_bucket[5m])) > 0.5
         for: 10m

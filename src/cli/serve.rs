@@ -15,9 +15,10 @@ use super::Global;
 use super::arguments::PIPE;
 use super::format::{table, tell};
 use super::output::{Failure, Result, print};
+use crate::config::memory::Part;
 use crate::config::settings::{Kind, Place, SETTINGS, example, find, spelling};
 use crate::config::sources::{Derivation, FILE_ENV, Given, Origin};
-use crate::config::{BESIDE_BYTES, LogFormat, NodeConfig};
+use crate::config::{BESIDE_BYTES, LogFormat, NodeConfig, cgroup};
 use crate::node;
 
 /// Run a node.
@@ -185,12 +186,22 @@ fn rows(given: &Given) -> String {
         vec![setting.name.to_owned(), value, from]
     });
     let table = table(&["SETTING", "VALUE", "FROM"], &cells.collect::<Vec<_>>());
-    let mib = given.memory_budget_bytes() >> 20;
-    let beside = BESIDE_BYTES >> 20;
-    format!(
-        "{table}memory: about {mib} MiB, which is state_cache_bytes, accounts_cache_bytes, seal_journal_bytes, log_cache_bytes, \
-         1.5 times id_filter_bytes and {beside} MiB\n"
-    )
+    table + &memory(&given.derived())
+}
+
+/// Returns the memory budget with its parts, and how it compares with the limit.
+fn memory(config: &NodeConfig) -> String {
+    let costs = Part::ALL.map(|part| format!("{} for {}", part.cost(config) >> 20, part.setting()));
+    let budget = format!(
+        "memory: about {} MiB at most: {} and {} for the rest\n",
+        config.memory_budget_bytes() >> 20,
+        costs.join(", "),
+        BESIDE_BYTES >> 20
+    );
+    match config.memory_limit() {
+        Some(limit) if limit.is_too_small() => format!("{budget}warning: this node {limit}\n"),
+        _ => budget,
+    }
 }
 
 /// The output of `quorate config show` for programs.
@@ -274,6 +285,7 @@ impl Flags {
         for (place, text) in &self.values {
             given.flag(*place, text);
         }
+        given.cgroup(cgroup::memory_limit());
         given
     }
 }
@@ -408,11 +420,12 @@ mod tests {
         assert_eq!(line("node_id"), "node_id (must be set) default");
         assert_eq!(line("queue_bytes_max"), "queue_bytes_max 64MiB default");
         assert_eq!(shown.lines().count(), SETTINGS.len() + 2);
-        let last = "memory: about 2624 MiB, which is state_cache_bytes, accounts_cache_bytes, seal_journal_bytes, log_cache_bytes, \
-                    1.5 times id_filter_bytes and 256 MiB";
+        let last = "memory: about 4544 MiB at most: 512 for state_cache_bytes, 704 for accounts_cache_bytes, 1536 for \
+                    seal_journal_bytes, 64 for log_cache_bytes, 768 for id_filter_bytes, 512 for bodies_bytes_max, 64 for \
+                    queue_bytes_max and 384 for the rest";
         assert_eq!(shown.lines().last(), Some(last));
         let json = json!(report(&given));
-        assert_eq!(json["memory_budget_bytes"], (2624_u64 << 20).to_string());
+        assert_eq!(json["memory_budget_bytes"], (4544_u64 << 20).to_string());
         assert_eq!(json["settings"].as_array().unwrap().len(), SETTINGS.len());
     }
 }

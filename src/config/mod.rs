@@ -3,9 +3,11 @@
 //!
 //! [`settings`] is the table of all settings. [`sources`] reads their values from files, the environment and flags.
 
+pub(crate) mod cgroup;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub mod join;
+pub(crate) mod memory;
 mod profile;
 pub mod settings;
 pub mod sources;
@@ -22,6 +24,8 @@ use quorate_client::{authority, refuse_password};
 use quorate_net::tls::{NodeTls, TlsFiles};
 use quorate_server::{AccessRules, listener};
 use quorate_storage::state::StateSettings;
+
+pub use memory::BESIDE_BYTES;
 
 /// All settings of a node. A program creates this from a [`Config`], and then sets the other fields.
 ///
@@ -43,6 +47,9 @@ pub struct NodeConfig {
     pub leader_priority: u64,
     /// Maximum memory for the filter of transfer ids, in bytes. While the filter grows to this size, the node needs half as much again.
     pub id_filter_bytes: u64,
+    /// The memory that the node may use, in bytes. The node warns if its settings need more. [`sources::Given`] also shrinks the
+    /// caches that are not set, so that they fit.
+    pub memory_max: Option<u64>,
 }
 
 impl From<Config> for NodeConfig {
@@ -55,6 +62,7 @@ impl From<Config> for NodeConfig {
             zone: String::new(),
             leader_priority: 0,
             id_filter_bytes: state.id_filter_bytes,
+            memory_max: None,
         }
     }
 }
@@ -116,15 +124,6 @@ impl NodeConfig {
         let mut rules = self.base.access_rules();
         rules.requires_tokens |= self.has_etcd_tls();
         rules
-    }
-
-    /// Returns the memory that a node with these settings may need, in bytes.
-    pub(crate) fn memory_budget_bytes(&self) -> u64 {
-        // While the node builds the largest filter of ids, it also keeps the one of half that size.
-        let filters = self
-            .id_filter_bytes
-            .saturating_add(self.id_filter_bytes / 2);
-        self.base.memory_budget_bytes().saturating_add(filters)
     }
 
     /// Returns all settings of the state database.
@@ -511,34 +510,12 @@ fn has_port(address: &str) -> bool {
     port.is_some_and(|port: Result<u16, _>| port.is_ok())
 }
 
-/// The fixed part of the memory budget, in bytes. [`Config::memory_budget_bytes`] adds it to the configured sizes. It
-/// covers the following parts, each of which has its own limit:
-///
-/// - The memtables of RocksDB, which are flushed once they reach 96 MiB. If the disk falls far behind, they can grow to
-///   about 230 MiB, but the node then does little other work.
-/// - Writes that wait to be proposed, logged or sent (`queue_bytes_max`, `unflushed_bytes_max`), and the bodies of
-///   requests and responses in progress (`bodies_bytes_max`). They share memory with the log entries that contain them,
-///   so they never reach all of these limits at once.
-/// - Buffers for connections, for a snapshot transfer and for the regular checks for damaged files. Each takes a few
-///   MiB.
-///
-/// This part does not cover memory that grows with the stored data: two bytes for each account, and the filters that
-/// speed up lookups by id.
-pub const BESIDE_BYTES: u64 = 256 << 20;
-
 impl Config {
-    /// Returns the memory that a node with these settings may need, in bytes. It is the sum of `state_cache_bytes`,
-    /// `accounts_cache_bytes`, `seal_journal_bytes`, `log_cache_bytes` and [`BESIDE_BYTES`]. The filter of ids comes on top:
-    /// see [`NodeConfig::id_filter_bytes`].
+    /// Returns the most memory that a node with these settings needs, in bytes. The filter of ids comes on top: see
+    /// [`NodeConfig::id_filter_bytes`].
     pub fn memory_budget_bytes(&self) -> u64 {
-        [
-            self.state.cache_bytes,
-            self.state.accounts_bytes,
-            self.state.seal_journal_bytes,
-            self.log.cache_bytes,
-            BESIDE_BYTES,
-        ]
-        .into_iter()
-        .fold(0, u64::saturating_add)
+        let mut config = NodeConfig::from(self.clone());
+        config.id_filter_bytes = 0;
+        config.memory_budget_bytes()
     }
 }

@@ -27,6 +27,7 @@ impl NodeConfig {
         let mut profile = Profile::default();
         profile.zone = (!self.zone.is_empty()).then(|| self.zone.clone());
         profile.priority = self.leader_priority;
+        profile.memory = self.memory_limit();
         for setting in SETTINGS
             .iter()
             .filter(|setting| SHARED.contains(&setting.name))
@@ -62,12 +63,13 @@ mod tests {
         let mut config = NodeConfig::from(Config::unset());
         config.zone = "z".repeat(63);
         config.backup.target = Some(format!("/{}", "long/".repeat(100)).parse().unwrap());
+        config.memory_max = Some(1 << 30);
         let profile = config.profile();
         assert!(
             SHARED
                 .iter()
                 .all(|name| profile.settings.contains_key(*name))
         );
-        assert!(serde_json::to_vec(&profile).unwrap().len() < 600);
+        assert!(serde_json::to_vec(&profile).unwrap().len() < 700);
     }
 }

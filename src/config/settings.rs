@@ -205,6 +205,8 @@ settings! {
         "Group of machines that can fail together, such as a data center; `quorate status` warns if the loss of one would stop writes"
     NODE: leader_priority, Count("", 0, 100), leader_priority;
         "The leader hands over to a voter with a higher priority once that voter has been healthy for a while"
+    NODE: memory_max, Bytes(64 * MIB, 1024 * 1024 * GIB), memory_max, unset "the limit of the cgroup, if there is one";
+        "Memory that this node may use; the caches that are not set shrink to fit it. A lower limit of the cgroup takes precedence"
     NODE: tls_cert, Text("FILE"), base.tls.cert, unset "no encryption";
         "File with the certificate of this node; `quorate certs` creates one"
     NODE: tls_key, Text("FILE"), base.tls.key, unset "no encryption";
@@ -415,6 +417,7 @@ fn sample(name: &str) -> &'static str {
         "etcd_listen" => "\"127.0.0.1:2379\"",
         "advertise_client_url" => "\"https://127.0.0.1:7001\"",
         "zone" => "\"eu-west-1a\"",
+        "memory_max" => "\"2GiB\"",
         "history_dirs" => "\"/mnt/archive/quorate\"",
         "backup_target" => "\"s3://backups/quorate\"",
         "backup_key_file" => "\"/etc/quorate/backup.key\"",
@@ -576,6 +579,16 @@ impl Field for u64 {
             }
             _ => Ok(parsed),
         }
+    }
+}
+
+impl Field for Option<u64> {
+    fn show(&self, kind: &Kind) -> Option<String> {
+        self.as_ref()?.show(kind)
+    }
+
+    fn read(kind: &Kind, text: &str) -> Result<Option<u64>, String> {
+        u64::read(kind, text).map(Some)
     }
 }
 

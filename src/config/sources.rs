@@ -7,6 +7,8 @@ use std::path::Path;
 use strsim::levenshtein;
 use toml::de::{DeTable, DeValue};
 
+use super::cgroup::CgroupLimit;
+use super::memory::Part;
 use super::settings::{ENV_PREFIX, Place, SETTINGS, find, spelling};
 use super::{Config, LogFormat, NodeConfig};
 
@@ -57,13 +59,20 @@ pub(crate) struct Derivation {
     value: String,
     /// The cause, as a clause.
     pub(crate) reason: String,
+    /// Whether this replaces a value of the user.
+    overrides: bool,
 }
 
 impl fmt::Display for Derivation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Derivation { value, reason, .. } = self;
         let name = SETTINGS[self.place].name;
-        write!(f, "{name} is not set, and is {value} because {reason}")
+        let given = if self.overrides {
+            "set, but"
+        } else {
+            "not set, and"
+        };
+        write!(f, "{name} is {given} is {value} because {reason}")
     }
 }
 
@@ -73,6 +82,7 @@ pub struct Given {
     config: NodeConfig,
     origins: Vec<Origin>,
     problems: Vec<String>,
+    cgroup: Option<CgroupLimit>,
 }
 
 impl Default for Given {
@@ -81,6 +91,7 @@ impl Default for Given {
             config: Config::unset().into(),
             origins: vec![Origin::Default; SETTINGS.len()],
             problems: Vec::new(),
+            cgroup: None,
         }
     }
 }
@@ -177,6 +188,11 @@ impl Given {
         self.set(place, text, Origin::Flag(&spelling(place).flag));
     }
 
+    /// Notes the memory limit of the process, which bounds `memory_max`.
+    pub(crate) fn cgroup(&mut self, limit: Option<CgroupLimit>) {
+        self.cgroup = limit;
+    }
+
     fn set(&mut self, place: Place, text: &str, origin: Origin) {
         let setting = &SETTINGS[place];
         match setting.assign(&mut self.config, text) {
@@ -224,7 +240,7 @@ impl Given {
         (0..SETTINGS.len()).map(row).collect()
     }
 
-    /// Returns the memory that a node with these settings may need, in bytes.
+    /// Returns the most memory that a node with these settings needs, in bytes.
     pub fn memory_budget_bytes(&self) -> u64 {
         self.derived().memory_budget_bytes()
     }
@@ -310,7 +326,7 @@ impl Given {
     }
 
     /// Returns the settings, with the values that follow from other settings.
-    fn derived(&self) -> NodeConfig {
+    pub(crate) fn derived(&self) -> NodeConfig {
         self.derive().0
     }
 
@@ -333,6 +349,7 @@ impl Given {
                         place,
                         value: value.to_owned(),
                         reason: format!("{cause} is set"),
+                        overrides: false,
                     });
                 }
             }
@@ -345,9 +362,43 @@ impl Given {
                 place,
                 value: SETTINGS[place].value(&config).unwrap_or_default(),
                 reason: "it is twice election_max".to_owned(),
+                overrides: false,
             });
         }
+        derivations.extend(self.derive_memory(&mut config));
         (config, derivations)
+    }
+
+    /// Applies the limit of the cgroup to `config`, and fits the settings that are not set into its limit.
+    fn derive_memory(&self, config: &mut NodeConfig) -> Vec<Derivation> {
+        let place_of = |name| find(name).expect("it is in the table");
+        let derivation = |config: &NodeConfig, place: Place, reason| Derivation {
+            place,
+            value: SETTINGS[place].value(config).unwrap_or_default(),
+            reason,
+            overrides: self.origins[place] != Origin::Default,
+        };
+        let (limit, mut derivations) = (place_of("memory_max"), Vec::new());
+        if let Some(cgroup) = &self.cgroup
+            && config.memory_max.is_none_or(|set| cgroup.bytes < set)
+        {
+            config.memory_max = Some(cgroup.bytes);
+            let reason = format!("that is the limit in {}", cgroup.file.display());
+            derivations.push(derivation(config, limit, reason));
+        }
+        let Some(limit) = SETTINGS[limit].value(config) else {
+            return derivations;
+        };
+        let mut unset = Part::ALL.to_vec();
+        unset.retain(|part| self.origins[place_of(part.setting())] == Origin::Default);
+        config.fit_memory(&unset);
+        for part in unset {
+            let place = place_of(part.setting());
+            if SETTINGS[place].value(config) != SETTINGS[place].default() {
+                derivations.push(derivation(config, place, format!("memory_max is {limit}")));
+            }
+        }
+        derivations
     }
 }
 

@@ -161,18 +161,3 @@ fn a_node_with_a_certificate_may_listen_everywhere() {
     certified.advertise_client_url = Some("https://a.example:1".to_owned());
     assert!(certified.member(listen, peer).is_err());
 }
-
-#[test]
-fn the_budget_is_the_caches_the_filter_of_ids_and_256_mib() {
-    let mut config = Config::unset();
-    config.state.cache_bytes = 64 << 20;
-    config.state.seal_journal_bytes = 64 << 20;
-    config.log.cache_bytes = 32 << 20;
-    config.state.accounts_bytes = 16 << 20;
-    assert_eq!(config.memory_budget_bytes(), 432 << 20);
-    let mut config = NodeConfig::from(config);
-    config.id_filter_bytes = 32 << 20;
-    assert_eq!(config.memory_budget_bytes(), 480 << 20);
-    config.base.state.cache_bytes = u64::MAX;
-    assert_eq!(config.memory_budget_bytes(), u64::MAX);
-}

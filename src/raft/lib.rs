@@ -55,7 +55,7 @@ pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
 pub use core::types;
 pub use core::{Cause, Health, Problem, Profile};
 #[doc(hidden)]
-pub use core::{MemberState, Warning};
+pub use core::{MemberState, MemoryLimit, Warning};
 #[doc(hidden)]
 pub use health::forwarding::{ClientProbe, Delivery, ProbeError};
 

@@ -48,6 +48,12 @@ impl RaftHandle {
         }
         let unbalanced = self.of_state(&mut page)?;
         of_health(&mut page, &health, &status);
+        let memory = self.node.health.condition.own_profile().memory;
+        page.value(
+            "quorate_memory_limit_bytes",
+            "Memory limit of this node, from its cgroup or memory_max; absent if it has none.",
+            memory.map(|memory| memory.limit_bytes),
+        );
         let leads = status.role == Role::Leader;
         let alarms = Alarms {
             no_leader: status.leader_missing(silence_max).is_some(),

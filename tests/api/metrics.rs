@@ -79,6 +79,7 @@ async fn with_all_metrics(dir: &std::path::Path) -> Nodes {
         config.backup.target = Some(quorate_backup::Location::Directory(dir.into()));
         config.backup.log_every = Duration::from_millis(100);
         config.zone = "a".to_owned();
+        config.memory_max = Some(1 << 40);
     })
     .await;
     let leader = nodes.leader().await;
@@ -124,6 +125,32 @@ fn the_rules_ask_for_nothing_that_a_leader_does_not_show() {
                 }
             }
         }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn the_leader_names_the_member_whose_memory_limit_is_too_small() {
+    run(async {
+        let nodes = Nodes::formed_with_all(3, |config| {
+            let is_small = config.base.node_id == 3;
+            config.memory_max = Some(if is_small { 256 << 20 } else { 1 << 40 });
+        })
+        .await;
+        let leader = nodes.leader().await;
+        let warnings = || async {
+            let status = nodes.get(leader, "/v1/cluster").await.json();
+            let mut problems = status["problems"].as_array().cloned().unwrap_or_default();
+            problems.retain(|problem| problem["cause"] == "low_memory");
+            problems
+        };
+        nodes
+            .wait_for(|| async { !warnings().await.is_empty() })
+            .await;
+        let found = warnings().await;
+        assert_eq!((found.len(), &found[0]["node"]), (1, &json!(3)));
+        let detail = found[0]["detail"].as_str().unwrap();
+        assert!(detail.contains("its limit is 256 MiB"), "{detail}");
         nodes.end().await;
     });
 }

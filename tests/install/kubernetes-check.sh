@@ -46,15 +46,16 @@ need_python_tools
 "$PYTHON_TOOLS/kubernetes-validate" --strict --quiet "$FILE"
 listed=$(settings) || die "$(basename "$FILE") is wrong"
 mapfile -t environment <<<"$listed"
-shown=$(env --ignore-environment "${environment[@]}" "$(binary)" config show) || die "the nodes do not accept their settings"
+request=$(memory_mib requests)
+limit=$(memory_mib limits)
+shown=$(env --ignore-environment "${environment[@]}" "$(binary)" config show --memory-max "${limit}MiB") ||
+  die "the nodes do not accept their settings"
 # An unknown variable would have no effect.
 for variable in "${environment[@]}"; do
   grep --quiet --word-regexp "${variable%%=*}" <<<"$shown" || die "${variable%%=*} is no setting"
 done
 budget=$(awk '/^memory:/ { print $3 }' <<<"$shown")
-request=$(memory_mib requests)
-limit=$(memory_mib limits)
 ((budget > 0)) || die "the program prints no memory budget"
 ((request >= budget)) || die "a pod requests $request MiB, but its node may need $budget MiB"
-((2 * limit > 3 * budget)) || die "a pod is killed at $limit MiB, before the alert at 1.5 times $budget MiB can fire"
+((limit > budget)) || die "a pod is killed at $limit MiB, before the alert at $budget MiB can fire"
 say "$(basename "$FILE") is valid, with ${#environment[@]} settings and $request MiB for a budget of $budget MiB"

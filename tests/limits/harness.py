@@ -11,7 +11,7 @@ import testbed
 from testbed import PATIENCE
 
 KIB, MIB = 1 << 10, 1 << 20
-# The default budget, without the part for the filter of ids, which stays small here.
+# The part of the default budget that requests can reach. The filter of ids and the index of recent transfers stay small here.
 MEMORY_BUDGET = 1856 * MIB
 
 

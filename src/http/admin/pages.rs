@@ -313,7 +313,7 @@ pub fn metrics_page(app: &Served) -> Result<String, Fault> {
     );
     page.value(
         "quorate_memory_budget_bytes",
-        "Memory that the settings of this node allow, without the memory that grows with accounts and watches.",
+        "The most memory that the settings of this node need, without two bytes for each account.",
         app.memory_budget_bytes,
     );
     let process = std::fs::read_to_string("/proc/self/status");

@@ -36,4 +36,4 @@ pub(crate) use types::{
     LEAP_MAX, RaftEntry, RaftLeaderId, RaftLogId, RaftMembership, RaftMetrics, RaftSnapshotMeta,
     RaftStoredMembership, RaftVote, epoch, is_quorum, is_removed, next_id, upto,
 };
-pub use warnings::{LongRoundTrip, Warning, WrongClock};
+pub use warnings::{LongRoundTrip, MemoryLimit, Warning, WrongClock};

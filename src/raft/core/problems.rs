@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::core::warnings::Warning;
+use crate::core::warnings::{MemoryLimit, Warning};
 
 /// Cause of a problem of one node. The most serious cause comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -163,6 +163,10 @@ pub struct Profile {
     pub priority: u64,
     /// The settings that should be equal on all nodes, by name.
     pub settings: BTreeMap<String, String>,
+    /// The memory limit of the node, if it has one.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory: Option<MemoryLimit>,
 }
 
 /// The health of the cluster, as far as one node knows it. Only the leader hears from all members.

@@ -19,6 +19,45 @@ pub enum Warning {
     WrongClock(WrongClock),
     /// The node is too far from a voter for its election times.
     LongRoundTrip(LongRoundTrip),
+    /// The settings of the node with this id can need more memory than it may use.
+    LowMemory(u64, MemoryLimit),
+}
+
+/// The memory that a node may use, beside the most that its settings need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MemoryLimit {
+    /// The limit of the cgroup, or of the setting `memory_max`.
+    pub limit_bytes: u64,
+    /// The memory budget.
+    pub budget_bytes: u64,
+}
+
+impl MemoryLimit {
+    /// Creates the pair.
+    pub fn new(limit_bytes: u64, budget_bytes: u64) -> MemoryLimit {
+        MemoryLimit {
+            limit_bytes,
+            budget_bytes,
+        }
+    }
+
+    /// Returns whether the node can exceed its limit.
+    pub fn is_too_small(self) -> bool {
+        self.budget_bytes > self.limit_bytes
+    }
+}
+
+/// The warning for a limit that is too small, without its subject.
+impl fmt::Display for MemoryLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "can need {} MiB of memory under load, but its limit is {} MiB: raise the limit, or unset the sizes of its caches",
+            self.budget_bytes.div_ceil(1 << 20),
+            self.limit_bytes >> 20
+        )
+    }
 }
 
 /// A clock that differs from the others, as the leader has read it.
@@ -53,6 +92,7 @@ impl Warning {
         match self {
             Warning::WrongClock(clock) => clock.node,
             Warning::LongRoundTrip(trip) => trip.node,
+            Warning::LowMemory(node, _) => node,
         }
     }
 
@@ -61,6 +101,7 @@ impl Warning {
         match self {
             Warning::WrongClock(_) => "wrong_clock",
             Warning::LongRoundTrip(_) => "long_round_trip",
+            Warning::LowMemory(..) => "low_memory",
         }
     }
 }
@@ -69,6 +110,7 @@ impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {} ", self.node())?;
         match self {
+            Warning::LowMemory(_, limit) => limit.fmt(f),
             Warning::WrongClock(clock) => {
                 let distance = roughly(clock.ahead_ms.unsigned_abs());
                 let direction = if clock.ahead_ms > 0 {

@@ -27,6 +27,11 @@ pub fn health(context: &PeerContext, seen: &RaftMetrics) -> Health {
     }
     let distance = long_round_trip(context, seen);
     health.warnings.extend(distance.map(Warning::LongRoundTrip));
+    for (&node, profile) in &health.profiles {
+        if let Some(limit) = profile.memory.filter(|limit| limit.is_too_small()) {
+            health.warnings.push(Warning::LowMemory(node, limit));
+        }
+    }
     health
         .problems
         .sort_by_key(|problem| (problem.cause, problem.node));

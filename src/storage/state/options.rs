@@ -36,6 +36,15 @@ impl Default for StateOptions {
     }
 }
 
+impl StateOptions {
+    /// Returns the size of the recent transfers and holds in memory that starts an index flush, in bytes. The journal usually
+    /// reaches its size first, but a transfer with many short pairs of metadata is larger in memory than in the journal.
+    #[doc(hidden)]
+    pub fn recents_bytes(&self) -> u64 {
+        (self.seal_journal_bytes / 4 * 3).clamp(12 << 20, 384 << 20)
+    }
+}
+
 /// All settings of the state database. Every new setting belongs here: programs construct
 /// [`StateOptions`], so a new field there would break them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,7 +154,7 @@ impl Tuning {
         let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
             index_flush_journal_bytes: options.seal_journal_bytes,
-            index_flush_recents_bytes: 384 << 20,
+            index_flush_recents_bytes: as_index(options.recents_bytes()),
             ingest_transfers_min: 100_000,
             balances_every: 1,
             batch_bytes_max: 8 << 20,
