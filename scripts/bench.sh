@@ -4,8 +4,9 @@
 #
 #   scripts/bench.sh [options]
 #
-#   --against LIST    also measure etcd, zookeeper, postgres (comma-separated; Debian packages, installed if missing); `bare`, a
-#                     server that answers every read with the same 256 bytes over HTTP; or `disk`, a write and an fdatasync for kv-put-one
+#   --against LIST    also measure etcd, zookeeper, postgres (comma-separated), each in the newest release of Debian or conda-forge;
+#                     `tls`, Quorate with TLS and tokens; `bare`, a server that answers every read with the same 256 bytes over HTTP;
+#                     or `disk`, a write and an fdatasync for kv-put-one
 #   --earlier BINARY  also measure another version or build of Quorate. A message names the workloads that it lacks
 #   --cost-max RATIO  with --earlier: count instead of timing, with both versions under callgrind. Fails if a request needs more
 #                     instructions than before by more than this ratio, such as 1.03. System calls may grow by
@@ -25,7 +26,8 @@
 #   --workloads LIST  of kv-put, kv-put-one (from one client), kv-get-leader, kv-get-lease, kv-get-follower, transfer, transfer-batch,
 #                     payment, payment-batch, grpc-put, grpc-get, grpc-put-large, grpc-get-large, grpc-update (default: all)
 #   --random-ids      give transfers and payments ids without an order, like UUIDs, instead of ascending ones
-#   --clients N       number of concurrent clients with one request each (default 64; a sixteenth of them for batches)
+#   --clients N       number of concurrent clients with one request each (default 64; a sixteenth of them for batches). Beside etcd,
+#                     ZooKeeper or PostgreSQL, the default gives each system its best of 16, 64 and 256, or of 1, 2 and 4 for batches
 #   --seconds N       load on each system in a round (default 2)
 #   --rounds N        number of rounds, at least 2 (default 10; 5 for --holds, 6 for --cost-max). More give a narrower interval
 #   --to leader|all   send requests to the leader (default) or to all nodes in turn; reads at level follower always use all nodes
@@ -34,13 +36,14 @@
 #
 #   QUORATE_BIN, PEERS  a built binary and a built load generator (benches/compare/peers), to run instead of building them
 #   QUORATE_PGO         `no` builds without profile-guided optimization, in half the time
+#   ETCD, ZOOKEEPER_JARS, PG_BIN  another release to measure: the program, or the folder with its jars or programs
 #
 # benches/README.md has the method, and the bounds that the options from --grpc to --backups check. A ratio has its interval in brackets,
 # and fails only if all of it is beyond the bound. "CPU" is the time of all nodes for one request, or for one transfer or payment of a
 # batch. "Other load" is the CPU time of other programs: keep it near zero, except for counts.
 #
 # Every system gets the same closed loop from one thread, in its native protocol and with persistent connections: HTTP/1.1 with
-# one connection per client for Quorate, gRPC over 16 connections for etcd (ETCD_CONNECTIONS), one session per client for
+# one connection per client for Quorate, gRPC with four clients on each connection for etcd, one session per client for
 # ZooKeeper, and prepared statements with one connection per client for PostgreSQL. There are 10,000 keys, each with a value of
 # 256 bytes.
 #
@@ -66,7 +69,7 @@ ALL_WORKLOADS=kv-put,kv-put-one,kv-get-leader,kv-get-lease,kv-get-follower,trans
 ACCOUNTS=10000 SMALL_KEYS=10000 LARGE_KEYS=2000 OBJECTS=50000 TRANSFER_BATCH=8190
 # A full batch of payments can take so long that a short run would count only a few.
 PAYMENT_BATCH=1000
-ETCD_CONNECTIONS=${ETCD_CONNECTIONS:-16}
+GRPC_SHARING=4
 
 while (($# > 0)); do
   case $1 in
@@ -125,6 +128,8 @@ case $MODE in
   counts) ROUNDS=${ROUNDS:-6} ;;
   sustained) WORKLOADS=transfer-batch SECONDS_EACH=${SECONDS_EACH:-60} ;;
 esac
+GETS_BEST_CLIENTS=no
+[[ -n $CLIENTS || ! $AGAINST =~ etcd|zookeeper|postgres ]] || GETS_BEST_CLIENTS=yes
 CLIENTS=${CLIENTS:-64} ROUNDS=${ROUNDS:-10} SECONDS_EACH=${SECONDS_EACH:-2} BATCHES=${BATCHES:-120}
 for number in "$CLIENTS" "$SECONDS_EACH" "$BATCHES" "$ROUNDS"; do
   [[ $number =~ ^[1-9][0-9]*$ ]] || die "$number: a number from 1 up is wanted"
@@ -137,7 +142,7 @@ for workload in "${workloads[@]}"; do
   [[ $MODE == idle || ,$ALL_WORKLOADS, == *,"$workload",* ]] || die "no workload is called $workload"
 done
 for peer in "${peers[@]}"; do
-  [[ $peer =~ ^(bare|disk|etcd|zookeeper|postgres)$ ]] || die "no system is called $peer"
+  [[ $peer =~ ^(bare|disk|etcd|zookeeper|postgres|tls)$ ]] || die "no system is called $peer"
 done
 
 for program in "$EARLIER" "$NODES"; do
@@ -148,6 +153,8 @@ done
 
 # shellcheck source=benches/compare/peers.sh
 source "$ROOT/benches/compare/peers.sh"
+# shellcheck source=benches/compare/newest.sh
+source "$ROOT/benches/compare/newest.sh"
 # shellcheck source=benches/compare/clusters.sh
 source "$ROOT/benches/compare/clusters.sh"
 # shellcheck source=benches/compare/workloads.sh
@@ -166,11 +173,16 @@ if [[ -n $DIR ]]; then
 else
   DIR=$(mktemp --directory --tmpdir quorate-bench.XXXXXX)
 fi
-RUNS=$DIR/runs IS_MEASURED=no
+RUNS=$DIR/runs IS_MEASURED=no TLS_CA=$DIR/certs/ca.pem TLS_TOKEN=$DIR/token
 QUORATE_PORT=${QUORATE_PORT:-$PEER_PORT}
 # The clusters of Quorate, each with the port before those of its nodes.
-declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)))
-endpoints_of() { printf 'http://127.0.0.1:%d\n' $((PORTS[$1] + 1)) $((PORTS[$1] + 2)) $((PORTS[$1] + 3)) | paste --serial --delimiters ,; }
+declare -A PORTS=([quorate]=$QUORATE_PORT [earlier]=$((QUORATE_PORT + 200)) [backups]=$((QUORATE_PORT + 400)) [tls]=$((QUORATE_PORT + 600)))
+url_of() {
+  local scheme=http
+  [[ $1 != tls ]] || scheme=https
+  printf '%s://127.0.0.1:%d' "$scheme" $((PORTS[$1] + $2))
+}
+endpoints_of() { printf '%s,%s,%s' "$(url_of "$1" 1)" "$(url_of "$1" 2)" "$(url_of "$1" 3)"; }
 
 # family NAME: the process ids of a system: those of its nodes and of their child processes.
 family() {
@@ -230,7 +242,10 @@ measure() {
       FIRST_TERM=$(term_of_quorate)
       "$PEERS" sustain "${plan[@]}" --seconds "$SECONDS_EACH" "${options[@]}"
       ;;
-    *) "$PEERS" turns "${plan[@]}" --seconds "$SECONDS_EACH" "${options[@]}" ;;
+    *)
+      [[ $GETS_BEST_CLIENTS == no ]] || plan+=(--best-of "$(candidates_of "$1")")
+      "$PEERS" turns "${plan[@]}" --seconds "$SECONDS_EACH" "${options[@]}"
+      ;;
   esac >>"$RUNS"
 }
 
@@ -271,7 +286,10 @@ has jq || install_packages jq
 
 VERSIONS[quorate]=$("${NODES:-$(binary)}" --version)
 systems=(quorate "${peers[@]}")
-for peer in "${peers[@]}"; do "install_$peer"; done
+for peer in "${peers[@]}"; do
+  [[ ! $peer =~ etcd|zookeeper|postgres ]] || "newest_$peer" || say "bench: no newer $peer was found than that of this machine" >&2
+  "install_$peer"
+done
 [[ $MODE != counts ]] || start_side_by_side
 for system in "${systems[@]}"; do
   "start_$system"

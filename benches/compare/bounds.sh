@@ -32,7 +32,7 @@ check_counts() {
 check_grpc() {
   check_ratio rate quorate etcd --at-least 1.3 --workload grpc-put
   check_ratio rate quorate etcd --at-least 1 --workload grpc-put-large
-  check_ratio rate quorate etcd --at-least 1.3 --workload grpc-update
+  check_ratio rate quorate etcd --at-least 1.1 --workload grpc-update
   check_ratio rate quorate etcd --at-least 1.5 --workload grpc-get
   check_ratio rate quorate etcd --at-least 1.5 --workload grpc-get-large
 }

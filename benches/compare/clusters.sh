@@ -35,16 +35,23 @@ start_quorate() {
   [[ -z $WINDOW ]] || QUORATE_ENDPOINTS=$(endpoints_of quorate) "$(binary)" history set --age "$WINDOW" >&2
 }
 
+# ask_node CLUSTER NODE PATH [OPTION...]: sends a GET with curl.
+ask_node() {
+  local credentials=()
+  [[ $1 != tls ]] || credentials=(--cacert "$TLS_CA" --oauth2-bearer "$(<"$TLS_TOKEN")")
+  curl --silent --max-time 10 "${credentials[@]}" "${@:4}" "$(url_of "$1" "$2")$3"
+}
+
 # leader_of_cluster NAME: prints the addresses for HTTP if there is a leader with a majority. The read succeeds only with both.
 leader_of_cluster() {
-  local first=http://127.0.0.1:$((PORTS[$1] + 1)) status leader
-  status=$(curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' "$first/v1/kv/none")
+  local status leader
+  status=$(ask_node "$1" 1 /v1/kv/none --output /dev/null --write-out '%{http_code}')
   [[ $status == 404 ]] || return 1
-  leader=$(curl --silent --max-time 2 "$first/v1/cluster" | jq --exit-status --raw-output .leader.id) &&
+  leader=$(ask_node "$1" 1 /v1/cluster | jq --exit-status --raw-output .leader.id) &&
     leader_first 127.0.0.1:{$((PORTS[$1] + leader)),$((PORTS[$1] + 1)),$((PORTS[$1] + 2)),$((PORTS[$1] + 3))}
 }
 leader_quorate() { leader_of_cluster quorate; }
-term_of_quorate() { curl --silent --max-time 10 "http://127.0.0.1:$((QUORATE_PORT + 1))/v1/cluster" | jq --exit-status --raw-output .term; }
+term_of_quorate() { ask_node quorate 1 /v1/cluster | jq --exit-status --raw-output .term; }
 
 # grpc_endpoints ENDPOINTS: prints the addresses for gRPC of the same nodes.
 grpc_endpoints() {
@@ -55,6 +62,7 @@ grpc_endpoints() {
 # bench_command CLUSTER TO ARGUMENT...: sets BENCH to a call of `quorate bench` for the leader or all nodes, which prints JSON.
 bench_command() {
   BENCH=(env "QUORATE_ENDPOINTS=$(endpoints_of "$1")" "$(binary)" bench "${@:3}" --accounts "$ACCOUNTS" --timeout "${PEER_SECONDS}s" --json)
+  [[ $1 != tls ]] || BENCH+=(--ca "$TLS_CA" --token-file "$TLS_TOKEN")
   [[ $2 == all ]] || BENCH+=(--leader-only)
   [[ $IDS == ascending ]] || BENCH+=(--random-ids)
 }
@@ -66,7 +74,7 @@ quorate_bench() { bench_command "$1" leader "${@:2}" && "${BENCH[@]}"; }
 metric_of() {
   local node
   for node in 1 2 3; do
-    curl --silent --fail --max-time 10 "http://127.0.0.1:$((PORTS[$1] + node))/metrics" | sed --quiet "s/^$2 //p"
+    ask_node "$1" "$node" /metrics --fail | sed --quiet "s/^$2 //p"
   done
 }
 
@@ -127,6 +135,30 @@ start_backups() {
 }
 leader_backups() { leader_of_cluster backups; }
 fill_backups() { fill_cluster backups "$@"; }
+
+# --- TLS on all connections, also between the nodes, and a token in each request.
+
+install_tls() { VERSIONS[tls]="the same with TLS and tokens"; }
+
+# scripts/cluster.sh knows no certificates, so these nodes are started here.
+start_tls() {
+  local node peer program certs=${TLS_CA%/*} members=() flags=()
+  program=$(realpath "${NODES:-$(binary)}")
+  read -r -a flags <<<"${QUORATE_FLAGS:-}"
+  (cd "$DIR" && "$program" certs {1,2,3}=127.0.0.1 && "$program" certs --user admin) &>/dev/null || die "no certificates were made"
+  for node in 1 2 3; do
+    peer=127.0.0.1:$((PORTS[tls] + 100 + node))
+    "$program" serve --node-id "$node" --data-dir "$DIR/tls/node$node" --listen "127.0.0.1:$((PORTS[tls] + node))" --peer-listen "$peer" \
+      --require-tokens --tls-ca "$TLS_CA" --tls-cert "$certs/node-$node.pem" --tls-key "$certs/node-$node.key" "${flags[@]}" \
+      &>"$DIR/tls-$node.log" &
+    PIDS[tls]+=${PIDS[tls]:+ }$!
+    members+=(--member "$node=$peer,$(url_of tls "$node")")
+  done
+  "$program" init --endpoint "$(url_of tls 1)" --ca "$TLS_CA" --cert "$certs/user-admin.pem" "${members[@]}" --timeout "${PEER_SECONDS}s" \
+    >"$TLS_TOKEN" 2>"$DIR/tls-init.log" || die "$(<"$DIR/tls-init.log")"
+}
+leader_tls() { leader_of_cluster tls; }
+fill_tls() { fill_cluster tls "$@"; }
 
 # --- A server that only answers: the least that a request over HTTP can cost on this machine.
 

@@ -29,16 +29,16 @@ leader_first() {
 ETCD_CLIENTS=("127.0.0.1:$((PEER_PORT + 11))" "127.0.0.1:$((PEER_PORT + 12))" "127.0.0.1:$((PEER_PORT + 13))")
 
 install_etcd() {
-  command -v etcd >/dev/null || install_packages etcd-server >&2 || true
-  command -v etcd >/dev/null || die "etcd is not here and could not be installed (Debian: etcd-server)"
-  VERSIONS[etcd]=$(etcd --version | sed --quiet 's/^etcd Version: /etcd /p')
+  has "${ETCD:=etcd}" || install_packages etcd-server >&2 || true
+  has "$ETCD" || die "etcd is not here and could not be installed (Debian: etcd-server)"
+  VERSIONS[etcd]=$("$ETCD" --version | sed --quiet 's/^etcd Version: /etcd /p')
 }
 
 start_etcd() {
   local node cluster pids=()
   cluster=$(for node in 1 2 3; do printf 'n%d=http://127.0.0.1:%d,' "$node" "$((PEER_PORT + 20 + node))"; done)
   for node in 1 2 3; do
-    etcd --name "n$node" --data-dir "$DIR/etcd/n$node" \
+    "$ETCD" --name "n$node" --data-dir "$DIR/etcd/n$node" \
       --listen-client-urls "http://127.0.0.1:$((PEER_PORT + 10 + node))" \
       --advertise-client-urls "http://127.0.0.1:$((PEER_PORT + 10 + node))" \
       --listen-peer-urls "http://127.0.0.1:$((PEER_PORT + 20 + node))" \
@@ -89,7 +89,8 @@ ZK_CLIENTS=("127.0.0.1:$((PEER_PORT + 31))" "127.0.0.1:$((PEER_PORT + 32))" "127
 install_zookeeper() {
   [[ -e /usr/share/java/zookeeper.jar ]] || install_packages zookeeper >&2 || true
   [[ -e /usr/share/java/zookeeper.jar ]] || die "ZooKeeper is not here and could not be installed (Debian: zookeeper)"
-  VERSIONS[zookeeper]="ZooKeeper $(dpkg-query --show --showformat '${Version}' zookeeper)"
+  : "${ZOOKEEPER_JARS:=/usr/share/java}"
+  VERSIONS[zookeeper]=$(cd "$ZOOKEEPER_JARS" && compgen -G 'zookeeper-[0-9]*.jar' | sed 's/zookeeper-\(.*\)\.jar/ZooKeeper \1/')
 }
 
 start_zookeeper() {
@@ -110,7 +111,8 @@ start_zookeeper() {
     } >"$dir/zoo.cfg"
     printf '%s\n' 'log4j.rootLogger=ERROR, A' 'log4j.appender.A=org.apache.log4j.ConsoleAppender' \
       'log4j.appender.A.layout=org.apache.log4j.SimpleLayout' >"$dir/conf/log4j.properties"
-    java -Xmx1500m -cp "$dir/conf:${class_path#*:}" -Dzookeeper.forceSync=yes \
+    # The manifest of zookeeper.jar names the machine's own zookeeper-jute.jar, so that of the same release must come first.
+    java -Xmx1500m -cp "$dir/conf:$ZOOKEEPER_JARS/zookeeper-jute.jar:$ZOOKEEPER_JARS/zookeeper.jar:${class_path#*:}" -Dzookeeper.forceSync=yes \
       org.apache.zookeeper.server.quorum.QuorumPeerMain "$dir/zoo.cfg" >"$DIR/zookeeper-$node.log" 2>&1 &
     pids+=($!)
   done
@@ -143,15 +145,15 @@ fill_zookeeper() { fill_peer zookeeper "${1%%,*}"; }
 PG_PORT=$((PEER_PORT + 61))
 
 install_postgres() {
-  PG_BIN=$(postgres_folder)
+  PG_BIN=${PG_BIN:-$(postgres_folder)}
   VERSIONS[postgres]="PostgreSQL $("$PG_BIN/postgres" --version | grep --only-matching '[0-9.]*' | head -1)"
 }
 
 # as_postgres COMMAND...: runs a command as a user that may run the server. The server refuses to run as root, so root runs it as
-# the user `postgres` of the package.
+# the user `nobody`.
 as_postgres() {
   local as=()
-  [[ $(id --user) -ne 0 ]] || as=(runuser --user postgres --)
+  [[ $(id --user) -ne 0 ]] || as=(runuser --user nobody --)
   (cd "$DIR/postgres" && "${as[@]}" "$@")
 }
 
@@ -163,12 +165,12 @@ start_postgres() {
   local node
   mkdir --parents "$DIR/postgres"
   chmod 755 "$DIR"
-  [[ $(id --user) -ne 0 ]] || chown postgres "$DIR/postgres"
+  [[ $(id --user) -ne 0 ]] || chown nobody "$DIR/postgres"
   as_postgres "$PG_BIN/initdb" -D "$DIR/postgres/n1" --auth trust --username postgres >/dev/null
   as_postgres tee -a "$DIR/postgres/n1/postgresql.conf" >/dev/null <<'C'
 listen_addresses = '127.0.0.1'
 unix_socket_directories = ''
-max_connections = 300
+max_connections = 400
 shared_buffers = 1GB
 max_wal_size = 8GB
 checkpoint_timeout = 15min

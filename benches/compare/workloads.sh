@@ -7,7 +7,8 @@ applies() {
     disk:kv-put-one) return 0 ;;
     disk:* | bare:kv-put*) return 1 ;;
     earlier:*) [[ -z ${REFUSED[$1]:-} ]] ;;
-    quorate:* | backups:*) return 0 ;;
+    tls:grpc-*) return 1 ;;
+    quorate:* | backups:* | tls:*) return 0 ;;
     etcd:grpc-* | *:idle | *:kv-put* | *:kv-get-leader | *:kv-get-follower | postgres:transfer* | postgres:payment*) return 0 ;;
     *) return 1 ;;
   esac
@@ -21,6 +22,15 @@ clients_of() {
   esac
 }
 
+# candidates_of WORKLOAD: prints the numbers of clients of which each system gets its best.
+candidates_of() {
+  case $1 in
+    kv-put-one) printf 1 ;;
+    *-batch) printf 1,2,4 ;;
+    *) printf 16,64,256 ;;
+  esac
+}
+
 # options_of WORKLOAD: prints the arguments for its requests, one on each line.
 options_of() {
   local kind=${1#kv-} batch=$TRANSFER_BATCH
@@ -30,8 +40,8 @@ options_of() {
     grpc-get*) kind=get-leader ;;
     payment-batch) batch=$PAYMENT_BATCH ;;
   esac
-  printf '%s\n' "$kind" --clients "$(clients_of "$1")" --connections "$ETCD_CONNECTIONS" --keys "$KEYS" --value-bytes "$VALUE_BYTES" \
-    --accounts "$ACCOUNTS" --batch "$batch" --ids "$IDS"
+  printf '%s\n' "$kind" --clients "$(clients_of "$1")" --sharing "$GRPC_SHARING" --keys "$KEYS" --value-bytes "$VALUE_BYTES" \
+    --accounts "$ACCOUNTS" --batch "$batch" --ids "$IDS" --ca "$TLS_CA" --token-file "$TLS_TOKEN"
 }
 
 # leader_of SYSTEM: prints its endpoints, the leader first.
@@ -51,6 +61,7 @@ side_of() {
   endpoints=$(leader_of "$1") || return
   if [[ -n ${PORTS[$1]:-} ]]; then
     protocol=quorate
+    [[ $1 != tls ]] || protocol=quorate-tls
     [[ $2 != grpc-* ]] || protocol=etcd endpoints=$(grpc_endpoints "$endpoints")
   fi
   # The standbys of PostgreSQL forward nothing.

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::bare::Bare;
 use crate::disk::Disk;
 use crate::etcd::Etcd;
+use crate::link::{Link, Stream};
 use crate::options::Options;
 use crate::postgres::Postgres;
 use crate::protocol::{Event, Protocol};
@@ -88,16 +88,16 @@ enum Target {
 /// The clients of one side. Their connections stay open between turns.
 pub(crate) struct Clients<'a> {
     pub(crate) side: &'a Side,
-    options: &'a Options,
+    pub(crate) options: Options,
     target: Target,
     sent: u64,
 }
 
 impl<'a> Clients<'a> {
-    pub(crate) async fn connect(side: &'a Side, options: &'a Options) -> Result<Clients<'a>> {
+    pub(crate) async fn connect(side: &'a Side, options: &Options) -> Result<Clients<'a>> {
         Ok(Clients {
             side,
-            options,
+            options: options.clone(),
             target: open(side, options).await?,
             sent: 0,
         })
@@ -105,7 +105,7 @@ impl<'a> Clients<'a> {
 
     /// Replaces all connections, because servers drop those that were silent for long.
     pub(crate) async fn reconnect(&mut self) -> Result<()> {
-        self.target = open(self.side, self.options).await?;
+        self.target = open(self.side, &self.options).await?;
         Ok(())
     }
 
@@ -149,8 +149,15 @@ fn is_closed(error: &io::Error) -> bool {
 
 async fn open(side: &Side, options: &Options) -> Result<Target> {
     let count = match side.system {
-        System::Etcd => options.connections.min(options.clients),
+        System::Etcd => options.clients.div_ceil(options.sharing),
         _ => options.clients,
+    };
+    let (link, token) = match side.system {
+        System::QuorateTls => (
+            options.credentials.link()?,
+            Some(options.credentials.token()?),
+        ),
+        _ => (Link::Plain, None),
     };
     let mut connections = Vec::new();
     for (number, endpoint) in (0..count).zip(side.endpoints.iter().cycle()) {
@@ -160,14 +167,16 @@ async fn open(side: &Side, options: &Options) -> Result<Target> {
                 let disk = Disk::create(endpoint, options.value_bytes);
                 return disk.map(Target::Disk).with_context(context);
             }
-            System::Quorate => Box::new(Quorate::new(options, endpoint, number)),
+            System::Quorate | System::QuorateTls => {
+                Box::new(Quorate::new(options, endpoint, number, token.as_deref()))
+            }
             System::Bare => Box::new(Bare::default()),
             System::Etcd => Box::new(Etcd::new(options, endpoint, number)),
             System::Zookeeper => Box::new(Zookeeper::new(options, number)),
             System::Postgres => Box::new(Postgres::new(options, number)),
         };
         let slots = options.clients / count + usize::from(number < options.clients % count);
-        let opened = timeout(PATIENCE, Connection::open(endpoint, protocol, slots)).await;
+        let opened = timeout(PATIENCE, Connection::open(&link, endpoint, protocol, slots)).await;
         connections.push(opened.with_context(context)?.with_context(context)?);
     }
     Ok(Target::Servers(connections))
@@ -192,7 +201,8 @@ impl Target {
 }
 
 struct Connection {
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
+    link: Link,
     endpoint: String,
     protocol: Box<dyn Protocol>,
     /// For each slot, when its request was made.
@@ -202,20 +212,16 @@ struct Connection {
     events: Vec<Event>,
 }
 
-async fn connect(endpoint: &str) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect(endpoint).await?;
-    stream.set_nodelay(true)?;
-    Ok(stream)
-}
-
 impl Connection {
     async fn open(
+        link: &Link,
         endpoint: &str,
         protocol: Box<dyn Protocol>,
         slots: usize,
     ) -> io::Result<Connection> {
         let mut connection = Connection {
-            stream: connect(endpoint).await?,
+            stream: link.connect(endpoint).await?,
+            link: link.clone(),
             endpoint: endpoint.to_owned(),
             protocol,
             begun: vec![Instant::now(); slots],
@@ -237,6 +243,7 @@ impl Connection {
     /// Sends what is waiting, and reads once.
     async fn exchange(&mut self) -> io::Result<()> {
         self.stream.write_all(&self.out).await?;
+        self.stream.flush().await?;
         self.out.clear();
         if self.stream.read_buf(&mut self.input).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -272,7 +279,7 @@ impl Connection {
                         turn.count(now - self.begun[slot], error);
                         free.push(slot);
                     }
-                    Event::Closed => self.stream = connect(&self.endpoint).await?,
+                    Event::Closed => self.stream = self.link.connect(&self.endpoint).await?,
                     Event::Ready => {}
                 }
             }

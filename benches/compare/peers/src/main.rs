@@ -11,6 +11,7 @@ mod cpu;
 mod disk;
 mod drive;
 mod etcd;
+mod link;
 mod options;
 mod payments;
 mod postgres;
@@ -21,6 +22,7 @@ mod side;
 mod stats;
 mod table;
 mod timed;
+mod turns;
 mod zookeeper;
 
 use std::process::ExitCode;
@@ -29,7 +31,7 @@ use anyhow::{Result, ensure};
 use clap::Parser;
 
 use drive::{Clients, Limit, Tally};
-use options::Options;
+use options::{Options, at_least};
 use side::{FORM, Side};
 
 /// The load generator of scripts/bench.sh.
@@ -58,6 +60,9 @@ enum Command {
     Turns {
         #[command(flatten)]
         plan: timed::Plan,
+        /// Try these numbers of clients instead of --clients, and give each side its best.
+        #[arg(long, value_delimiter = ',', value_parser = at_least::<usize>(1))]
+        best_of: Vec<usize>,
         #[command(flatten)]
         options: Options,
     },
@@ -105,7 +110,16 @@ async fn run(command: Command) -> Result<ExitCode> {
             options,
         } => send(&side, requests, &options).await?,
         Command::IdleCores { pids } => println!("{}", cpu::idle_cores(&pids)?),
-        Command::Turns { plan, options } => plan.turns(&options).await?,
+        Command::Turns {
+            plan,
+            mut best_of,
+            options,
+        } => {
+            if best_of.is_empty() {
+                best_of.push(options.clients);
+            }
+            plan.turns(&options, &best_of).await?;
+        }
         Command::Sustain { plan, options } => plan.sustain(&options).await?,
         Command::Idle(plan) => plan.idle()?,
         Command::Count { count, options } => count.run(&options).await?,

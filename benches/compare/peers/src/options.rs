@@ -3,6 +3,8 @@
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum};
 
+use crate::link::Credentials;
+
 /// One request's work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Workload {
@@ -44,9 +46,9 @@ pub(crate) struct Options {
     /// Requests under way at once.
     #[arg(long, default_value_t = 64, value_parser = at_least::<usize>(1))]
     pub(crate) clients: usize,
-    /// Connections that the clients share over gRPC.
-    #[arg(long, default_value_t = 64, value_parser = at_least::<usize>(1))]
-    pub(crate) connections: usize,
+    /// Clients that share a connection over gRPC.
+    #[arg(long, default_value_t = 1, value_parser = at_least::<usize>(1))]
+    pub(crate) sharing: usize,
     /// Number of keys.
     #[arg(long, default_value_t = 10_000, value_parser = at_least::<u64>(1))]
     pub(crate) keys: u64,
@@ -62,6 +64,8 @@ pub(crate) struct Options {
     /// Order of the ids of transfers.
     #[arg(long, default_value = "ascending")]
     pub(crate) ids: IdOrder,
+    #[command(flatten)]
+    pub(crate) credentials: Credentials,
     /// Keeps the ids apart from those of earlier measurements.
     #[arg(skip = fastrand::u32(..))]
     pub(crate) run: u32,
@@ -76,6 +80,15 @@ where
 }
 
 impl Options {
+    /// Returns the same requests from another group of clients, whose ids are new.
+    pub(crate) fn for_clients(&self, clients: usize) -> Options {
+        Options {
+            clients,
+            run: fastrand::u32(..),
+            ..self.clone()
+        }
+    }
+
     /// Returns the number of transfers or payments in a batch, or 1 for all other requests.
     pub(crate) fn items(&self) -> usize {
         match self.workload {

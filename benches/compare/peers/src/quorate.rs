@@ -34,7 +34,8 @@ struct Problem {
 #[derive(Debug)]
 pub(crate) struct Quorate {
     options: Options,
-    host: String,
+    /// The headers of every request.
+    headers: String,
     client: usize,
     /// Beginning of all ascending ids.
     prefix: String,
@@ -46,10 +47,19 @@ pub(crate) struct Quorate {
 
 impl Quorate {
     /// Connection number `client`, to `endpoint`.
-    pub(crate) fn new(options: &Options, endpoint: &str, client: usize) -> Quorate {
+    pub(crate) fn new(
+        options: &Options,
+        endpoint: &str,
+        client: usize,
+        token: Option<&str>,
+    ) -> Quorate {
+        let mut headers = format!("host: {endpoint}\r\n");
+        if let Some(token) = token {
+            headers += &format!("authorization: Bearer {token}\r\n");
+        }
         Quorate {
             options: options.clone(),
-            host: endpoint.to_owned(),
+            headers,
             client,
             prefix: format!("{:08x}-{client:05}", options.run),
             random: Random::new(client),
@@ -59,10 +69,10 @@ impl Quorate {
     }
 
     fn get(&mut self, level: &str, out: &mut Vec<u8>) -> io::Result<()> {
-        let (key, host) = (self.random.below(self.options.keys), &self.host);
+        let (key, headers) = (self.random.below(self.options.keys), &self.headers);
         write!(
             out,
-            "GET /v1/kv/bench/{key:08}?consistency={level} HTTP/1.1\r\nhost: {host}\r\n\r\n"
+            "GET /v1/kv/bench/{key:08}?consistency={level} HTTP/1.1\r\n{headers}\r\n"
         )
     }
 
@@ -99,8 +109,8 @@ impl Quorate {
     }
 
     fn end_with_body(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
-        let (host, length) = (&self.host, self.body.len());
-        write!(out, "host: {host}\r\ncontent-length: {length}\r\n\r\n")?;
+        let (headers, length) = (&self.headers, self.body.len());
+        write!(out, "{headers}content-length: {length}\r\n\r\n")?;
         out.append(&mut self.body);
         Ok(())
     }

@@ -12,6 +12,8 @@ use crate::cpu::Servers;
 pub(crate) enum System {
     /// The HTTP API of Quorate.
     Quorate,
+    /// The same with TLS and a token.
+    QuorateTls,
     /// A server that only answers, over HTTP.
     Bare,
     /// A new file that is written and synced.

@@ -13,13 +13,8 @@ use crate::drive::{Clients, Limit, Tally};
 use crate::options::{Options, at_least};
 use crate::runs::{Measure, Run};
 use crate::side::{FORM, Side};
+use crate::turns::{Group, take_turns};
 
-/// The speed of a shared machine changes within seconds, so only short turns meet the same one.
-const TURN: Duration = Duration::from_millis(40);
-/// A turn begins and ends with few busy clients. With fewer requests for each client, that would
-/// decide the rate.
-const TURN_REQUESTS_MIN: u64 = 4;
-const WARM_UP: Duration = Duration::from_secs(1);
 /// No server drops a connection that was silent for less than this.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Number of parts of a round of sustained load. They give the interval.
@@ -47,48 +42,32 @@ impl Plan {
         self.sides.iter().map(|side| &side.servers).collect()
     }
 
-    /// Loads the sides in short turns, in a new random order each time.
-    pub(crate) async fn turns(&self, options: &Options) -> Result<()> {
+    /// Loads the sides in short turns. Each has the best of these numbers of clients.
+    pub(crate) async fn turns(&self, options: &Options, numbers: &[usize]) -> Result<()> {
         let servers = self.servers();
-        let (mut all, mut rates) = (Vec::new(), Vec::new());
-        for side in &self.sides {
-            let mut clients = Clients::connect(side, options).await?;
-            let mut tally = Tally::default();
-            clients.turn(Limit::Time(WARM_UP), &mut tally).await?;
-            rates.push(tally.rate());
-            all.push(clients);
-        }
         let mut loaded_at = Instant::now();
-        wait_until_idle(&servers)?;
-        let mut order: Vec<usize> = (0..all.len()).collect();
-        let length = Duration::from_secs(self.seconds * all.len() as u64);
-        let least = TURN_REQUESTS_MIN * options.clients as u64;
+        let mut groups = Vec::new();
+        for side in &self.sides {
+            groups.push(Group::best(side, options, numbers).await?);
+            wait_until_idle(&servers)?;
+        }
+        let length = Duration::from_secs(self.seconds * groups.len() as u64);
         for round in 1..=self.rounds {
             if loaded_at.elapsed() > SILENCE_MAX {
-                for clients in &mut all {
-                    clients.reconnect().await?;
+                for group in &mut groups {
+                    group.clients.reconnect().await?;
                 }
             }
-            let mut tallies: Vec<Tally> = all.iter().map(|_| Tally::default()).collect();
-            let (before, begun) = (Clocks::read(&servers)?, Instant::now());
-            while begun.elapsed() < length {
-                fastrand::shuffle(&mut order);
-                for &place in &order {
-                    let count = least.max((rates[place] * TURN.as_secs_f64()) as u64);
-                    all[place]
-                        .turn(Limit::Requests(count), &mut tallies[place])
-                        .await?;
-                }
-            }
+            let before = Clocks::read(&servers)?;
+            let tallies = take_turns(&mut groups, length).await?;
             loaded_at = Instant::now();
             // Background work falls into the turns of others, and after the last one.
             wait_until_idle(&servers)?;
             let usage = Clocks::read(&servers)?.since(&before);
             for (place, tally) in tallies.into_iter().enumerate() {
-                rates[place] = tally.rate();
                 Run {
                     round,
-                    ..self.run_of(place, options, tally, &usage)?
+                    ..self.run_of(place, &groups[place].clients.options, tally, &usage)?
                 }
                 .print()?;
             }
