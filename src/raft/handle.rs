@@ -31,6 +31,7 @@ use crate::health::{
 };
 use crate::maintenance::consistency_check::Compared;
 use crate::maintenance::scrub::ScrubCounters;
+use crate::maintenance::shifts::Shifts;
 use crate::members::Members;
 use crate::members::leadership_transfer::{HandOver, Reason};
 use crate::read::Barriers;
@@ -73,6 +74,7 @@ pub struct Node<S> {
     pub health: PeerHealth,
     pub queue: Arc<Queue>,
     pub ticker: Arc<Ticker>,
+    pub shifts: Shifts,
     pub barriers: Barriers,
     pub hand_over: HandOver,
     pub members: Members,

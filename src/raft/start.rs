@@ -37,10 +37,12 @@ use crate::health::{
 };
 use crate::maintenance::backup_policy;
 use crate::maintenance::consistency_check::{Compared, Comparer};
+use crate::maintenance::early_flush::EarlyFlush;
 use crate::maintenance::log_compactor::LogCompactor;
 use crate::maintenance::progress::ProgressWatch;
 use crate::maintenance::retention::ArchiveTask;
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
+use crate::maintenance::shifts::Shifts;
 use crate::maintenance::watchdog;
 use crate::members::Members;
 use crate::members::distance;
@@ -136,18 +138,26 @@ pub async fn start_with(
     Ok((handle, Peer::new(context)))
 }
 
-/// Starts the tasks that enforce the retention of the journal, look for background errors and read the backup policy. Only a
-/// state on the disk needs them.
+/// Starts the tasks that enforce the retention of the journal, flush the index early, look for background errors and read the
+/// backup policy. Only a state on the disk needs them.
 fn tend_database(handle: &RaftHandle, options: Options) {
     let node = &handle.node;
     let archiving = ArchiveTask {
         state: node.state.clone(),
         ticker: node.ticker.clone(),
+        shifts: node.shifts.clone(),
         space: node.health.space.clone(),
         faults: node.faults.clone(),
         options,
     };
     node.faults.supervise("closing", archiving.run());
+    let flushing = EarlyFlush {
+        state: node.state.clone(),
+        shifts: node.shifts.clone(),
+        space: node.health.space.clone(),
+        faults: node.faults.clone(),
+    };
+    node.faults.supervise("early flush", flushing.run());
     let probing = watchdog::probe_state(node.state.clone());
     node.faults.supervise("probing", probing);
     let following = backup_policy::follow(node.state.clone(), node.expects_backups.clone());
@@ -365,7 +375,9 @@ where
 
     // These tasks shorten the log, check the files, and compare the state with the states of the other nodes.
     let backup_status = Arc::default();
+    let shifts = Shifts::new(raft.clone(), health.clocks.clone());
     let compactor = LogCompactor {
+        shifts: shifts.clone(),
         backup_status: Arc::clone(&backup_status),
         context: context.clone(),
         raft: raft.clone(),
@@ -418,6 +430,7 @@ where
         health: parts.health,
         queue,
         ticker,
+        shifts,
         barriers,
         hand_over,
         members,

@@ -17,6 +17,15 @@ const OTHERS: u32 = 0o077;
 /// Permissions of all users outside the group.
 const EVERYONE: u32 = 0o007;
 
+/// A large file is synced after each part of this size. One sync at its end would keep the disk busy for long, and the syncs of the log
+/// would wait behind it.
+pub(crate) const SYNC_BYTES: usize = 2 << 20;
+
+/// Returns whether a file must be synced that has grown from `before` to `after` bytes.
+pub(crate) fn is_sync_due(before: u64, after: u64) -> bool {
+    before / (SYNC_BYTES as u64) < after / (SYNC_BYTES as u64)
+}
+
 /// Creates the directory at `path` and its missing parents. On return, all their names are durable: a new name survives a power cut
 /// only after the parent directory is synced.
 ///

@@ -3,7 +3,7 @@
 //!
 //! | path | content |
 //! |---|---|
-//! | `state/` | a checkpoint: the database as of one entry, and the period files of the data directory; its large files are hard links |
+//! | `state/` | a checkpoint: the database as of one entry, its filter of ids, and the period files of the data directory; its large files are hard links |
 //! | `manifest` | name, size and BLAKE3 hash of each file; written last, so a snapshot without it is incomplete |
 //! | `installed-over` | only if the snapshot came from another node and was installed here: the end of the log at that time |
 //!
@@ -327,6 +327,19 @@ pub fn verify_all(dir: &Path) -> io::Result<SnapshotReport> {
 /// # Errors
 /// If the checkpoint cannot be opened, if it ends at another entry, or if rows are wrong or missing.
 pub fn check_inside(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
+    check_checkpoint(dir, manifest, State::count_checkpoint)
+}
+
+/// Does the same as [`check_inside`], and also tests the filter of ids, which only the receiver of a snapshot uses.
+fn check_received(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
+    check_checkpoint(dir, manifest, State::count_checkpoint_and_test_filter)
+}
+
+fn check_checkpoint(
+    dir: &Path,
+    manifest: &SnapshotManifest,
+    check_rows: fn(&Path) -> Result<(), Fault>,
+) -> io::Result<()> {
     #[cfg(feature = "simulation")]
     if manifest.find(crate::sim::STATE_FILE).is_some() {
         return Ok(());
@@ -340,7 +353,7 @@ pub fn check_inside(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
             manifest.applied.log_id
         )));
     }
-    State::count_checkpoint(&state_dir(dir)).map_err(|fault| damaged(fault.what))
+    check_rows(&state_dir(dir)).map_err(|fault| damaged(fault.what))
 }
 
 /// Checks that the snapshot in `dir` has exactly the files that `manifest` lists, with the same sizes.

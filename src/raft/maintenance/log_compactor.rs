@@ -29,10 +29,13 @@ use crate::core::{
 };
 use crate::health::log_needs::{Position, Purgeable};
 use crate::health::{PeerContext, contact};
+use crate::maintenance::shifts::{HEAVY_BYTES, Shifts};
 use crate::store::{Raft, StateStore};
 
 /// While the disk is nearly full, a snapshot is due as soon as the log has grown by the configured size divided by this number.
 const SHORT_PART: u64 = 4;
+/// In the shift of this node, a large snapshot is made when only this fraction of its limits is left.
+const EARLY_PART: u32 = 8;
 /// Pause after a failed attempt to make a snapshot.
 const PAUSE: Duration = Duration::from_secs(10);
 /// A search for stale files looks at each file of the snapshot, so a large snapshot is searched less often.
@@ -52,6 +55,7 @@ pub struct LogCompactor {
     pub raft: Raft,
     pub state: Arc<dyn StateStore>,
     pub backup_status: SharedBackupStatus,
+    pub shifts: Shifts,
 }
 
 /// The consensus core has ended.
@@ -130,7 +134,7 @@ impl LogCompactor {
         }
     }
 
-    /// Makes a snapshot if one is due.
+    /// Makes a snapshot if one is due. In the shift of this node, also makes one that is nearly due or frees space.
     async fn snapshot(&self, due: &mut Due) {
         let PeerContext { log, snapshots, .. } = &*self.context;
         let last = snapshots.last();
@@ -139,7 +143,15 @@ impl LogCompactor {
         let spare = if self.is_short() { SHORT_PART } else { 1 };
         let is_due = due.is_due(grown.saturating_mul(spare), now());
         let is_behind = applied > last && (is_due || snapshots.is_wanted(applied));
-        if !is_behind && !self.is_stale(due).await {
+        let cannot_wait = is_behind || self.is_short();
+        if !cannot_wait && !self.shifts.is_open() {
+            return;
+        }
+        if !is_behind && !due.is_nearly_due(grown, now()) && !self.is_stale(due).await {
+            return;
+        }
+        let shift = self.shifts.try_take();
+        if !cannot_wait && shift.is_none() {
             return;
         }
         let (snapshots, state) = (snapshots.clone(), self.state.clone());
@@ -371,6 +383,14 @@ impl Due {
             && (grown >= self.log_bytes || now.duration_since(self.last) >= self.every)
     }
 
+    /// Returns whether a snapshot will soon be due that is large enough to slow the node down.
+    fn is_nearly_due(&self, grown: u64, now: Instant) -> bool {
+        let grown_soon = grown.saturating_add(self.log_bytes / u64::from(EARLY_PART));
+        grown >= HEAVY_BYTES
+            && !self.is_paused(now)
+            && self.is_due(grown_soon, now + self.every / EARLY_PART)
+    }
+
     fn is_paused(&self, now: Instant) -> bool {
         self.not_before.is_some_and(|until| now < until)
     }
@@ -456,6 +476,19 @@ mod tests {
         let later = start + Duration::from_secs(61) + PAUSE;
         assert!(due.is_due(100, later));
         assert!(!due.failed(later), "it is not reported again");
+    }
+
+    #[test]
+    fn only_a_large_snapshot_is_nearly_due_before_its_limits() {
+        let start = Instant::now();
+        let mut due = Due::new(&SnapshotOptions::default(), start);
+        let after = |minutes: u64| start + Duration::from_secs(60 * minutes);
+        let nearly = |mib: u64, minutes| due.is_nearly_due(mib << 20, after(minutes));
+        assert_eq!([nearly(895, 0), nearly(896, 0)], [false, true]);
+        assert_eq!([nearly(100, 52), nearly(100, 53)], [false, true]);
+        assert!(!nearly(1, 59));
+        due.failed(after(53));
+        assert!(!due.is_nearly_due(1000 << 20, after(53)));
     }
 
     #[test]

@@ -2,8 +2,10 @@
 
 pub mod backup_policy;
 pub mod consistency_check;
+pub mod early_flush;
 pub mod log_compactor;
 pub mod progress;
 pub mod retention;
 pub mod scrub;
+pub mod shifts;
 pub mod watchdog;

@@ -11,6 +11,7 @@ use quorate_storage::{nanos, now, pulse};
 
 use crate::core::{DiskLevel, Faults, Options, blocking};
 use crate::health::Space;
+use crate::maintenance::shifts::{HEAVY_BYTES, Shifts};
 use crate::write::ticks::Ticker;
 
 /// Number of ticks between two rounds.
@@ -24,6 +25,7 @@ const PAUSE: Duration = Duration::from_secs(10);
 pub struct ArchiveTask {
     pub state: State,
     pub ticker: Arc<Ticker>,
+    pub shifts: Shifts,
     pub space: Space,
     pub faults: Faults,
     pub options: Options,
@@ -40,13 +42,26 @@ impl ArchiveTask {
         }
     }
 
-    /// Archives the entries up to the next truncation. Returns whether there was one.
+    /// Archives the entries up to the next truncation. Returns whether there was one, and it did not have to wait for the shift of
+    /// this node.
     async fn archive(&self) -> bool {
         let (state, faults, began) = (self.state.clone(), self.faults.clone(), now());
         // Archiving needs space before it frees any, and the log must have the rest of a full disk.
         let space = self.space.clone();
         let goes_on = move || !faults.is_stopping() && space.room() < DiskLevel::Full;
-        let archived = blocking::run(move || state.archive_next(&goes_on)).await;
+        let (shifts, is_short) = (self.shifts.clone(), self.space.room() > DiskLevel::Enough);
+        let archived = blocking::run(move || {
+            let next = state.next_archiving()?;
+            if next.bytes < HEAVY_BYTES {
+                return state.archive_next(&goes_on);
+            }
+            let shift = shifts.try_take();
+            if shift.is_none() && !next.is_urgent && !is_short {
+                return Ok(false);
+            }
+            state.archive_next(&goes_on)
+        })
+        .await;
         let archived = archived.map_err(|error| error.to_string());
         match archived.and_then(|archived| archived.map_err(|fault| fault.what)) {
             Ok(false) => false,

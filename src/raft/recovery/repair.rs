@@ -30,6 +30,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::{Context, bail, ensure};
+use quorate_machine::Fault;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::Log;
 use quorate_storage::snapshot::{Missing, SnapshotManifest, Staging};
@@ -155,7 +156,7 @@ impl Opening {
         let last = self.make_way(&manifest).await?;
         let (over, log_end) = (path.clone(), self.log.state().last);
         blocking::io(move || snapshot::note_log(&over, log_end)).await?;
-        self.install(state, path.clone())
+        install(state, path.clone(), State::install)
             .await
             .with_context(|| format!("cannot install the snapshot in {}", path.display()))?;
         tracing::info!(
@@ -179,7 +180,7 @@ impl Opening {
             let checking = (path.clone(), manifest.clone());
             let checked = blocking::run(move || snapshot::verify(&checking.0, &checking.1)).await?;
             let installed = match checked {
-                Ok(()) => self.install(state, path.clone()).await,
+                Ok(()) => install(state, path.clone(), State::install_without_filter).await,
                 Err(error) => Err(error.into()),
             };
             match installed {
@@ -196,12 +197,6 @@ impl Opening {
             }
         }
         Ok(Some(useless))
-    }
-
-    async fn install(&self, state: &State, path: PathBuf) -> anyhow::Result<()> {
-        let state = state.clone();
-        let installing = move || state.install(&snapshot::state_dir(&path));
-        Ok(blocking::run(installing).await??)
     }
 
     /// Returns the complete snapshots of this node, the newest first. Checks only the names and sizes of their files.
@@ -377,6 +372,16 @@ pub fn last_membership(log: &Log) -> io::Result<Option<LogEntry>> {
 
 fn delete(snapshots: &[PathBuf]) -> io::Result<()> {
     snapshots.iter().try_for_each(fs::remove_dir_all)
+}
+
+/// Replaces `state` with the snapshot in `path`, by calling `how`.
+async fn install(
+    state: &State,
+    path: PathBuf,
+    how: fn(&State, &Path) -> Result<(), Fault>,
+) -> anyhow::Result<()> {
+    let state = state.clone();
+    Ok(blocking::run(move || how(&state, &snapshot::state_dir(&path))).await??)
 }
 
 /// Returns the paths of everything in `dir`. A missing directory counts as empty.

@@ -15,6 +15,7 @@ mod recover;
 mod repair;
 mod replicas;
 mod safety;
+mod shifts;
 mod snapshots;
 mod staleness;
 mod storage;

@@ -14,7 +14,7 @@ use std::{fs, io};
 
 use crate::directory::{found, sync as sync_dir};
 use crate::snapshot::{
-    FileEntry, SnapshotManifest, check_file, check_inside, check_listing, damaged, finish, names,
+    FileEntry, SnapshotManifest, check_file, check_listing, check_received, damaged, finish, names,
     state_dir,
 };
 use crate::{crash, directory};
@@ -154,6 +154,9 @@ impl Staging {
         }
         out.write_all(bytes)?;
         if end < entry.size {
+            if directory::is_sync_due(offset, end) {
+                synced(&out, &path)?;
+            }
             self.open = Some((file, out, end));
             return Ok(false);
         }
@@ -190,7 +193,7 @@ impl Staging {
             fs::hard_link(self.dir.join(staged_name(entry)), at.join(&entry.name))?;
         }
         check_listing(to, &self.manifest)?;
-        check_inside(to, &self.manifest)?;
+        check_received(to, &self.manifest)?;
         crash::at("staging:linked");
         finish(to, &self.manifest)
     }

@@ -13,7 +13,7 @@
 //! 5. [`Core::applied`] or [`Core::names`].
 //! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],
 //!    `Core::durable`, [`Core::shown`], [`Core::key_counts`], [`Core::dir_lock`],
-//!    `Flusher::thread`, those of [`Catalog`] and [`Folders`], and `Db::alarm`, which any failed
+//!    `Flusher::thread`, `Flusher::rested_at`, those of [`Catalog`] and [`Folders`], and `Db::alarm`, which any failed
 //!    access to the database can take.
 //!
 //! There is one exception. An index flush holds lock 3 while [`Core::wait_written`] asks for

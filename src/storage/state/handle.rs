@@ -9,6 +9,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Fault, FaultKind};
 
+use super::archive::archiver::NextArchiving;
 use super::archive::periods::{Folders, Period, PeriodFiles};
 use super::core::{Core, Hook};
 use super::db::dirs::{Alarm, Unusable};
@@ -18,9 +19,10 @@ use super::engine::Engine;
 use super::load::Stamps;
 use super::options::{StateOptions, StateSettings, Tuning};
 use super::stats::Stats;
+use super::write::filter_file::{self, FilterFile};
 use crate::checksummed::FileEntry;
 use crate::identity::DataDir;
-use crate::{Applied, LogId, OpenError, watch};
+use crate::{Applied, LogId, OpenError, directory, watch};
 
 /// Handle to the state of a node: its ledgers, accounts, transfers and keys. All clones refer to the same state.
 ///
@@ -251,6 +253,30 @@ impl State {
         self.engine().flusher.run_now()
     }
 
+    /// Returns whether [`State::start_index_flush`] would now shorten the next start at little cost. This call does not wait.
+    #[doc(hidden)]
+    pub fn is_index_flush_cheap(&self) -> bool {
+        self.engine().flusher.is_worth_starting_early()
+    }
+
+    /// Starts an index flush in the background, unless one is running. This call blocks the thread.
+    #[doc(hidden)]
+    pub fn start_index_flush(&self) -> Result<(), Fault> {
+        self.engine().flusher.start_unless_running()
+    }
+
+    /// Returns whether an index flush is running.
+    #[doc(hidden)]
+    pub fn is_flushing_index(&self) -> bool {
+        self.engine().flusher.is_running()
+    }
+
+    /// Describes the work that [`State::archive_next`] would do now. This call blocks the thread.
+    #[doc(hidden)]
+    pub fn next_archiving(&self) -> Result<NextArchiving, Fault> {
+        self.engine().archiver.next()
+    }
+
     /// Archives the entries up to the next truncation. Returns false if there is none, if an index
     /// flush must end first, or if `goes_on` has returned false. This call blocks the thread.
     ///
@@ -326,25 +352,42 @@ impl From<Fault> for Unusable {
 // Checkpoints, which are copies of the whole state in separate directories. This module writes checkpoints, and replaces the
 // state with one of them.
 
+/// Whether a copy of the state gets the file with the filter of ids.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WithFilter {
+    Yes,
+    No,
+}
+
 impl State {
     /// Writes a checkpoint to the directory `dir`, which must not exist yet and must be on the same file system as the state. The
     /// table files of the checkpoint are hard links. The checkpoint is therefore written quickly, and takes little space until
     /// the state has changed a lot. The node can apply entries at the same time. Opening the checkpoint is like opening the state
-    /// after a crash. The period files of the data directory are linked, too. Returns the last log entry in the checkpoint. This call
-    /// blocks the thread.
+    /// after a crash. The period files of the data directory are linked, too, and the filter of ids is copied. Returns the last log entry
+    /// in the checkpoint. This call blocks the thread.
     ///
     /// # Errors
     /// If the checkpoint cannot be written or opened. If its files are damaged, the state is damaged too, because both share the
     /// same table files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Applied, Fault> {
-        self.checkpoint_with(dir, PeriodFiles::Local)
+        self.write_checkpoint(dir, PeriodFiles::Local, WithFilter::Yes)
     }
 
-    /// Writes a checkpoint as [`State::checkpoint`] does, with the period files that `files` selects.
+    /// Writes a checkpoint as [`State::checkpoint`] does, with the period files that `files` selects. It is meant for a backup,
+    /// and lacks the filter of ids, which can be derived.
     ///
     /// # Errors
     /// The same as for [`State::checkpoint`].
     pub fn checkpoint_with(&self, dir: &Path, files: PeriodFiles) -> Result<Applied, Fault> {
+        self.write_checkpoint(dir, files, WithFilter::No)
+    }
+
+    fn write_checkpoint(
+        &self,
+        dir: &Path,
+        files: PeriodFiles,
+        filter: WithFilter,
+    ) -> Result<Applied, Fault> {
         let core = self.core();
         core.check()?;
         core.write_held()?;
@@ -352,15 +395,20 @@ impl State {
         core.point("checkpoint:flushed")?;
         core.db.checkpoint(dir)?;
         core.point("checkpoint:linked")?;
-        let inspected =
-            Db::read_only(dir).and_then(|db| Ok((Stamps::read(&db)?.applied(), Period::all(&db)?)));
-        let (applied, periods) = inspected.map_err(|fault| match fault.kind() {
+        let inspected = Db::read_only(dir).and_then(|db| {
+            let meta::IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
+            Ok((Stamps::read(&db)?, Period::all(&db)?, ids))
+        });
+        let (stamps, periods, ids) = inspected.map_err(|fault| match fault.kind() {
             FaultKind::Corrupt => core.db.damaged_file(fault.what),
             FaultKind::Fatal | FaultKind::Archived(_) | FaultKind::Unavailable(_) => fault,
         })?;
         let linked = core.catalog.folders.link(dir, &periods, files);
         linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;
-        Ok(applied)
+        if filter == WithFilter::Yes {
+            FilterFile::copy(&core.path, dir, stamps.origin.seed, ids);
+        }
+        Ok(stamps.applied())
     }
 
     /// Returns the last log entry that the checkpoint in `dir` includes, with the membership, log time and digest as of that entry.
@@ -413,6 +461,17 @@ impl State {
     /// the same time. Existing views continue to read the old state. The directory of the old state is removed when the last of
     /// these views is dropped. This call blocks the thread.
     pub fn install(&self, dir: &Path) -> Result<(), Fault> {
+        self.replace_with(dir, WithFilter::Yes)
+    }
+
+    /// Does the same as [`State::install`], but builds the filter of ids anew. This is for a checkpoint of a node that was found
+    /// damaged later, because its filter may have been the damage.
+    #[doc(hidden)]
+    pub fn install_without_filter(&self, dir: &Path) -> Result<(), Fault> {
+        self.replace_with(dir, WithFilter::No)
+    }
+
+    fn replace_with(&self, dir: &Path, filter: WithFilter) -> Result<(), Fault> {
         let _one = self.root.installing.lock();
         let old = self.engine();
         let failed = |error: std::io::Error| {
@@ -423,6 +482,10 @@ impl State {
         };
         let next = dirs::next(&self.root.dir, &old.core.path).map_err(failed)?;
         dirs::copy(dir, &next).map_err(failed)?;
+        if filter == WithFilter::No {
+            directory::found(std::fs::remove_file(next.join(filter_file::NAME))).map_err(failed)?;
+            directory::sync(&next).map_err(failed)?;
+        }
         if mutants::on(Mutant::KeysNotInSnapshot) {
             forget_keys(&next)?;
         }

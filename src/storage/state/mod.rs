@@ -54,6 +54,8 @@ mod tests;
 mod verify;
 mod write;
 
+#[doc(hidden)]
+pub use archive::archiver::NextArchiving;
 pub use archive::archiver::Retention;
 pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;

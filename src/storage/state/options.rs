@@ -70,6 +70,8 @@ impl From<StateOptions> for StateSettings {
 pub struct Tuning {
     /// Number of journal bytes after which an index flush begins.
     pub index_flush_journal_bytes: u64,
+    /// Number of journal bytes after which an index flush may begin early. A start replays them in about half a second.
+    pub early_flush_journal_bytes: u64,
     /// Size of the recent transfers and holds in memory, in bytes, that starts an index flush even
     /// if the journal is small.
     pub index_flush_recents_bytes: usize,
@@ -154,6 +156,7 @@ impl Tuning {
         let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
             index_flush_journal_bytes: options.seal_journal_bytes,
+            early_flush_journal_bytes: 48 << 20,
             index_flush_recents_bytes: as_index(options.recents_bytes()),
             ingest_transfers_min: 100_000,
             balances_every: 1,

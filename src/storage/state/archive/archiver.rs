@@ -105,6 +105,16 @@ impl Core {
     }
 }
 
+/// The work up to the next truncation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NextArchiving {
+    /// Approximate size of its entries in the journal, or 0 if there is no such truncation.
+    pub bytes: u64,
+    /// Set if the journal is so far beyond its limit that the work must not wait.
+    pub is_urgent: bool,
+}
+
 /// Progress of the removal of archived entries from the journal, since the database was opened.
 #[derive(Debug, Default)]
 struct Swept {
@@ -135,6 +145,16 @@ impl Archiver {
             swept: Mutex::default(),
             is_sweeping: AtomicBool::new(false),
         }
+    }
+
+    /// Describes the work of the next call of [`Archiver::archive_next`].
+    pub fn next(&self) -> Result<NextArchiving, Fault> {
+        let retention = self.core.retention()?;
+        let bytes_up_to = |last| self.core.journal_bytes(retention.floor, last);
+        Ok(NextArchiving {
+            bytes: retention.pending.map_or(0, bytes_up_to),
+            is_urgent: retention.backlog_bytes() >= self.core.tuning.urgent_bytes,
+        })
     }
 
     /// Does the work of [`State::archive_next`](crate::state::State::archive_next).

@@ -380,9 +380,13 @@ impl Writer {
 
     /// Hashes and writes the first `len` pending bytes.
     fn write_pending(&mut self, len: usize) -> io::Result<()> {
+        let before = self.hasher.count();
         self.hasher.update(&self.pending[..len]);
         self.file.write_all(&self.pending[..len])?;
         self.pending.drain(..len);
+        if directory::is_sync_due(before, self.hasher.count()) {
+            self.file.sync_data()?;
+        }
         Ok(())
     }
 

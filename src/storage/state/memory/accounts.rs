@@ -9,11 +9,11 @@
 //!
 //! The marks of the accounts are not in the pages. They stay in memory, at one byte for each account.
 
-use hashbrown::HashTable;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{Account, Fault};
 
 use super::bit_sets::AccountSet;
+use super::sharded::ShardedTable;
 use super::transfer_index::Posting;
 use crate::state::db::layout::{PAGE_ACCOUNTS, as_index, page_key, parse_page_row};
 use crate::state::db::{Db, Table};
@@ -52,7 +52,7 @@ pub struct Accounts {
     capacity: usize,
     slots: Vec<AccountState>,
     /// Pinned accounts whose home was taken.
-    spilled: HashTable<AccountState>,
+    spilled: ShardedTable<AccountState>,
     /// Marks by account. Accounts beyond the end have none.
     marks: Vec<u8>,
     /// The accounts whose balance is below zero. Code that changes a balance keeps it up to date.
@@ -83,7 +83,7 @@ impl Accounts {
             count: 0,
             capacity: as_index(slots),
             slots: Vec::new(),
-            spilled: HashTable::new(),
+            spilled: ShardedTable::default(),
             marks: Vec::new(),
             below_zero: AccountSet::default(),
             round: 1,
@@ -146,7 +146,7 @@ impl Accounts {
 
     /// Returns all accounts in memory with their numbers.
     pub fn all_cached(&self) -> impl Iterator<Item = (u64, &Account)> {
-        let all = self.slots.iter().chain(&self.spilled);
+        let all = self.slots.iter().chain(self.spilled.iter());
         all.map(|state| (state.number.into(), &state.account))
     }
 
@@ -301,7 +301,7 @@ impl Accounts {
     /// written the pages of all earlier rounds.
     pub fn unpin(&mut self) {
         self.written = self.round - 1;
-        for state in std::mem::take(&mut self.spilled) {
+        for state in std::mem::take(&mut self.spilled).iter() {
             if state.round > self.written {
                 let number = state.number.into();
                 self.insert(number, state.account, state.round);

@@ -7,9 +7,9 @@
 //! wrong.
 
 use bytes::Bytes;
-use hashbrown::HashTable;
 use quorate_machine::KvMeta;
 
+use super::sharded::ShardedTable;
 use crate::state::db::layout::{KvCell, as_index};
 use crate::state::db::table_checksum::Seed;
 
@@ -34,7 +34,7 @@ pub struct BoundedCache<V, K: ?Sized = str> {
 /// One generation of a cache. All its keys are stored in one buffer.
 #[derive(Debug)]
 struct Generation<V> {
-    entries: HashTable<Entry<V>>,
+    entries: ShardedTable<Entry<V>>,
     keys: Vec<u8>,
     size: usize,
 }
@@ -59,7 +59,7 @@ impl<V> Entry<V> {
 impl<V> Default for Generation<V> {
     fn default() -> Generation<V> {
         Generation {
-            entries: HashTable::new(),
+            entries: ShardedTable::default(),
             keys: Vec::new(),
             size: 0,
         }
@@ -75,8 +75,7 @@ impl<V> Generation<V> {
     /// Removes an entry. Its key stays in the buffer until the generation ends.
     fn remove(&mut self, hash: u64, key: &[u8]) -> Option<V> {
         let is = |entry: &Entry<V>| entry.is(&self.keys, hash, key);
-        let (entry, _) = self.entries.find_entry(hash, is).ok()?.remove();
-        Some(entry.value)
+        Some(self.entries.remove(hash, is)?.value)
     }
 
     /// Stores an entry. Returns the value that it replaces.

@@ -184,7 +184,7 @@ impl Live {
             ledgers: Vec::new(),
             ledger_numbers: BTreeMap::new(),
             accounts: Accounts::new(accounts_bytes),
-            transfer_index: TransferIndex::new(1, 0),
+            transfer_index: TransferIndex::new(1),
             frozen: None,
             searchable: None,
             step_lists: None,

@@ -12,6 +12,7 @@
 //! | `old_values.rs` | the values that recent entries have overwritten |
 //! | `filter.rs` | the Bloom filter over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
+//! | `sharded.rs` | hash tables that grow without a pause |
 //! | `key_counts.rs` | the numbers of keys in ranges that readers have counted |
 //! | `lease_rows.rs` | a copy of the auxiliary rows of leases |
 //! | `stored_rows.rs` | look-ups of auxiliary rows, and the cache of credit limits |
@@ -28,5 +29,6 @@ pub mod live;
 pub mod old_values;
 pub mod pending_sums;
 pub mod recent_holds;
+mod sharded;
 pub mod stored_rows;
 pub mod transfer_index;

@@ -3,12 +3,15 @@
 //! From cluster version 5 on, a change stays here until an index flush has written it, as that of a
 //! balance does. Until then, the account is *pinned*.
 
-use hashbrown::HashMap;
 use quorate_machine::Balance;
 use quorate_machine::id::AccountNumber;
 
+use super::sharded::ShardedMap;
+
 /// Approximate memory that the sums of an account take, in bytes. The hash table is often half empty.
 pub const SUMS_BYTES: usize = 2 * size_of::<(AccountNumber, Cached)>();
+/// Number of accounts that each change examines for eviction while the cache is too large.
+const SWEPT_PER_CHANGE: usize = 8;
 
 #[derive(Clone, Copy, Debug)]
 struct Cached {
@@ -20,7 +23,7 @@ struct Cached {
 /// The cache of pending sums.
 #[derive(Debug)]
 pub struct PendingSums {
-    cached: HashMap<AccountNumber, Cached>,
+    cached: ShardedMap<AccountNumber, Cached>,
     /// The accounts that were pinned in the current round.
     changed: Vec<AccountNumber>,
     /// Number of the current round. A round ends when an index flush begins.
@@ -29,62 +32,54 @@ pub struct PendingSums {
     written: u32,
     /// Maximum number of accounts that are not pinned.
     capacity: usize,
-    /// Number of accounts at which those that are not pinned leave.
-    limit: usize,
+    /// Number of accounts that the running index flush writes.
+    frozen: usize,
 }
 
 impl PendingSums {
     /// Creates an empty cache for `capacity` accounts besides the pinned ones.
     pub fn new(capacity: usize) -> PendingSums {
         PendingSums {
-            cached: HashMap::new(),
+            cached: ShardedMap::default(),
             changed: Vec::new(),
             round: 1,
             written: 0,
             capacity,
-            limit: capacity,
+            frozen: 0,
         }
     }
 
     /// Returns the sums of `account` if they are in memory.
     #[inline]
     pub fn get(&self, account: AccountNumber) -> Option<Balance> {
-        self.cached.get(&account).map(|cached| cached.sums)
+        self.cached.get(account).map(|cached| cached.sums)
     }
 
     /// Notes the sums that `account` has in its auxiliary row.
     pub fn keep(&mut self, account: AccountNumber, sums: Balance) {
-        self.entry(account).sums = sums;
+        let round = self.cached.get(account).map_or(0, |cached| cached.round);
+        self.set(account, Cached { sums, round });
     }
 
     /// Changes the sums of `account`, and pins it.
     #[inline]
     pub fn change(&mut self, account: AccountNumber, sums: Balance) {
         let round = self.round;
-        let before = std::mem::replace(self.entry(account), Cached { sums, round });
-        if before.round != round {
+        let before = self.set(account, Cached { sums, round });
+        if before.is_none_or(|before| before.round != round) {
             self.changed.push(account);
         }
     }
 
+    /// Stores the sums of `account`, and returns the earlier ones. Accounts that are not pinned may leave. Those that are in use come
+    /// back with one read each.
     #[inline]
-    fn entry(&mut self, account: AccountNumber) -> &mut Cached {
-        if self.cached.len() > self.limit {
-            self.evict();
+    fn set(&mut self, account: AccountNumber, cached: Cached) -> Option<Cached> {
+        if self.cached.len() > self.capacity + self.frozen + self.changed.len() {
+            let is_pinned = |cached: &Cached| cached.round > self.written;
+            self.cached.sweep(SWEPT_PER_CHANGE, is_pinned);
         }
-        let sums = Balance::default();
-        self.cached
-            .entry(account)
-            .or_insert(Cached { sums, round: 0 })
-    }
-
-    /// Removes all accounts that are not pinned. Those that are in use come back with one read each.
-    #[cold]
-    fn evict(&mut self) {
-        self.cached.retain(|_, cached| cached.round > self.written);
-        // The next scan waits for at least as many new accounts as it must pass over.
-        self.limit = self.cached.len() + self.capacity.max(self.cached.len());
-        self.cached.shrink_to(self.limit);
+        self.cached.insert(account, cached)
     }
 
     /// Returns the pinned accounts with their sums, in any order.
@@ -102,6 +97,7 @@ impl PendingSums {
     /// Ends the round, because an index flush begins. Returns the accounts that have changed.
     pub fn end_round(&mut self) -> Vec<AccountNumber> {
         self.round += 1;
+        self.frozen = self.changed.len();
         std::mem::take(&mut self.changed)
     }
 
@@ -109,6 +105,31 @@ impl PendingSums {
     /// written the sums of all earlier rounds.
     pub fn unpin(&mut self) {
         self.written = self.round - 1;
-        self.limit = self.capacity + self.changed.len();
+        self.frozen = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_accounts_that_are_not_pinned_leave() {
+        let sums = Balance {
+            debits: 1,
+            credits: 2,
+        };
+        let mut pending = PendingSums::new(100);
+        let has_all = |pending: &PendingSums, mut accounts: std::ops::Range<u64>| {
+            accounts.all(|account| pending.get(account) == Some(sums))
+        };
+        (0..1000).for_each(|account| pending.change(account, sums));
+        assert_eq!(pending.end_round().len(), 1000);
+        (1000..1500).for_each(|account| pending.change(account, sums));
+        (500..9000).for_each(|account| pending.keep(account, sums));
+        assert!(has_all(&pending, 0..1500) && pending.cached.len() < 2000);
+        pending.unpin();
+        (9000..10_000).for_each(|account| pending.keep(account, sums));
+        assert!(has_all(&pending, 1000..1500) && pending.cached.len() < 800);
     }
 }

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use hashbrown::HashMap;
 use quorate_machine::Position;
 use quorate_machine::hold_state::Hold;
 
+use super::sharded::ShardedMap;
 use crate::state::db::hold_rows::{PageTimer, bit_of};
 
 /// The holds of the entries between two flush points.
@@ -17,7 +17,7 @@ pub struct RecentHolds {
     /// The holds that these entries have placed, in the order of their positions.
     placed: Vec<Hold>,
     /// The earlier holds that these entries have changed.
-    changed: HashMap<Position, Hold>,
+    changed: ShardedMap<Position, Hold>,
     /// The bits of the placed holds that are open and end by themselves.
     timers: BTreeMap<PageTimer, u32>,
 }
@@ -43,7 +43,7 @@ impl RecentHolds {
 
     /// Returns the earlier holds that have changed, in any order.
     pub fn changed(&self) -> impl Iterator<Item = &Hold> {
-        self.changed.values()
+        self.changed.iter().map(|(_, hold)| hold)
     }
 
     /// Returns the timers of the placed holds in a range, with the bits of these holds.
@@ -71,7 +71,7 @@ impl RecentHolds {
     #[inline]
     pub fn get(&self, at: Position) -> Option<&Hold> {
         if self.is_earlier(at) {
-            return self.changed.get(&at);
+            return self.changed.get(at);
         }
         Some(&self.placed[self.place_of(at)?])
     }
@@ -105,7 +105,7 @@ impl RecentHolds {
                 self.placed.pop();
                 self.set_timer(hold, false);
             }
-            None => drop(self.changed.remove(&hold.at)),
+            None => self.changed.remove(hold.at),
         }
     }
 

@@ -14,9 +14,9 @@
 //! transfers without metadata cost nothing more. The lists of steps use the same structure: see
 //! [`StepLists`](crate::state::db::meta::StepLists).
 
-use hashbrown::HashTable;
 use quorate_machine::Position;
 
+use super::sharded::ShardedTable;
 use crate::state::db::layout::as_index;
 
 #[cfg(test)]
@@ -89,38 +89,41 @@ pub struct TransferIndex {
     base: u64,
     slots: Vec<TransferSlot>,
     texts: Vec<u8>,
-    by_id: HashTable<Entry>,
+    by_id: ShardedTable<Entry>,
     /// Pairs of the transfers, in the order of the slots.
     pairs: Vec<PairSlot>,
-    newest_pairs: HashTable<NewestPair>,
+    newest_pairs: ShardedTable<NewestPair>,
 }
 
 impl TransferIndex {
-    /// Creates an empty index whose slots are numbered from `base`. Immediately reserves memory for `expected` transfers, so that
-    /// `apply` does not have to wait while the index grows.
-    pub fn new(base: u64, expected: usize) -> TransferIndex {
+    /// Creates an empty index whose slots are numbered from `base`.
+    pub fn new(base: u64) -> TransferIndex {
         assert!(base > 0, "posting 0 means none");
         TransferIndex {
             base,
-            slots: Vec::with_capacity(expected),
+            slots: Vec::new(),
             texts: Vec::new(),
-            by_id: HashTable::with_capacity(expected),
+            by_id: ShardedTable::default(),
             pairs: Vec::new(),
-            newest_pairs: HashTable::new(),
+            newest_pairs: ShardedTable::default(),
         }
     }
 
-    /// Returns an empty index whose slots are numbered from `base`. Uses the memory of `self`, which is cheaper than new memory:
-    /// each new page of memory causes a page fault, and the operating system must fill it with zeros.
-    pub fn reused(mut self, base: u64) -> TransferIndex {
-        assert!(base > 0, "posting 0 means none");
-        self.base = base;
+    /// Removes all transfers, and keeps the memory, which is cheaper than new memory: each new page of memory causes a page fault, and
+    /// the operating system must fill it with zeros.
+    pub fn cleared(mut self) -> TransferIndex {
         self.slots.clear();
         self.texts.clear();
         self.by_id.clear();
         self.pairs.clear();
         self.newest_pairs.clear();
         self
+    }
+
+    /// Numbers the slots of an empty index from `base`.
+    pub fn rebased(self, base: u64) -> TransferIndex {
+        assert!(base > 0 && self.slots.is_empty());
+        TransferIndex { base, ..self }
     }
 
     /// Returns the number of transfers that fit into the reserved memory.
@@ -201,23 +204,22 @@ impl TransferIndex {
         let newest = u32::try_from(self.slots.len() - 1).expect("push() checked it");
         let entry = self
             .by_id
-            .find_entry(spread(short(hash)), |entry| entry.slot == newest);
-        entry.expect("push() added it").remove();
+            .remove(spread(short(hash)), |entry| entry.slot == newest);
+        entry.expect("push() added it");
         let slot = self.slots.pop().expect("there is a newest one");
         self.texts.truncate(as_index(slot.text));
         while let Some(pair) = self.pairs.pop_if(|pair| pair.slot == newest) {
             let place = u32::try_from(self.pairs.len()).expect("push_pair() checked it");
-            let entry = self
-                .newest_pairs
-                .find_entry(spread(pair_hash(pair.list)), |entry| entry.place == place);
-            let mut entry = entry.expect("push_pair() added it");
-            match pair.back {
-                0 => drop(entry.remove()),
-                back => {
-                    let older = entry.get_mut();
-                    older.place = place - back;
-                    older.slot = self.pairs[as_index(older.place)].slot;
-                }
+            let hash = spread(pair_hash(pair.list));
+            let is_newest = |entry: &NewestPair| entry.place == place;
+            if pair.back == 0 {
+                let entry = self.newest_pairs.remove(hash, is_newest);
+                entry.expect("push_pair() added it");
+            } else {
+                let entry = self.newest_pairs.find_mut(hash, is_newest);
+                let older = entry.expect("push_pair() added it");
+                older.place = place - pair.back;
+                older.slot = self.pairs[as_index(older.place)].slot;
             }
         }
         slot.back
@@ -369,8 +371,8 @@ fn pair_hash(list: u64) -> u32 {
     short(list << 8)
 }
 
-/// Spreads the stored part of a hash over 64 bits. The hash table uses the low bits to choose a bucket, and the high bits as a
-/// tag.
+/// Spreads the stored part of a hash over 64 bits. The hash table uses the middle bits to choose a shard, the low bits to choose
+/// a bucket, and the high bits as a tag.
 #[inline]
 fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)

@@ -22,6 +22,7 @@ use crate::state::{State, StateOptions, StateSettings, scaled};
 use crate::testing::commands;
 
 mod file;
+mod snapshots;
 
 /// The machine's memory, which gets the same entries as a state, and the directory of that state.
 struct Model {
@@ -300,7 +301,7 @@ fn no_id_is_posted_again_while_a_filter_is_built() {
                 Occasion::Snapshot => {
                     let copy = model.dir.path().join("checkpoint");
                     state.checkpoint(&copy).unwrap();
-                    state.install(&copy).unwrap();
+                    state.install_without_filter(&copy).unwrap();
                     None
                 }
             };

@@ -1,4 +1,4 @@
-//! An index flush that falls behind slows the state down before it stops it.
+//! An index flush that falls behind slows the state down before it stops it. One that is cheap can begin early.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,4 +46,55 @@ fn the_state_pauses_and_goes_on_while_an_index_flush_hangs() {
 
     drop(closed);
     state.close().unwrap();
+}
+
+#[test]
+fn an_early_index_flush_needs_enough_journal_and_a_rest_after_a_slow_one() {
+    const AMOUNT: u64 = 16 << 10;
+    let dir = tempfile::tempdir().unwrap();
+    let gate = Arc::new(Mutex::new(()));
+    let hook: Hook = {
+        let gate = Arc::clone(&gate);
+        Arc::new(move |name| {
+            if name == "seal:ids" {
+                drop(gate.lock());
+                // The rest then lasts for 19 s.
+                std::thread::sleep(Duration::from_secs(1));
+            }
+            None
+        })
+    };
+    let (mut workload, mut tuning) = (Workload::new(11), tuning(false));
+    (
+        tuning.index_flush_journal_bytes,
+        tuning.early_flush_journal_bytes,
+    ) = (u64::MAX, AMOUNT);
+    workload.batch_max = 1;
+    let state = open(&dir.path().join("state"), tuning, Some(hook));
+    let entries = workload.entries(1000);
+    let mut entries = entries.chunks(1);
+    let mut apply_amount = || {
+        while state.core().writer.lock().journal_bytes < AMOUNT {
+            assert!(!state.is_index_flush_cheap());
+            let entry = entries.next().expect("enough entries");
+            state.apply(entry).unwrap();
+        }
+    };
+    apply_amount();
+    assert!(state.is_index_flush_cheap());
+
+    let closed = gate.lock();
+    state.start_index_flush().unwrap();
+    apply_amount();
+    assert!(state.is_flushing_index() && !state.is_index_flush_cheap());
+    // This call would hang if it waited for the running index flush.
+    state.start_index_flush().unwrap();
+    drop(closed);
+
+    let flusher = &state.engine().flusher;
+    flusher.join().unwrap();
+    assert_eq!(state.stats().seals, 1);
+    assert!(!state.is_index_flush_cheap());
+    flusher.end_rest();
+    assert!(state.is_index_flush_cheap());
 }

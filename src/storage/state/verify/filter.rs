@@ -1,12 +1,38 @@
 //! Checks the file with the filter of ids against the table.
 
+use std::path::Path;
+
 use quorate_machine::Fault;
 
 use crate::state::db::layout::parse_position;
 use crate::state::db::meta::{self, IdsTally};
-use crate::state::db::{Db, Table};
+use crate::state::db::{Db, Table, table_checksum};
+use crate::state::handle::State;
 use crate::state::load::Stamps;
 use crate::state::write::filter_file::{self, FilterFile};
+
+impl State {
+    /// Does the same as [`State::count_checkpoint`], and tests each id against the filter that a node would load from the checkpoint.
+    /// The checksums of that file cannot show a bit that was lost in the memory of its writer.
+    pub(crate) fn count_checkpoint_and_test_filter(dir: &Path) -> Result<(), Fault> {
+        let db = Db::read_only(dir)?;
+        let IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
+        let bloom = FilterFile::inspect(dir, Stamps::read(&db)?.origin.seed, ids);
+        let mut missing = 0u64;
+        for table in Table::ALL {
+            let bloom = bloom.as_ref().filter(|_| table == Table::Ids);
+            let test = |key: &[u8]| {
+                missing += u64::from(bloom.is_some_and(|bloom| !bloom.has_key(key)));
+            };
+            table_checksum::check_and_visit(&db, None, table, &mut |_| true, test)?;
+        }
+        if missing > 0 && !table_checksum::is_left_to_other_checks() {
+            let what = format_args!("its filter lacks {missing} of its ids");
+            return Err(db.damaged(Table::Ids, what));
+        }
+        Ok(())
+    }
+}
 
 /// Returns a problem if a node would load a filter that lacks ids. A damaged or outdated file is none, because the node ignores it.
 pub fn check(db: &Db, stamps: &Stamps) -> Result<Option<String>, Fault> {

@@ -1,6 +1,6 @@
 //! Keeps a copy of the [filter of ids](crate::state::memory::filter) in a file, so that a node has it right after its start.
 //!
-//! The file is only a cache. Snapshots and backups lack it, and older releases leave it as it is or replace it. Each of its
+//! The file is only a cache. Snapshots have a copy, backups lack it, and older releases leave it as it is or replace it. Each of its
 //! [sections](super::filter_sections) therefore names the checksum of a table of ids, all of whose keys are in the file up to there.
 //! The node uses the file only if an intact section names the checksum of its own table. Otherwise it scans that table.
 //!
@@ -27,6 +27,8 @@ pub const NAME: &str = "id-filter";
 const NEW_NAME: &str = "id-filter.new";
 /// The file is written anew before it has more than one hash for this many words. More hashes would slow down the start.
 const WORDS_PER_HASH: usize = 2;
+/// A checkpoint gets a copy only if the disk has this many times its size free. A snapshot is most needed when the disk is nearly full.
+const FREE_SPACE_FACTOR: u64 = 4;
 
 /// The file of one database.
 pub struct FilterFile {
@@ -88,6 +90,17 @@ impl FilterFile {
     pub fn inspect(dir: &Path, seed: Seed, ids: TableChecksum) -> Option<Bloom> {
         let (bloom, ..) = read(&dir.join(NAME), seed, ids, usize::MAX).ok()?;
         Some(bloom)
+    }
+
+    /// Copies the file of the database in `from` to its checkpoint in `to`, whose table of ids has the checksum `ids`. The file
+    /// changes, so a hard link would not do. A checkpoint does without the copy if the file does not fit or the disk fails.
+    pub fn copy(from: &Path, to: &Path, seed: Seed, ids: TableChecksum) {
+        let (source, target) = (from.join(NAME), to.join(NAME));
+        if let Err(error) = directory::found(copy(&source, &target, seed, ids)) {
+            let source = source.display();
+            tracing::info!("the snapshot gets no filter of ids: {source}: {error}");
+            let _ = fs::remove_file(target);
+        }
     }
 
     /// Stores the filter in use, which the builder has just completed.
@@ -169,6 +182,23 @@ impl FilterFile {
 /// A stop of the node does not wait for a large file.
 fn goes_on(core: &Core) -> io::Result<()> {
     core.point("filter:storing").map_err(io::Error::other)
+}
+
+/// Copies the file `source` up to the section that names the checksum `ids`. An index flush may append to the file or replace it
+/// meanwhile, but changes none of these bytes.
+fn copy(source: &Path, target: &Path, seed: Seed, ids: TableChecksum) -> io::Result<()> {
+    let mut reader = SectionReader::open(source, seed)?;
+    loop {
+        let count = reader.begin()?;
+        if reader.finish(count, |_| ())?.ids == ids {
+            break;
+        }
+    }
+    if directory::free_space(directory::holder(target))?.bytes / FREE_SPACE_FACTOR < reader.offset()
+    {
+        return Err(io::ErrorKind::StorageFull.into());
+    }
+    reader.copy_to(target)
 }
 
 /// Reads the file at `path` up to the section that names the checksum `ids`. Returns the filter, the reader at the end of that

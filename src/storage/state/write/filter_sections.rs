@@ -7,16 +7,17 @@
 //! The CRC leaves out the stored CRCs. The CRC of any data with its own CRC is a constant, so each of them would break the chain.
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::Path;
 
+use crate::directory::SYNC_BYTES;
 use crate::state::db::table_checksum::{Seed, TableChecksum};
 use crate::state::memory::filter::Bloom;
 
 /// A change of the layout, or of the bits that a hash sets in the filter, needs another version here.
 const MAGIC: u64 = u64::from_le_bytes(*b"QUORIDS2");
-/// Number of the values in one write. Each write is synced, because a large sync would delay those of the log.
-const WRITTEN_AT_ONCE: usize = 1 << 20;
+/// Number of the values in one write. Each write is synced.
+const WRITTEN_AT_ONCE: usize = SYNC_BYTES / size_of::<u64>();
 /// Number of the values in one read. They fit into the caches of the processor.
 const READ_AT_ONCE: usize = 32 << 10;
 
@@ -146,6 +147,22 @@ impl SectionReader {
         file.set_len(self.offset)?;
         let crc = self.crc;
         Ok(SectionWriter { file, crc })
+    }
+
+    /// Returns the size of the file up to the end of the sections that were read.
+    pub fn offset(&self) -> u64 {
+        self.offset
+    }
+
+    /// Durably copies that part of the file to the new file `path`.
+    pub fn copy_to(mut self, path: &Path) -> io::Result<()> {
+        let mut copy = File::create_new(path)?;
+        self.file.rewind()?;
+        let mut source = self.file.take(self.offset);
+        while io::copy(&mut source.by_ref().take(SYNC_BYTES as u64), &mut copy)? > 0 {
+            copy.sync_data()?;
+        }
+        Ok(())
     }
 
     fn numbers<const COUNT: usize>(&mut self) -> io::Result<[u64; COUNT]> {

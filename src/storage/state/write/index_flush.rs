@@ -36,7 +36,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use quorate_machine::Fault;
 use quorate_machine::id::AccountNumber;
 
@@ -57,6 +57,10 @@ use crate::state::memory::live::Live;
 use crate::state::memory::recent_holds::RecentHolds;
 use crate::state::memory::transfer_index::TransferIndex;
 
+/// After an index flush, no early one begins for this many times its duration. Early ones then take at most a twentieth of the time.
+/// They become larger as the load grows or as they get dearer, for example with millions of accounts, and end under full load.
+const REST_FACTOR: u32 = 19;
+
 /// Runs the index flushes of one database, one at a time. Its thread, its crash points and its
 /// messages have the released name "seal".
 pub struct Flusher {
@@ -68,6 +72,8 @@ pub struct Flusher {
     /// Held while a caller waits for the thread. A second caller would otherwise find no thread, and
     /// go on while the index flush still runs.
     joining: Mutex<()>,
+    /// No early index flush begins before this time.
+    rested_at: Mutex<Instant>,
     pub filter_builder: FilterBuilder,
 }
 
@@ -79,6 +85,7 @@ impl Flusher {
             flush_state: Mutex::new(flush_state),
             thread: Mutex::new(None),
             joining: Mutex::new(()),
+            rested_at: Mutex::new(Instant::now()),
             filter_builder: FilterBuilder::new(filter_file),
         }
     }
@@ -105,6 +112,22 @@ impl Flusher {
     #[inline]
     pub fn is_due(&self, writer: &ApplierState, live: &Live) -> bool {
         self.backlog(writer, live) >= Backlog::DUE || live.accounts.is_crowded()
+    }
+
+    /// Returns whether an index flush before it is due would shorten the next start at little cost. Does not wait.
+    pub fn is_worth_starting_early(&self) -> bool {
+        let has_enough = |writer: MutexGuard<'_, ApplierState>| {
+            writer.journal_bytes >= self.core.tuning.early_flush_journal_bytes
+        };
+        !self.is_running()
+            && Instant::now() >= *self.rested_at.lock()
+            && self.core.writer.try_lock().is_some_and(has_enough)
+    }
+
+    /// Lets an early index flush begin, however recent the last one is.
+    #[cfg(test)]
+    pub fn end_rest(&self) {
+        *self.rested_at.lock() = Instant::now();
     }
 
     /// Returns how much data has accumulated since the previous index flush began.
@@ -135,15 +158,20 @@ impl Flusher {
         if self.core.read()?.balanced >= index {
             return Ok(true);
         }
-        let mut writer = self.core.writer.lock();
-        if !self.is_running() {
-            self.start(&mut writer)
-                .map_err(|fault| self.core.fail(fault))?;
-        }
-        Ok(false)
+        self.start_unless_running().map(|()| false)
     }
 
-    fn is_running(&self) -> bool {
+    /// Starts an index flush for all entries applied so far, unless one is running.
+    pub fn start_unless_running(self: &Arc<Flusher>) -> Result<(), Fault> {
+        let mut writer = self.core.writer.lock();
+        if self.is_running() {
+            return Ok(());
+        }
+        self.start(&mut writer)
+            .map_err(|fault| self.core.fail(fault))
+    }
+
+    pub fn is_running(&self) -> bool {
         let thread = self.thread.lock();
         thread.as_ref().is_some_and(|thread| !thread.is_finished())
     }
@@ -213,14 +241,13 @@ impl Flusher {
             let start = Instant::now();
             match flusher.run(&job) {
                 Ok(()) => {
-                    // A later index can reuse the memory of the frozen index, unless another reference to the frozen index
-                    // exists.
-                    flusher.flush_state.lock().spare = Arc::into_inner(job.transfer_index);
+                    flusher.flush_state.lock().spare = spare_of(job.transfer_index);
                     core.counters.index_flushes.add(1);
                 }
                 Err(fault) => drop(core.fail(fault)),
             }
-            core.counters.index_flush_ns.since(start);
+            let end = core.counters.index_flush_ns.since(start);
+            *flusher.rested_at.lock() = end + (end - start) * REST_FACTOR;
         };
         let thread = std::thread::Builder::new()
             .name("seal".to_owned())
@@ -323,7 +350,7 @@ pub struct FlushState {
     ids: TableChecksum,
     /// Interrupted index flush that must be repeated after a crash.
     again: Option<Job>,
-    /// Transfer index of an earlier index flush. The next index reuses its memory.
+    /// Empty transfer index with the memory of an earlier one. It becomes the next index.
     spare: Option<TransferIndex>,
     sort_space: SortSpace,
 }
@@ -377,13 +404,9 @@ impl Job {
 fn freeze(live: &mut Live, flush_state: &mut FlushState, flush_point: FlushPoint) -> Job {
     assert!(live.frozen.is_none(), "one seal at a time");
     let base = live.transfer_index.next_slot();
-    // The next transfer index will be about as large as this one. The memory is reserved now, so that the index need not be moved
-    // when it grows.
-    let expected = live.transfer_index.len();
     let fresh = match flush_state.spare.take() {
-        // If the spare index is far larger than needed, its memory is freed instead.
-        Some(spare) if spare.capacity() / SPARE_FACTOR_MAX <= expected => spare.reused(base),
-        _ => TransferIndex::new(base, expected),
+        Some(spare) => spare.rebased(base),
+        None => TransferIndex::new(base),
     };
     let transfer_index = Arc::new(std::mem::replace(&mut live.transfer_index, fresh));
     live.frozen = Some(Arc::clone(&transfer_index));
@@ -401,8 +424,13 @@ fn freeze(live: &mut Live, flush_state: &mut FlushState, flush_point: FlushPoint
     }
 }
 
-/// Maximum capacity of a spare transfer index that is reused, as a multiple of the expected size.
-const SPARE_FACTOR_MAX: usize = 4;
+/// Empties a `flushed` index for reuse, unless it is still in use or has far more memory than it needed. Emptying or freeing a large
+/// index takes too long for [`freeze`], which runs while the state is locked.
+fn spare_of(flushed: Arc<TransferIndex>) -> Option<TransferIndex> {
+    const SPARE_FACTOR_MAX: usize = 4;
+    let flushed = Arc::into_inner(flushed)?;
+    (flushed.capacity() / SPARE_FACTOR_MAX <= flushed.len()).then(|| flushed.cleared())
+}
 
 /// Hashes of the pages in the table of balances, and the checksum of this table.
 #[derive(Debug, Default)]

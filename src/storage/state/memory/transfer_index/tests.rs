@@ -8,7 +8,7 @@ fn at(record: u32) -> Position {
 
 #[test]
 fn ids_are_found_and_forgotten_when_taken_back() {
-    let mut transfer_index = TransferIndex::new(1, 0);
+    let mut transfer_index = TransferIndex::new(1);
     // All ids have the same hash, so that only a comparison of the ids themselves can distinguish them.
     for (id, record) in [("a", 0), ("ab", 1), ("", 2), ("b", 3)] {
         transfer_index.push(1 << 32, id, at(record), None);

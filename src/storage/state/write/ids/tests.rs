@@ -8,7 +8,7 @@ use super::*;
 
 /// Checks the sort of `ids` against a sort of their keys.
 fn check(ids: &[String], space: &mut SortSpace) {
-    let mut transfer_index = TransferIndex::new(1, 0);
+    let mut transfer_index = TransferIndex::new(1);
     let mut seen = BTreeSet::new();
     for (record, id) in (0..).zip(ids.iter().filter(|id| seen.insert(*id))) {
         let hash = u64::from(record) << 32;

@@ -17,7 +17,7 @@ fn rows_have_the_positions_of_each_list_in_order() {
     };
     // With many accounts, several of them share a bucket.
     for accounts in [3, 1 << BUCKET_BITS, u32::MAX] {
-        let mut transfer_index = TransferIndex::new(1, 0);
+        let mut transfer_index = TransferIndex::new(1);
         let mut lists: BTreeMap<u64, Vec<Position>> = BTreeMap::new();
         let (mut index, mut record) = (1, 0);
         for slot in 0..5000_u64 {
