@@ -13,7 +13,7 @@ PYTHON_PACKAGES=(
   beancount==3.2.3 beanquery==0.2.0
   grpcio==1.86.1
   # The Python client imports it.
-  httpx==0.28.1
+  httptools==0.9.0
   kubernetes-validate==1.37.0
   mypy==2.5.0
   playwright==1.66.1

@@ -7,11 +7,12 @@ from typing import Sequence
 
 from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split
 from ._blocking import Client
-from ._call import Caller, Error, File, Level, Refused, Unavailable, Unknown
+from ._call import Caller, Level
 from ._client import AsyncClient
+from ._errors import Error, Refused, Unauthorized, Unavailable, Unknown
 from ._escaped import escape_key, unescape_key
 from ._filters import AccountFilter, Moment, Period, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter
-from ._io import AsyncIo, BlockingIo
+from ._io import BlockingIo
 from ._key_transactions import Comparison, KeyTransaction, Operation, OperationResult
 from ._lock import Lock, LockLost
 from ._records import (
@@ -19,10 +20,11 @@ from ._records import (
     NewTransfer, Page, Posting, Response, SkippedPosting, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
 )
 from ._times import Duration, Time, Zone
+from ._token import File
 
 __all__ = [
     "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock", "escape_key", "unescape_key",
-    "Error", "Refused", "Unavailable", "Unknown", "LockLost",
+    "Error", "Refused", "Unauthorized", "Unavailable", "Unknown", "LockLost",
     "Amount", "Available", "BankFee", "Fee", "MinorUnits", "Owed", "Split", "Duration", "Time", "Zone",
     "AccountFilter", "Moment", "Period", "StatementFilter", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
     "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "StatementLine", "Sums", "TrialBalance", "Turnover",
@@ -38,6 +40,7 @@ def connect(
     """Creates a client, which threads can share. It connects at the first request.
 
     `endpoints` are the URLs of the nodes, as a list or separated by commas. `ca` is the file with their certificate authority.
+    `token_file` is read again when it changes.
     `timeout` is the time in seconds for all attempts of one request. `consistency` is the level of reads.
     `session` continues the session of another client. With `escaped_keys`, all keys and prefixes are in the form of `escape_key`,
     and lists have the keys that are not UTF-8 too.
@@ -50,4 +53,6 @@ def connect_async(
     timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None, escaped_keys: bool = False,
 ) -> AsyncClient:
     """Creates a client for one event loop of asyncio at a time. The arguments are those of `connect`."""
+    from ._async_io import AsyncIo
+
     return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session, escaped_keys))

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Literal, Union
 
+DECIMAL = re.compile(r"([0-9]+)(?:\.([0-9]+))?")
+
 
 @dataclass(frozen=True)
 class MinorUnits:
@@ -80,10 +82,10 @@ def digits_of(amount: Amount) -> tuple[str, str]:
     """Checks the form of an amount, and returns its digits before and after the point."""
     # `str` writes a small result in this form, such as 5.0E-7. Results cannot be of a subclass that prints better, because
     # libraries such as sqlite3 find their adapters by the exact type.
-    if isinstance(amount, str) and re.fullmatch(r"[0-9](\.[0-9]+)?E-[0-9]{1,2}", amount):
+    if isinstance(amount, str) and "E" in amount and re.fullmatch(r"[0-9](\.[0-9]+)?E-[0-9]{1,2}", amount):
         amount = Decimal(amount)
     text = format(amount, "f") if isinstance(amount, Decimal) and abs(amount.adjusted()) < 100 else amount
-    parts = re.fullmatch(r"([0-9]+)(?:\.([0-9]+))?", text) if isinstance(text, str) else None
+    parts = DECIMAL.fullmatch(text) if isinstance(text, str) else None
     if not parts:
         raise ValueError(f'an amount must be a Decimal, a string such as "12.50" or MinorUnits(1250), without a sign, not {amount!r}')
     return parts[1], parts[2] or ""
@@ -116,10 +118,13 @@ class WholeNumbers:
         self._has_warned = False
 
     def check(self, amounts: Iterable[Amount | MinorUnits | None], scale: int | None = None) -> None:
-        decimals = [digits_of(amount) for amount in amounts if isinstance(amount, (Decimal, str))]
-        whole = next((whole for whole, fraction in decimals if not fraction and whole.strip("0")), None)
-        if whole is None or scale == 0 or self._has_warned:
-            return
+        for amount in amounts:
+            if isinstance(amount, (Decimal, str)):
+                whole, fraction = digits_of(amount)
+                if not fraction and whole.strip("0") and scale != 0 and not self._has_warned:
+                    self._warn(whole, scale)
+
+    def _warn(self, whole: str, scale: int | None) -> None:
         self._has_warned = True
         read = f"{whole}.{'0' * (scale or 1)}"
         logging.getLogger("quorate").warning(

@@ -12,15 +12,19 @@ import ssl
 import threading
 import time
 from datetime import timedelta
-from typing import Any, AsyncGenerator, Callable, Dict, Literal, Mapping, NamedTuple, Sequence, Union
+from typing import Any, AsyncGenerator, Callable, Dict, Literal, Mapping, NamedTuple, Sequence
 from urllib.parse import quote, urlencode
 
-import httpx
-
+from ._endpoints import Endpoints
+from ._errors import Refused, Unavailable
 from ._events import EventParser
-from ._io import Io
+from ._fate import Fate, MadeKey, Request
+from ._headers import Headers
+from ._http import Connection, Pool, encode
+from ._io import Io, NotSent, TimedOut
+from ._token import File, Token
+from ._turns import CALLS_MAX
 
-File = Union[str, "os.PathLike[str]"]
 Json = Dict[str, Any]
 Level = Literal["leader", "lease", "follower"]
 
@@ -29,52 +33,27 @@ SILENCE_MAX = 12
 PAGE_ROWS_MAX = 1000
 # A read has some fields only if the header `Prefer` asks for them.
 OPTIONAL_FIELDS = "refunds, authors, dates, disputes"
-# httpx passes on some errors of TLS unchanged.
-BROKEN = (httpx.RequestError, ssl.SSLError)
 # The requests that have keys, or whose responses have.
 WITH_KEYS = re.compile(r"\w+ /v1/kv(/|$|-txn|-watch|-history)|GET /v1/leases/")
 SESSION = re.compile(r"v1\.(?P<cluster>[0-9a-f]{8})\.(?P<epoch>[0-9]+)\.(?P<index>[0-9]+)")
-
-
-class Error(Exception):
-    """A call has failed. The subclass tells whether it may have changed something."""
-
-
-class Refused(Error):
-    """The call changed nothing, and a repetition would be refused too."""
-
-    def __init__(self, problem: Json) -> None:
-        super().__init__(problem)
-        #: The problem document of the node.
-        self.problem = problem
-        #: The stable error code, such as `exceeds_credits`.
-        self.code: str = problem["code"]
-
-    def __str__(self) -> str:
-        return describe(self.problem)
-
-
-class Unavailable(Error):
-    """No node executed the call in time. It changed nothing, and a repetition may succeed."""
-
-
-class Unknown(Error):
-    """The change may have been made, or may still be made. Repeat the call with the same id or idempotency key."""
-
-    def __init__(self, why: str, idempotency_key: str | None = None) -> None:
-        super().__init__(why)
-        #: The key that a repetition needs, if its method takes one.
-        self.idempotency_key = idempotency_key
+# A watch would keep its turn for long, and a lease must not expire behind a burst.
+WITHOUT_TURN = re.compile(r"GET /v1/(feed|kv-watch)$|POST /v1/leases/[^/]+/renew$")
+# The part of its timeout for which a call waits for its turn. A write that is sent at the last moment would end as unknown.
+WAITING_SHARE = 0.9
+# The client itself decides how a body is framed and encoded.
+OWN_HEADERS = ("content-length", "transfer-encoding", "accept-encoding")
 
 
 class Answer(NamedTuple):
-    """The success of a request. `data` is empty for a stream. `sent` is the time at which the successful attempt began."""
+    """The success of a request. `sent` is the time at which the successful attempt began. A stream has `connection` and no data."""
 
     data: Json
-    response: httpx.Response
-    node: int
+    status: int
+    headers: Headers
+    body: bytes
+    endpoint: int
     sent: float
-    body: bytes = b""
+    connection: Connection | None = None
 
 
 class Source(NamedTuple):
@@ -85,13 +64,8 @@ class Source(NamedTuple):
     older_query: Mapping[str, object] | None = None
 
 
-def describe(problem: Json) -> str:
-    details = [error["detail"] for error in problem.get("errors", [])] or [problem.get("detail", "")]
-    return f"{'; '.join(details)} ({problem['code']})"
-
-
 def segment(name: str) -> str:
-    """Encodes an id or a key for a path. Dots are encoded too, because HTTP libraries remove `..` from paths."""
+    """Encodes an id or a key for a path. Dots are encoded too, because proxies remove `..` from paths."""
     if not isinstance(name, str) or not name:
         raise ValueError(f"an id or a key must be a string that is not empty, not {name!r}")
     return quote(name, safe="").replace(".", "%2E")
@@ -99,7 +73,7 @@ def segment(name: str) -> str:
 
 def keyed(key: str | None = None) -> dict[str, str]:
     """Returns the header that makes a write safe to repeat."""
-    return {"idempotency-key": os.urandom(16).hex() if key is None else key}
+    return {"idempotency-key": MadeKey(os.urandom(16).hex()) if key is None else key}
 
 
 def present(fields: Mapping[str, object]) -> Json:
@@ -107,38 +81,31 @@ def present(fields: Mapping[str, object]) -> Json:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def is_final(refusal: Json, headers: Mapping[str, str]) -> bool:
-    """Tells whether a refusal also holds for an earlier attempt, which may still be on its way to another node."""
-    # Only the replicated state can promise that. A freeze can end, and its refusal is stored only under an idempotency key.
-    return refusal.get("index") is not None and (refusal["code"] != "account_frozen" or "idempotency-key" in headers)
-
-
-def is_endpoint(url: str) -> bool:
-    try:
-        return bool(re.fullmatch(r"https?://[^/?#@\s]+/?", url) and httpx.URL(url).host) and 0 <= (httpx.URL(url).port or 0) < 2**16
-    except httpx.InvalidURL:
-        return False
-
-
 def document(body: bytes) -> Json:
     try:
-        data = json.loads(body)
+        data = json.loads(body.decode())
     except ValueError:
         return {}
     return data if isinstance(data, dict) else {}
+
+
+def is_success_of_node(status: int, headers: Headers) -> bool:
+    return (200 <= status < 300 or status == 304) and "quorate-served-by" in headers
+
+
+async def take_turn(pool: Pool, timeout: float) -> None:
+    if not await pool.turns.take(time.monotonic() + timeout * WAITING_SHARE):
+        raise Unavailable(f"the request was not sent, because {CALLS_MAX} earlier calls of this client were still in flight")
 
 
 class Caller:
     """The nodes of one cluster, and the session with them."""
 
     def __init__(
-        self, io: Callable[[ssl.SSLContext], Io], endpoints: str | Sequence[str], token: str | None, token_file: File | None,
+        self, new_io: Callable[[], Io], endpoints: str | Sequence[str], token: str | None, token_file: File | None,
         ca: File | None, timeout: float | timedelta, level: Level, session: str | None, escapes_keys: bool,
     ) -> None:
-        urls = re.findall(r"[^,\s]+", endpoints) if isinstance(endpoints, str) else list(endpoints)
-        # The message does not show the endpoints, because they may contain a password.
-        if not urls or not all(map(is_endpoint, urls)):
-            raise ValueError("endpoints must be URLs such as http://127.0.0.1:7001, without a user or a path")
+        self._endpoints = Endpoints(endpoints)
         if isinstance(timeout, timedelta):
             timeout = timeout.total_seconds()
         if not 0 < timeout < math.inf:
@@ -147,34 +114,31 @@ class Caller:
             raise ValueError(f"consistency must be leader, lease or follower, not {level!r}")
         if session is not None and not SESSION.fullmatch(session):
             raise ValueError(f"session must be the session of another client, not {session!r}")
-        if token_file is not None:
-            if token is not None:
-                raise ValueError("give either a token or a token file, not both")
-            with open(token_file, encoding="utf-8-sig") as file:
-                token = file.read()
-        if token is not None and not re.fullmatch(r"[!-~]+", token.strip()):
-            raise ValueError("the token is empty, or has characters that no token has")
-        self._headers = {} if token is None else {"authorization": f"Bearer {token.strip()}"}
-        self._urls = [url.rstrip("/") for url in urls]
-        self._node = 0
+        self._token = Token(token, token_file)
         self._timeout = timeout
         self._guard = threading.Lock()
         self.level = level
         self.escapes_keys = escapes_keys
         self.session = session
-        # Loading the authorities of the machine takes longer than many requests. A context without them trusts nobody.
-        needs_authorities = ca is not None or any(url.startswith("https:") for url in urls)
-        tls = ssl.create_default_context(cafile=ca) if needs_authorities else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        self._new_io: Callable[[], Io] = lambda: io(tls)
-        self._io, self._process = self._new_io(), os.getpid()
+        # Loading the authorities of the machine takes longer than many requests.
+        needs_tls = ca is not None or any(endpoint.address.is_encrypted for endpoint in self._endpoints.all)
+        tls = ssl.create_default_context(cafile=ca) if needs_tls else None
+        self._new_pool: Callable[[], Pool] = lambda: Pool(new_io(), tls)
+        self._pool, self._process = self._new_pool(), os.getpid()
+
+    @property
+    def pool(self) -> Pool:
+        """The connections of this process and event loop. On inherited ones, a forked process would get the answers for another."""
+        if self._process != os.getpid():
+            # A thread of the parent may have held the lock during the fork.
+            self._pool, self._guard, self._process = self._new_pool(), threading.Lock(), os.getpid()
+        while not self._pool.io.is_usable():
+            self._pool = self._new_pool()
+        return self._pool
 
     @property
     def io(self) -> Io:
-        """The connections of this process. On inherited ones, a forked process would get the answers for another."""
-        if self._process != os.getpid():
-            # A thread of the parent may have held the lock during the fork.
-            self._io, self._guard, self._process = self._new_io(), threading.Lock(), os.getpid()
-        return self._io
+        return self.pool.io
 
     @property
     def history(self) -> str:
@@ -183,118 +147,140 @@ class Caller:
 
     def _saw(self, token: str, has_changed: bool) -> None:
         """Keeps the newest session token. Answers can arrive in any order, and from a node that is still in an earlier epoch."""
-        seen = SESSION.fullmatch(token)
+        history, _, index = token.rpartition(".")
         with self._guard:
+            known_history, _, known_index = (self.session or "").rpartition(".")
+            if history and history == known_history and index.isascii() and index.isdigit():
+                if int(index) > int(known_index):
+                    self.session = token
+                return
+            seen = SESSION.fullmatch(token)
             known = SESSION.fullmatch(self.session or "")
             if not seen or not known:
                 is_newer = has_changed or bool(seen)
             elif seen["cluster"] == known["cluster"]:
-                is_newer = (int(seen["epoch"]), int(seen["index"])) > (int(known["epoch"]), int(known["index"]))
+                is_newer = int(seen["epoch"]) > int(known["epoch"])
             else:
                 is_newer = has_changed or int(seen["epoch"]) >= int(known["epoch"])
             if is_newer:
                 self.session = token if seen else None
-
-    def _failed(self, node: int) -> int:
-        """Returns the next node. Later calls also begin there."""
-        following = (node + 1) % len(self._urls)
-        if self._node == node:
-            self._node = following
-        return following
 
     async def call(
         self, method: str, path: str, query: Mapping[str, object] = {}, body: Json | bytes | None = None,
         headers: Mapping[str, str] = {}, timeout: float | None = None, *, is_raw: bool = False, is_repeatable: bool = True,
     ) -> Answer:
         """Sends a request. A repeatable write needs an id or an idempotency key. The answer to a raw request need not be JSON."""
+        request = self._request(method, path, query, body, headers, is_raw, is_repeatable)
+        timeout = self._timeout if timeout is None else timeout
+        pool, deadline = self.pool, time.monotonic() + timeout
+        if WITHOUT_TURN.match(f"{method} {path}"):
+            return await self._attempts(pool, request, timeout, deadline)
+        await take_turn(pool, timeout)
+        try:
+            return await self._attempts(pool, request, timeout, deadline)
+        finally:
+            pool.turns.pass_on()
+
+    async def read_unless(self, is_known: Callable[[], object], path: str, query: Mapping[str, object]) -> Json | None:
+        """Reads, unless another call has made that needless while this one waited for its turn."""
+        request = self._request("GET", path, query, None, {}, is_raw=False, is_repeatable=True)
+        pool, deadline = self.pool, time.monotonic() + self._timeout
+        await take_turn(pool, self._timeout)
+        try:
+            return None if is_known() else (await self._attempts(pool, request, self._timeout, deadline)).data
+        finally:
+            pool.turns.pass_on()
+
+    def _request(
+        self, method: str, path: str, query: Mapping[str, object], body: Json | bytes | None, headers: Mapping[str, str], is_raw: bool,
+        is_repeatable: bool,
+    ) -> Request:
         for name, value in headers.items():
             if not re.fullmatch(r"[!-~]+( +[!-~]+)*" if is_raw else r"[!-~]+", value):
                 raise ValueError(f"{name} must consist of visible ASCII characters, not {value!r}")
         is_read, is_stream = method == "GET", headers.get("accept") == "text/event-stream"
-        query = {"consistency": self.level, **query} if is_read and not is_raw else query
+        sent = {"accept": "application/json", **headers}
+        if is_read and not is_raw:
+            query = {"consistency": self.level, **query}
+            sent["prefer"] = f"{OPTIONAL_FIELDS}, {headers['prefer']}" if "prefer" in headers else OPTIONAL_FIELDS
         if self.escapes_keys and not is_raw and WITH_KEYS.match(f"{method} {path}"):
             query = {**query, "escaped": "true"}
-        parameters = urlencode(present(query))
-        target = f"{path}?{parameters}" if parameters else path
-        sent = {"accept": "application/json", **self._headers, **headers}
-        if is_read and not is_raw:
-            sent["prefer"] = f"{OPTIONAL_FIELDS}, {headers['prefer']}" if "prefer" in headers else OPTIONAL_FIELDS
+        if query and (parameters := urlencode(present(query))):
+            path = f"{path}?{parameters}"
         if isinstance(body, dict):
             body, sent["content-type"] = json.dumps(body).encode(), "application/json"
+        needs_leader = not is_read or not (is_stream or query.get("consistency", self.level) == "follower")
+        return Request(method, path, sent, body, is_stream, needs_leader, is_raw, is_repeatable)
 
-        timeout = self._timeout if timeout is None else timeout
-        deadline, share, pause_max = time.monotonic() + timeout, min(2, timeout / 4) if is_repeatable else timeout, 0.02
-        node, doubt, why, was_answered = self._node, "", "", False
-        refusing: set[int] = set()
-        while (limit := min(share, deadline - time.monotonic())) > 0:
-            url, pause = self._urls[node], random.uniform(0, pause_max)
-            # The node gets less time, so that its answer arrives before the client gives up.
-            sent["quorate-timeout"] = f"{max(1, int(min(limit, 60) * 900))}ms"
-            sent.pop("quorate-session", None)
-            if session := headers.get("quorate-session", self.session):
-                sent["quorate-session"] = session
-            limits = httpx.Timeout(limit).as_dict()
-            request = httpx.Request(method, url + target, content=body, headers=sent, extensions={"timeout": limits})
-            io, began = self.io, time.monotonic()
+    async def _attempts(self, pool: Pool, request: Request, timeout: float, deadline: float) -> Answer:
+        endpoints, fate = self._endpoints, Fate(request, len(self._endpoints.all))
+        endpoint, share, pause_max = endpoints.first(request.needs_leader), min(2, timeout / 4), 0.02
+        while (began := time.monotonic()) < deadline:
+            url, token, asked_pause = endpoints.all[endpoint].url, self._token.header(), 0
             try:
-                # Only another node is a reason to give up an answer that is still arriving.
-                response = await io.send(request, began + limit if len(self._urls) > 1 else deadline)
-                is_success = (response.is_success or response.status_code == 304) and "quorate-served-by" in response.headers
-                if is_success and is_stream:
-                    limits["read"] = SILENCE_MAX
-                    io.pool.lift_deadline(request)
-                    self._saw(response.headers.get("quorate-session", ""), False)
-                    return Answer({}, response, node, began)
-                try:
-                    content = b"".join([chunk async for chunk in io.chunks(response)])
-                finally:
-                    await io.drop(response)
-            except BROKEN as error:
-                failure = f"{url}: {str(error) or type(error).__name__}"
-                may_be_applied = not isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout))
-                # An answer says more than an error, and an error more than a timeout: the last attempt can have only milliseconds.
-                if not why or not (was_answered or isinstance(error, httpx.TimeoutException)):
-                    why = failure
+                status, headers, body, stream = await self._attempt(pool, request, endpoint, token, min(began + share, deadline), deadline)
+            except OSError as error:
+                fate.broke(url, error)
+                endpoints.avoid(endpoint, time.monotonic() - began)
             else:
+                is_success = is_success_of_node(status, headers)
                 # The body of a raw success can be the value of a key, which may look like a problem.
-                status, data = response.status_code, {} if is_success and is_raw else document(content)
-                self._saw(response.headers.get("quorate-session", ""), data.get("code") == "history_changed")
-                if is_success and (data or is_raw):
-                    if warning := response.headers.get("quorate-warning"):
+                data = {} if is_success and (request.is_raw or stream) else document(body)
+                self._saw(headers.get("quorate-session"), data.get("code") == "history_changed")
+                endpoints.answered(endpoint, headers)
+                if is_success and (data or request.is_raw or stream):
+                    if warning := headers.get("quorate-warning"):
                         logging.getLogger("quorate").warning("%s", warning)
-                    return Answer(data, response, node, began, content)
+                    return Answer(data, status, headers, body, endpoint, began, stream)
+                if status == 401 and self._token.header(was_refused=True) != token:
+                    continue
                 if status >= 400 and "code" in data and "outcome" in data:
-                    failure, may_be_applied = describe(data), data["outcome"] != "not_applied"
-                    is_passing = data.get("retryable") or status >= 500 or (status == 421 and data["code"] != "wrong_host")
-                    if not may_be_applied and not is_passing:
-                        if doubt and not is_final(data, headers):
-                            raise Unknown(f"{doubt}; then {failure}", headers.get("idempotency-key"))
-                        raise Refused(data)
-                    refusing.clear()
+                    fate.node_answered(status, data)
                 else:
-                    failure = f"{url} answers HTTP {status}, but not as a node of Quorate does"
-                    # A proxy may have forwarded the request before it failed or stopped waiting.
-                    may_be_applied = not 400 <= status < 500 or status in (408, 499)
-                    if not may_be_applied and status not in (404, 421, 425, 429):
-                        refusing.add(node)
-                    if len(refusing) == len(self._urls) and not doubt:
-                        raise Refused({"code": f"http_{status}", "status": status, "detail": failure, "outcome": "not_applied"})
-                why, was_answered = failure, True
+                    fate.stranger_answered(endpoint, url, status)
+                    endpoints.avoid(endpoint, time.monotonic() - began)
                 # The leader is overloaded. Another node would only forward the request to it.
-                if status == 429 and re.fullmatch(r"[0-9]{1,9}", rest := response.headers.get("retry-after", "")):
-                    pause += int(rest) * random.uniform(1, 1.2)
-            if may_be_applied and not is_read:
-                doubt = doubt or failure
-            if time.monotonic() - began >= limit * 0.9:
+                if status == 429 and re.fullmatch(r"[0-9]{1,9}", rest := headers.get("retry-after")):
+                    asked_pause = int(rest)
+            if time.monotonic() - began >= share * 0.9:
                 share *= 2
-            node, pause_max = self._failed(node), min(1, pause_max * 2)
-            if doubt and not is_repeatable:
-                break
+            pause = random.uniform(0, pause_max) + asked_pause * random.uniform(1, 1.2)
+            endpoint, pause_max = endpoints.leave(endpoint), min(1, pause_max * 2)
             # An attempt without time for its answer could only turn a certain outcome into an unknown one.
-            if time.monotonic() + pause + 0.05 > deadline:
+            if not fate.may_repeat or time.monotonic() + pause + 0.05 > deadline:
                 break
-            await self.io.sleep(pause)
-        raise Unknown(doubt, headers.get("idempotency-key")) if doubt else Unavailable(why or "the timeout is too short for a request")
+            await pool.io.sleep(pause)
+        raise fate.end()
+
+    async def _attempt(
+        self, pool: Pool, request: Request, endpoint: int, token: str | None, until: float, deadline: float,
+    ) -> tuple[int, Headers, bytes, Connection | None]:
+        """Returns the status, the headers, and the body or the connection of a stream."""
+        chosen = self._endpoints.all[endpoint]
+        connection = pool.reuse(chosen.address) or await pool.connect(chosen.address, until)
+        try:
+            # No further attempt can follow a request that is not repeatable.
+            until = until if request.is_repeatable else deadline
+            limit = until - time.monotonic()
+            if limit <= 0:
+                raise NotSent("timed out") from TimedOut()
+            # The node gets less time, so that its answer arrives before the client gives up.
+            sent = {**request.headers, "quorate-timeout": f"{max(1, int(min(limit, 60) * 900))}ms"}
+            if token:
+                sent.setdefault("authorization", token)
+            if session := self.session:
+                sent.setdefault("quorate-session", session)
+            await connection.ask(encode(request.method, request.target, chosen, sent, request.body), until)
+            status, headers = connection.answer.status, connection.answer.headers
+            if request.is_stream and is_success_of_node(status, headers):
+                return status, headers, b"", connection
+            # Only another node is a reason to give up an answer that is still arriving.
+            body = await connection.body(limit, until if len(self._endpoints.all) > 1 else deadline)
+        except BaseException:
+            pool.discard(connection)
+            raise
+        pool.give_back(connection)
+        return status, headers, body, None
 
     async def raw(
         self, method: str, path: str, query: Mapping[str, object], body: Json | bytes | None, headers: Mapping[str, str], is_repeatable: bool,
@@ -305,7 +291,11 @@ class Caller:
         # Without the slash, the path would continue the address of the node.
         if not re.fullmatch(r"/[!-~]*", path) or re.search(r"[?#]", path):
             raise ValueError(f"a path must begin with a slash, be percent-encoded and have no query, not {path!r}")
-        headers = {name.lower(): value for name, value in headers.items()}
+        for name in headers:
+            if not re.fullmatch(r"[\w!#$%&'*+.^`|~-]+", name, re.ASCII):
+                raise ValueError(f"{name!r} is not the name of a header")
+        path = re.sub(r'["<>`{}]', lambda found: quote(found[0]), path)
+        headers = {name.lower(): value for name, value in headers.items() if name.lower() not in OWN_HEADERS}
         headers.setdefault("accept", "*/*")
         if "text/event-stream" in headers["accept"]:
             raise ValueError("a raw request cannot follow a stream: use watch or feed")
@@ -346,22 +336,21 @@ class Caller:
         """Yields the id, the name and the data of each event. If a node fails, the next one continues after the last event."""
         headers = {**headers, "accept": "text/event-stream"}
         while True:
-            _, response, node, _, _ = await self.call("GET", path, {**query, "since": since}, headers=headers)
+            answer = await self.call("GET", path, {**query, "since": since}, headers=headers)
+            assert answer.connection
             # `since` belongs to this history, even if another call takes the client into that of a restored cluster.
-            if session := response.headers.get("quorate-session"):
+            if session := answer.headers.get("quorate-session"):
                 headers["quorate-session"] = session
-            io, parser = self.io, EventParser()
+            pool, process, parser = self.pool, os.getpid(), EventParser()
             try:
-                async for chunk in io.chunks(response):
+                # After a fork, the stream stays with the parent.
+                while pool is self.pool and (chunk := await answer.connection.piece(SILENCE_MAX)):
                     for since, kind, data in parser.read(chunk):
                         yield since, kind, json.loads(data)
-                    # After a fork, the stream stays with the parent.
-                    if io is not self.io:
-                        break
-            except BROKEN:
+            except OSError:
                 pass
             finally:
-                if io is self.io:
-                    await io.drop(response)
-            self._failed(node)
+                if process == os.getpid():
+                    pool.discard(answer.connection)
+            self._endpoints.leave(answer.endpoint)
             await self.io.sleep(random.uniform(0.02, 0.1))

@@ -7,7 +7,8 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable, Iterable, Literal, Mapping, Sequence
 
 from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, WholeNumbers, amount_text
-from ._call import Caller, Error, Json, Level, Refused, Source, Unknown, keyed, present, segment
+from ._call import Caller, Json, Level, Source, keyed, present, segment
+from ._errors import Error, Refused, Unknown
 from ._filters import (
     AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list,
 )
@@ -48,7 +49,7 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Closes the connections."""
-        await self._caller.io.close()
+        await self._caller.pool.close()
 
     @property
     def session(self) -> str | None:
@@ -62,7 +63,7 @@ class AsyncClient:
         """Sends any request of the HTTP API. A write that may have arrived is sent again only if it is `repeatable`."""
         content = body if body is None or isinstance(body, dict) else to_bytes(body)
         answer = await self._caller.raw(method, path, query, content, headers, repeatable)
-        return Response(answer.response.status_code, dict(answer.response.headers), answer.body)
+        return Response(answer.status, answer.headers.to_dict(), answer.body)
 
     async def create_ledger(self, id: str, asset: str, scale: int, *, time_zone: Zone | None = None) -> None:
         """Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields.
@@ -451,21 +452,29 @@ class AsyncClient:
         self._units[history, "account", row["id"]] = self._units[history, "ledger", row["ledger"]] = unit
         return to_account(row)
 
+    def _known_unit(self, row: Json) -> Unit | None:
+        find, history = self._units.get, self._caller.history
+        of_ledger = find((history, "ledger", row.get("ledger", "")))
+        return of_ledger or find((history, "account", row["debit_account"])) or find((history, "account", row["credit_account"]))
+
     async def _unit(self, row: Json, level: Level) -> Unit:
         """Returns the unit of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers."""
-        debit, credit, history = row["debit_account"], row["credit_account"], self._caller.history
-        for kind, name in (("ledger", row.get("ledger", "")), ("account", debit), ("account", credit)):
-            if (unit := self._units.get((history, kind, name))) is not None:
-                return unit
-        try:
-            answer = await self._caller.call("GET", f"/v1/accounts/{segment(credit)}", {"consistency": level})
-        except Refused as refusal:
-            # One account is enough. The other one may be missing, or hidden from the token.
-            if refusal.problem.get("status") not in (403, 404):
-                raise
-            answer = await self._caller.call("GET", f"/v1/accounts/{segment(debit)}", {"consistency": level})
-        self._account(answer.data)
-        return unit_of(answer.data)
+        while (unit := self._known_unit(row)) is None:
+            try:
+                account = await self._account_for_unit(row, row["credit_account"], level)
+            except Refused as refusal:
+                # One account is enough. The other one may be missing, or hidden from the token.
+                if refusal.problem.get("status") not in (403, 404):
+                    raise
+                account = await self._account_for_unit(row, row["debit_account"], level)
+            if account is not None:
+                self._account(account)
+                return unit_of(account)
+        return unit
+
+    async def _account_for_unit(self, row: Json, id: str, level: Level) -> Json | None:
+        # In the first burst of a client, each call would otherwise read the same account.
+        return await self._caller.read_unless(lambda: self._known_unit(row), f"/v1/accounts/{segment(id)}", {"consistency": level})
 
     async def _transfer(self, row: Json, created: bool = False) -> Transfer:
         try:
@@ -491,11 +500,12 @@ class AsyncClient:
         for posting in postings:
             if posting.of is None and posting.amount is not None:
                 # The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
-                self._whole_numbers.check(amounts_of(posting), await self._certain_scale(posting))
+                self._whole_numbers.check(amounts_of(posting), (await self._unit(vars(posting), "leader")).scale)
         posted = await self._send(path, id, postings, body)
         # Only the result tells in which asset a step has moved money.
-        scale = max((-int(row.amount.as_tuple().exponent) for row in posted if row.kind in ("capture", "refund")), default=0)
-        self._whole_numbers.check([amount for posting in postings if posting.of is not None for amount in amounts_of(posting)], scale)
+        if amounts := [amount for posting in postings if posting.of is not None for amount in amounts_of(posting)]:
+            scales = (-int(row.amount.as_tuple().exponent) for row in posted if row.kind in ("capture", "refund"))
+            self._whole_numbers.check(amounts, max(scales, default=0))
         return posted
 
     async def _send(self, path: str, id: str, postings: list[Posting], body: Callable[[list[Json]], Json]) -> Transaction:

@@ -1,25 +1,68 @@
 """The only operations that differ between the blocking and the asynchronous client.
 
 All other code is written once, as coroutines. With `BlockingIo` they never suspend, so `finish` runs them without an event loop.
+Each `until` is a time of `time.monotonic`.
 """
 
 from __future__ import annotations
 
+import select
+import socket
 import ssl
 import threading
 import time
-from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Coroutine, Iterator, TypeVar, Union
+from collections.abc import Coroutine
+from typing import Any, Callable, Protocol, TypeVar
 
-import httpx
-
-from ._pool import Pool
-
-if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
+from ._endpoints import Address
 
 T = TypeVar("T")
 
-PIECE_BYTES = 16 * 1024
+PIECE_BYTES = 64 * 1024
+POLL_SECONDS_MAX = 3600
+WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+# Only Python 3.10 and later raise `TimeoutError` for sockets.
+TimedOut = socket.timeout
+
+
+class NotSent(OSError):
+    """No byte of the request was sent. After any other `OSError`, the request may have arrived."""
+
+
+class Stream(Protocol):
+    """A connection."""
+
+    async def send(self, data: bytes, until: float) -> None: ...
+
+    async def receive(self, until: float) -> bytes:
+        """Returns no bytes at the end of the connection."""
+
+    def is_quiet(self) -> bool:
+        """False if the server has closed the connection or sent something."""
+
+    def close(self) -> None: ...
+
+
+class Signal(Protocol):
+    """Wakes one waiting call."""
+
+    def set(self) -> None: ...
+
+    async def wait(self, seconds: float) -> None: ...
+
+
+class Io(Protocol):
+    def is_usable(self) -> bool:
+        """False if the connections belong to an earlier event loop."""
+
+    async def connect(self, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream: ...
+
+    def signal(self) -> Signal: ...
+
+    async def sleep(self, seconds: float) -> None: ...
+
+    def spawn(self, work: Coroutine[Any, Any, None]) -> Callable[[], object]:
+        """Runs `work` in the background, and returns the function that cancels it."""
 
 
 def finish(work: Coroutine[Any, Any, T]) -> T:
@@ -32,47 +75,98 @@ def finish(work: Coroutine[Any, Any, T]) -> T:
     raise RuntimeError("a blocking call has suspended")
 
 
-class Pieces(httpx.SyncByteStream):
-    """A body in small pieces. One large blocking write could outlast its deadline if the peer reads slowly."""
+def time_left(until: float) -> float:
+    left = until - time.monotonic()
+    if left <= 0:
+        raise TimedOut("timed out")
+    return left
 
-    def __init__(self, body: bytes) -> None:
-        self._body = body
 
-    def __iter__(self) -> Iterator[bytes]:
-        return (self._body[start : start + PIECE_BYTES] for start in range(0, len(self._body), PIECE_BYTES))
+def readiness_test(descriptor: int) -> Callable[[float], object]:
+    """Returns a function that waits for at most some milliseconds. Its result is true if the socket is readable."""
+    # Windows lacks `poll`. Elsewhere, `select` fails for high descriptors.
+    if not hasattr(select, "poll"):
+        return lambda milliseconds: select.select([descriptor], [], [], milliseconds / 1000)[0]
+    poller = select.poll()
+    poller.register(descriptor, select.POLLIN)
+    return poller.poll
+
+
+class BlockingStream:
+    """The socket itself does not block. Its timeouts would double the system calls, and each of those lets another thread take over."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        connection.setblocking(False)
+        self._socket, self._is_encrypted = connection, isinstance(connection, ssl.SSLSocket)
+        self._is_readable = readiness_test(connection.fileno())
+
+    async def send(self, data: bytes, until: float) -> None:
+        sent = 0
+        try:
+            while sent < len(data):
+                piece = data[sent : sent + PIECE_BYTES]
+                try:
+                    sent += self._socket.send(piece)
+                except WOULD_BLOCK:
+                    self._socket.settimeout(time_left(until))
+                    try:
+                        sent += self._socket.send(piece)
+                    finally:
+                        self._socket.setblocking(False)
+        except (ConnectionError, ssl.SSLEOFError):
+            # A server can refuse a long request and close the connection before it has read everything. Its answer may be readable.
+            pass
+
+    async def receive(self, until: float) -> bytes:
+        # TLS can have data in its own buffer.
+        may_have_data = self._is_encrypted
+        while True:
+            left = time_left(until)
+            if may_have_data or self._is_readable(min(left, POLL_SECONDS_MAX) * 1000):
+                try:
+                    return self._socket.recv(PIECE_BYTES)
+                except WOULD_BLOCK:
+                    may_have_data = False
+
+    def is_quiet(self) -> bool:
+        return not self._is_readable(0)
+
+    def close(self) -> None:
+        self._socket.close()
+
+
+class BlockingSignal:
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        self._lock.release()
+
+    async def wait(self, seconds: float) -> None:
+        self._lock.acquire(timeout=min(max(0, seconds), threading.TIMEOUT_MAX))
 
 
 class BlockingIo:
     """Waits in the calling thread."""
 
-    def __init__(self, tls: ssl.SSLContext) -> None:
-        self.pool = Pool(lambda: httpx.HTTPTransport(verify=tls))
+    def is_usable(self) -> bool:
+        return True
 
-    async def send(self, request: httpx.Request, deadline: float) -> httpx.Response:
-        channel = self.pool.lend(request, deadline)
-        request.extensions = {**request.extensions, "trace": channel.trace}
-        request.stream = Pieces(request.content)
+    async def connect(self, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream:
+        connection = socket.create_connection((address.host, address.port), time_left(until))
         try:
-            response = channel.transport.handle_request(request)
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if tls:
+                connection.settimeout(time_left(until))
+                connection = tls.wrap_socket(connection, server_hostname=address.host)
         except BaseException:
-            self._end(request)
+            connection.close()
             raise
-        response.request = request
-        return response
+        return BlockingStream(connection)
 
-    async def chunks(self, response: httpx.Response) -> AsyncIterator[bytes]:
-        for chunk in response.iter_bytes():
-            yield chunk
-
-    async def drop(self, response: httpx.Response) -> None:
-        try:
-            response.close()
-        finally:
-            self._end(response.request)
-
-    def _end(self, request: httpx.Request) -> None:
-        if surplus := self.pool.take_back(request):
-            surplus.close()
+    def signal(self) -> Signal:
+        return BlockingSignal()
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
@@ -81,69 +175,3 @@ class BlockingIo:
         threading.Thread(target=finish, args=(work,), daemon=True).start()
         # A thread cannot be cancelled, so the work must also end by itself.
         return lambda: None
-
-    async def close(self) -> None:
-        for transport in self.pool.transports():
-            transport.close()
-
-
-class AsyncIo:
-    """Waits in the event loop. It imports asyncio late, because that takes a third of the time of all imports."""
-
-    def __init__(self, tls: ssl.SSLContext) -> None:
-        self.pool = Pool(lambda: httpx.AsyncHTTPTransport(verify=tls))
-        self._loop: AbstractEventLoop | None = None
-
-    def _enter_loop(self) -> None:
-        """A connection of another event loop would send a request, and fail only afterwards."""
-        import asyncio
-
-        loop = asyncio.get_running_loop()
-        if loop is not self._loop:
-            if self._loop and self._loop.is_running():
-                raise RuntimeError("nothing was sent, because another event loop uses this client")
-            self.pool.forget_idle()
-            self._loop = loop
-
-    async def send(self, request: httpx.Request, deadline: float) -> httpx.Response:
-        self._enter_loop()
-        channel = self.pool.lend(request, deadline)
-        request.extensions = {**request.extensions, "trace": channel.trace_async}
-        try:
-            response = await channel.transport.handle_async_request(request)
-        except BaseException:
-            await self._end(request)
-            raise
-        response.request = request
-        return response
-
-    def chunks(self, response: httpx.Response) -> AsyncIterator[bytes]:
-        return response.aiter_bytes()
-
-    async def drop(self, response: httpx.Response) -> None:
-        try:
-            await response.aclose()
-        finally:
-            await self._end(response.request)
-
-    async def _end(self, request: httpx.Request) -> None:
-        if surplus := self.pool.take_back(request):
-            await surplus.aclose()
-
-    async def sleep(self, seconds: float) -> None:
-        import asyncio
-
-        await asyncio.sleep(seconds)
-
-    def spawn(self, work: Coroutine[Any, Any, None]) -> Callable[[], object]:
-        import asyncio
-
-        return asyncio.ensure_future(work).cancel
-
-    async def close(self) -> None:
-        self._enter_loop()
-        for transport in self.pool.transports():
-            await transport.aclose()
-
-
-Io = Union[BlockingIo, AsyncIo]

@@ -8,7 +8,8 @@ import time
 from contextlib import asynccontextmanager
 from typing import AsyncIterator
 
-from ._call import Caller, Error, Refused, Source, keyed, segment
+from ._call import Caller, Source, keyed, segment
+from ._errors import Error, Refused
 from ._escaped import escape_key, unescape_key
 from ._times import Duration, to_duration, to_seconds
 

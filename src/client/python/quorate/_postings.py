@@ -6,23 +6,30 @@ import re
 from dataclasses import replace
 
 from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_text, to_minor_units
-from ._call import Json, Refused, present
+from ._call import Json, present
+from ._errors import Refused
 from ._records import Posting
 from ._times import to_duration
 
+# Older nodes refuse these fields even if they ask for nothing.
+ONLY_IF_SET = {"splits", "force", "keep_fee", "reversal", "optional"}
+
 
 def posting_row(posting: Posting) -> Json:
-    row = {**vars(posting), "expires_in": to_duration(posting.expires_in), "splits": list(map(part_row, posting.splits))}
+    row = {name: value for name, value in vars(posting).items() if value is not None and (value or name not in ONLY_IF_SET)}
     if isinstance(posting.amount, (Available, Owed)):
-        row.update(amount="owed" if isinstance(posting.amount, Owed) else "available", max_amount=maximum_text(posting.amount))
-    else:
+        row.update(present({"amount": "owed" if isinstance(posting.amount, Owed) else "available", "max_amount": maximum_text(posting.amount)}))
+    elif posting.amount is not None:
         row["amount"] = amount_text(posting.amount)
-    for name, part in (("fee", posting.fee), ("bank_fee", posting.bank_fee)):
-        row[name] = None if part is None else part_row(part)
-    # Older nodes refuse these fields even if they ask for nothing.
-    for name in ("splits", "force", "keep_fee", "reversal", "optional"):
-        row[name] = row[name] or None
-    return present(row)
+    if posting.expires_in is not None:
+        row["expires_in"] = to_duration(posting.expires_in)
+    if posting.splits:
+        row["splits"] = list(map(part_row, posting.splits))
+    if posting.fee is not None:
+        row["fee"] = part_row(posting.fee)
+    if posting.bank_fee is not None:
+        row["bank_fee"] = part_row(posting.bank_fee)
+    return row
 
 
 def maximum_text(amount: Available | Owed) -> str | None:

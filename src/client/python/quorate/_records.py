@@ -425,15 +425,21 @@ def unit_of(account: Json) -> Unit:
 
 def to_transfer(row: Json, unit: Unit, created: bool) -> Transfer:
     scale = unit.scale
-    remaining, refunded, refundable = (to_optional_decimal(row.get(name), scale) for name in ("remaining", "refunded", "refundable"))
-    return Transfer(
-        row["id"], row.get("kind", "transfer"), row["status"], row["debit_account"], row["credit_account"], to_decimal(row["amount"], scale),
-        remaining, row.get("of"), row["code"], row["metadata"] or {}, row["created_at"], created, refunded, refundable, row.get("expires_at"),
-        row.get("author"), row.get("ledger"), unit.asset, row.get("refusal"), row.get("name"), row.get("role"), row.get("part_of"),
-        forced=row.get("forced", False), date=row.get("date"), reversal=row.get("reversal", False), dispute=row.get("dispute"),
+    # The constructor of a frozen class sets each field by a call, which would cost a tenth of a transfer.
+    transfer, find = object.__new__(Transfer), row.get
+    vars(transfer).update({
+        "id": row["id"], "kind": find("kind", "transfer"), "status": row["status"], "debit_account": row["debit_account"],
+        "credit_account": row["credit_account"], "amount": to_decimal(row["amount"], scale),
+        "remaining": to_optional_decimal(find("remaining"), scale), "of": find("of"), "code": row["code"], "metadata": row["metadata"] or {},
+        "created_at": row["created_at"], "created": created, "refunded": to_optional_decimal(find("refunded"), scale),
+        "refundable": to_optional_decimal(find("refundable"), scale), "expires_at": find("expires_at"), "author": find("author"),
+        "ledger": find("ledger"), "asset": unit.asset, "refusal": find("refusal"), "name": find("name"), "role": find("role"),
+        "part_of": find("part_of"),
         # Older nodes send no `of_id`.
-        of_id=row.get("of_id", row["of"].removesuffix("/1")) if row.get("of") else None,
-    )
+        "of_id": find("of_id", row["of"].removesuffix("/1")) if find("of") else None,
+        "forced": find("forced", False), "date": find("date"), "reversal": find("reversal", False), "dispute": find("dispute"),
+    })
+    return transfer
 
 
 def to_page(page: Json, items: list[T]) -> Page[T]:
