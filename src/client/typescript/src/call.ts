@@ -1,6 +1,12 @@
 // Sends a request, and repeats it until its outcome is certain or its time has passed.
 
+import { Endpoints } from "./endpoints.js";
+import { Refused } from "./errors.js";
 import { EventParser } from "./events.js";
+import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
+import type { Token } from "./token.js";
+import { Limit, type Reply, TIMER_MAX, type Transport } from "./transport.js";
+import { Turns } from "./turns.js";
 
 /** An object of the HTTP API. */
 export type Json = Record<string, any>;
@@ -12,7 +18,7 @@ export type Level = "leader" | "lease" | "follower";
 export interface Options {
   /** The token of this client. */
   token?: string;
-  /** The file with the token. Only in Node.js. */
+  /** The file with the token, which is read again when it changes. Only in Node.js. */
   tokenFile?: string;
   /** The file with the certificate authority of the nodes. Only in Node.js. */
   ca?: string;
@@ -25,51 +31,6 @@ export interface Options {
   /** All keys and prefixes are in the form of `escapeKey`, and lists have the keys that are not UTF-8 too. */
   escapedKeys?: boolean;
 }
-
-/** A call has failed. The subclass tells whether it may have changed something. */
-export class QuorateError extends Error {}
-
-/** The call changed nothing, and a repetition would be refused too. */
-export class Refused extends QuorateError {
-  override name = "Refused";
-  /** The stable error code, such as `exceeds_credits`. */
-  readonly code: string;
-
-  /** `problem` is the problem document of the node. */
-  constructor(readonly problem: Json) {
-    super(describe(problem));
-    this.code = problem.code;
-  }
-}
-
-/** No node executed the call in time. It changed nothing, and a repetition may succeed. */
-export class Unavailable extends QuorateError {
-  override name = "Unavailable";
-}
-
-/** The change may have been made, or may still be made. Repeat the call with the same id or idempotency key. */
-export class Unknown extends QuorateError {
-  override name = "Unknown";
-
-  /** A repetition needs `idempotencyKey`, if its method takes one. */
-  constructor(why: string, readonly idempotencyKey?: string) {
-    super(why);
-  }
-}
-
-/** A transport throws this if it is certain that no byte of the request was sent. */
-export class NotSent extends Error {}
-
-export interface Reply {
-  status: number;
-  header(name: string): string | undefined;
-  body: AsyncIterable<Uint8Array>;
-}
-
-export type Transport = (
-  url: string,
-  request: { method: string; headers: Record<string, string>; body?: Uint8Array; signal: AbortSignal },
-) => Promise<Reply>;
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
@@ -92,6 +53,20 @@ interface Ask {
   isRepeatable?: boolean;
 }
 
+/** An answer of any program. The body of a stream is still to be read, and `limit` can end it. */
+interface Received {
+  reply: Reply;
+  content: Uint8Array;
+  limit: Limit;
+}
+
+/** The success of a request. `began` is the time at which the successful attempt began. */
+interface Answer extends Received {
+  data: Json;
+  endpoint: number;
+  began: number;
+}
+
 /** A node sends an event at least every five seconds. */
 const SILENCE_MAX = 12_000;
 const PAGE_ROWS_MAX = 1000;
@@ -99,17 +74,19 @@ const PAGE_ROWS_MAX = 1000;
 const OPTIONAL_FIELDS = "refunds, authors, dates, disputes";
 /** The requests that have keys, or whose responses have. */
 const WITH_KEYS = /^(\w+ \/v1\/kv(\/|$|-txn|-watch|-history)|GET \/v1\/leases\/)/;
+/** A watch would keep its turn for long, and a lease must not expire behind a burst. */
+const WITHOUT_TURN = /^(GET \/v1\/(feed|kv-watch)|POST \/v1\/leases\/[^/]+\/renew)$/;
+/** The part of its timeout for which a call waits for its turn. A write that is sent at the last moment would end as unknown. */
+const WAITING_SHARE = 0.9;
+/** The client itself decides how a body is framed and encoded. */
+const OWN_HEADERS = ["content-length", "transfer-encoding", "accept-encoding"];
+const DECODER = new TextDecoder();
 const SESSION = /^v1\.([0-9a-f]{8})\.(\d+)\.(\d+)$/;
 
 /** Returns the parts of a session token, if it is one. */
 function parseSession(token: string | undefined): { cluster: string; epoch: bigint; index: bigint } | undefined {
   const parts = SESSION.exec(token ?? "");
   return parts ? { cluster: parts[1]!, epoch: BigInt(parts[2]!), index: BigInt(parts[3]!) } : undefined;
-}
-
-function describe(problem: Json): string {
-  const details = problem.errors?.map((error: Json) => error.detail).join("; ");
-  return `${details || problem.detail} (${problem.code})`;
 }
 
 /** Encodes an id or a key for a path. */
@@ -121,8 +98,9 @@ export function segment(name: string | undefined): string {
 
 /** Returns the header that makes a write safe to repeat. */
 export function keyed(key?: string): Record<string, string> {
-  const random = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0"));
-  return { "idempotency-key": key ?? random().join("") };
+  if (key != null) return { "idempotency-key": key };
+  const digits = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0"));
+  return { "idempotency-key": digits.join(""), [HAS_MADE_KEY]: "true" };
 }
 
 /** Refuses unknown options, because a typo must not weaken a request. */
@@ -139,66 +117,20 @@ export function sleep(milliseconds: number, signal?: AbortSignal): Promise<void>
       signal?.removeEventListener("abort", wake);
       resolve();
     };
-    // A timer with a longer time would fire at once.
-    const timer = setTimeout(wake, signal?.aborted ? 0 : Math.min(milliseconds, 2 ** 31 - 1));
+    const timer = setTimeout(wake, signal?.aborted ? 0 : Math.min(milliseconds, TIMER_MAX));
     signal?.addEventListener("abort", wake);
   });
 }
 
-/** Tells whether a refusal also holds for an earlier attempt, which may still be on its way to another node. */
-function isFinal(refusal: Json, headers: Record<string, string>): boolean {
-  // Only the replicated state can promise that. A freeze can end, and its refusal is stored only under an idempotency key.
-  return refusal.index != null && (refusal.code !== "account_frozen" || "idempotency-key" in headers);
-}
-
-function isEndpoint(url: string): boolean {
-  try {
-    return /^https?:\/\/[^/?#@\s]+\/?$/.test(url) && new URL(url).pathname === "/";
-  } catch {
-    return false;
-  }
-}
-
-async function collect(body: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const chunks = [];
-  for await (const chunk of body) chunks.push(chunk);
-  const content = new Uint8Array(chunks.reduce((length, chunk) => length + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    content.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return content;
+function isSuccessOfNode(reply: Reply): boolean {
+  return ((reply.status >= 200 && reply.status < 300) || reply.status === 304) && reply.header("quorate-served-by") !== undefined;
 }
 
 function document(content: Uint8Array): Json | undefined {
   try {
-    return JSON.parse(new TextDecoder().decode(content)) ?? undefined;
+    return JSON.parse(DECODER.decode(content)) ?? undefined;
   } catch {
     return undefined;
-  }
-}
-
-/** Ends one attempt when its time has passed, or when the caller aborts. */
-class Limit extends AbortController {
-  #timer?: ReturnType<typeof setTimeout>;
-
-  constructor(private readonly outer?: AbortSignal) {
-    super();
-    outer?.addEventListener("abort", this.#end);
-  }
-
-  #end = () => this.abort();
-
-  /** Sets the remaining time. Without an argument, there is no limit. */
-  set(milliseconds?: number): void {
-    clearTimeout(this.#timer);
-    if (milliseconds !== undefined) this.#timer = setTimeout(this.#end, milliseconds);
-  }
-
-  clear(): void {
-    this.set();
-    this.outer?.removeEventListener("abort", this.#end);
   }
 }
 
@@ -208,30 +140,22 @@ export class Caller {
   readonly escapesKeys: boolean;
   session: string | undefined;
   readonly #transport: Transport;
-  readonly #urls: string[];
-  readonly #headers: Record<string, string> = {};
+  readonly #endpoints: Endpoints;
+  readonly #token: Token;
   readonly #timeout: number;
-  #node = 0;
+  readonly #turns = new Turns();
 
-  constructor(transport: Transport, endpoints: string | readonly string[], options: Omit<Options, "tokenFile" | "ca">) {
-    const { token, timeout = 10, consistency = "leader", session, escapedKeys = false, ...rest } = options;
+  constructor(transport: Transport, endpoints: string | readonly string[], token: Token, options: Omit<Options, "token" | "tokenFile" | "ca">) {
+    const { timeout = 10, consistency = "leader", session, escapedKeys = false, ...rest } = options;
     only(rest);
-    const urls = (typeof endpoints === "string" ? endpoints.match(/[^,\s]+/g) : endpoints) ?? [];
-    // The message does not show the endpoints, because they may contain a password.
-    if (urls.length === 0 || !urls.every(isEndpoint)) {
-      throw new TypeError("endpoints must be URLs such as http://127.0.0.1:7001, without a user or a path");
-    }
+    this.#endpoints = new Endpoints(endpoints);
     if (!Number.isFinite(timeout) || timeout <= 0) throw new TypeError(`timeout must be a positive number of seconds, not ${timeout}`);
     if (!["leader", "lease", "follower"].includes(consistency)) {
       throw new TypeError(`consistency must be leader, lease or follower, not ${consistency}`);
     }
     if (session !== undefined && !SESSION.test(session)) throw new TypeError(`session must be the session of another client, not ${session}`);
-    if (token !== undefined) {
-      if (!/^[!-~]+$/.test(token.trim())) throw new TypeError("the token is empty, or has characters that no token has");
-      this.#headers.authorization = `Bearer ${token.trim()}`;
-    }
     this.#transport = transport;
-    this.#urls = urls.map((url) => url.replace(/\/$/, ""));
+    this.#token = token;
     this.#timeout = timeout * 1000;
     this.level = consistency;
     this.escapesKeys = escapedKeys;
@@ -240,12 +164,12 @@ export class Caller {
 
   /** The cluster and its epoch. It changes when the cluster is restored. */
   get history(): string | undefined {
-    const known = parseSession(this.session);
-    return known && `${known.cluster}.${known.epoch}`;
+    return this.session?.slice(0, this.session.lastIndexOf("."));
   }
 
   /** Keeps the newest session token. Answers can arrive in any order, and from a node that is still in an earlier epoch. */
   #saw(token: string | undefined, hasChanged: boolean): void {
+    if (token === this.session) return;
     const [seen, known] = [parseSession(token), parseSession(this.session)];
     let isNewer;
     if (!seen || !known) isNewer = hasChanged || seen !== undefined;
@@ -254,21 +178,21 @@ export class Caller {
     if (isNewer) this.session = seen && token;
   }
 
-  /** Returns the next node. Later calls also begin there. */
-  #failed(node: number): number {
-    const following = (node + 1) % this.#urls.length;
-    if (this.#node === node) this.#node = following;
-    return following;
-  }
-
   /** Sends a request. A write must be safe to repeat, by its id or by its idempotency key. */
   async call(method: string, path: string, ask: Ask = {}): Promise<Json> {
-    return (await this.#attempts(method, path, ask)).data;
+    return (await this.#send(method, path, ask)).data;
   }
 
   /** Sends a request as `call` does, and returns the time at which its successful attempt began. */
   async confirm(method: string, path: string, ask: Ask): Promise<number> {
-    return (await this.#attempts(method, path, ask)).began;
+    return (await this.#send(method, path, ask)).began;
+  }
+
+  /** Reads, unless another call has made that needless while this one waited for its turn. */
+  readUnless(isKnown: () => unknown, path: string, query: Query): Promise<Json | undefined> {
+    const [request, deadline] = [this.#request("GET", path, { query }), performance.now() + this.#timeout];
+    const read = async () => (isKnown() ? undefined : (await this.#attempts(request, this.#timeout, deadline)).data);
+    return this.#turns.run(this.#timeout * WAITING_SHARE, undefined, read);
   }
 
   /** Checks and sends a request that the program has composed. */
@@ -280,101 +204,128 @@ export class Caller {
     if (!/^\/[!-~]*$/.test(path) || /[?#]/.test(path)) {
       throw new TypeError(`a path must begin with a slash, be percent-encoded and have no query, not ${JSON.stringify(path)}`);
     }
-    const headers = Object.fromEntries(Object.entries(ask.headers ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
+    const headers: Record<string, string> = {};
+    for (const [name, value] of Object.entries(ask.headers ?? {})) {
+      if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw new TypeError(`${JSON.stringify(name)} is not the name of a header`);
+      if (!OWN_HEADERS.includes(name.toLowerCase())) headers[name.toLowerCase()] = value;
+    }
+    path = path.replace(/["<>`{}]/g, encodeURIComponent);
     headers.accept ??= "*/*";
     if (headers.accept.includes("text/event-stream")) throw new TypeError("a raw request cannot follow a stream: use watch or feed");
     // A path without read levels refuses the parameter, but ignores the header.
     if (method === "GET") headers["quorate-consistency"] ??= this.level;
-    return this.#attempts(method, path, { ...ask, headers, isRaw: true, isRepeatable: ask.isRepeatable || method === "GET" });
+    return this.#send(method, path, { ...ask, headers, isRaw: true, isRepeatable: ask.isRepeatable || method === "GET" });
   }
 
-  async #attempts(method: string, path: string, ask: Ask) {
-    const { query, body, headers = {}, timeout = this.#timeout, signal, isRaw = false, isRepeatable = true } = ask;
+  #send(method: string, path: string, ask: Ask): Promise<Answer> {
+    const { timeout = this.#timeout, signal } = ask;
+    const request = this.#request(method, path, ask);
+    const deadline = performance.now() + timeout;
+    const attempts = () => this.#attempts(request, timeout, deadline, signal);
+    return WITHOUT_TURN.test(`${method} ${path}`) ? attempts() : this.#turns.run(timeout * WAITING_SHARE, signal, attempts);
+  }
+
+  #request(method: string, path: string, { query, body, headers = {}, isRaw = false, isRepeatable = true }: Ask): Request {
     const visible = isRaw ? /^[!-~]+( +[!-~]+)*$/ : /^[!-~]+$/;
     for (const [name, value] of Object.entries(headers)) {
       if (!visible.test(value)) throw new TypeError(`${name} must consist of visible ASCII characters, not ${JSON.stringify(value)}`);
     }
     const isRead = method === "GET";
-    const escaped = (this.escapesKeys && !isRaw && WITH_KEYS.test(`${method} ${path}`)) || undefined;
-    const pairs = Object.entries({ consistency: isRead && !isRaw ? this.level : undefined, escaped, ...query }).filter(([, value]) => value !== undefined);
-    const parameters = new URLSearchParams(pairs.map(([name, value]) => [name, String(value)])).toString();
-    const target = parameters ? `${path}?${parameters}` : path;
-    const sent: Record<string, string> = { accept: "application/json", ...this.#headers, ...headers };
-    if (isRead && !isRaw) sent.prefer = headers.prefer ? `${OPTIONAL_FIELDS}, ${headers.prefer}` : OPTIONAL_FIELDS;
+    const sent: Record<string, string> = { accept: "application/json", ...headers };
+    if (this.escapesKeys && !isRaw && WITH_KEYS.test(`${method} ${path}`)) query = { escaped: true, ...query };
+    if (isRead && !isRaw) {
+      query = { consistency: this.level, ...query };
+      sent.prefer = headers.prefer ? `${OPTIONAL_FIELDS}, ${headers.prefer}` : OPTIONAL_FIELDS;
+    }
+    const pairs = Object.entries(query ?? {}).filter(([, value]) => value !== undefined);
+    const target = pairs.length > 0 ? `${path}?${new URLSearchParams(pairs.map(([name, value]) => [name, String(value)]))}` : path;
     const isJson = body !== undefined && !(body instanceof Uint8Array);
-    const bytes = isJson ? new TextEncoder().encode(JSON.stringify(body)) : body;
     if (isJson) sent["content-type"] = "application/json";
+    const isStream = sent.accept === "text/event-stream";
+    const needsLeader = !isRead || !(isStream || (query?.consistency ?? this.level) === "follower");
+    return { method, target, headers: sent, body: isJson ? JSON.stringify(body) : body, isStream, needsLeader, isRaw, isRepeatable };
+  }
 
-    const deadline = performance.now() + timeout;
-    const refusing = new Set<number>();
-    let [node, share, pauseMax] = [this.#node, isRepeatable ? Math.min(2000, timeout / 4) : timeout, 20];
-    let [doubt, why, wasAnswered] = ["", "", false];
-    for (let time; (time = Math.min(share, deadline - performance.now())) > 0; ) {
+  async #attempts(request: Request, timeout: number, deadline: number, signal?: AbortSignal): Promise<Answer> {
+    const endpoints = this.#endpoints;
+    const fate = new Fate(request, endpoints.all.length);
+    let endpoint = endpoints.first(request.needsLeader);
+    let share = Math.min(2000, timeout / 4);
+    let pauseMax = 20;
+    for (let began; (began = performance.now()) < deadline; ) {
       signal?.throwIfAborted();
-      const [url, limit, began] = [this.#urls[node]!, new Limit(signal), performance.now()];
+      const url = endpoints.all[endpoint]!;
+      const token = this.#token(false);
+      const received = await this.#attempt(request, url, token, Math.min(began + share, deadline), deadline, fate, signal);
       let pause = Math.random() * pauseMax;
-      // The node gets less time, so that its answer arrives before the client gives up.
-      sent["quorate-timeout"] = `${Math.max(1, Math.floor(Math.min(time, 60_000) * 0.9))}ms`;
-      delete sent["quorate-session"];
-      const session = headers["quorate-session"] ?? this.session;
-      if (session) sent["quorate-session"] = session;
-      let reply: Reply | undefined, data: Json | undefined;
-      let [failure, mayBeApplied] = ["", true];
-      limit.set(time);
-      try {
-        reply = await this.#transport(url + target, { method, headers: sent, body: bytes, signal: limit.signal });
-        const isSuccess = ((reply.status >= 200 && reply.status < 300) || reply.status === 304) && reply.header("quorate-served-by") !== undefined;
-        const isStream = isSuccess && sent.accept === "text/event-stream";
-        const content = isStream ? new Uint8Array() : await collect(reply.body);
+      if (received) {
+        const { reply, content, limit } = received;
+        const isSuccess = isSuccessOfNode(reply);
         // The body of a raw success can be the value of a key, which may look like a problem.
-        data = isStream || (isSuccess && isRaw) ? {} : document(content);
+        const data = isSuccess && (request.isRaw || request.isStream) ? {} : document(content);
         this.#saw(reply.header("quorate-session"), data?.code === "history_changed");
-        if (!isStream) limit.clear();
+        endpoints.answered(endpoint, reply);
         if (isSuccess && data) {
           const warning = reply.header("quorate-warning");
           if (warning) console.warn(warning);
-          return { data, content, reply, node, limit, began };
+          return { reply, content, limit, data, endpoint, began };
         }
-      } catch (error) {
-        limit.clear();
-        signal?.throwIfAborted();
-        failure = `${url}: ${limit.signal.aborted ? "no answer in time" : (error as Error).message}`;
-        [reply, mayBeApplied] = [undefined, !(error instanceof NotSent)];
-        // An answer says more than an error, and an error more than a timeout: the last attempt can have only milliseconds.
-        if (!why || !(wasAnswered || limit.signal.aborted)) why = failure;
-      }
-      if (reply) {
-        const { status } = reply;
-        if (status >= 400 && data?.code && data.outcome) {
-          [failure, mayBeApplied] = [describe(data), data.outcome !== "not_applied"];
-          const isPassing = data.retryable || status >= 500 || (status === 421 && data.code !== "wrong_host");
-          if (!mayBeApplied && !isPassing) {
-            if (doubt && !isFinal(data, headers)) throw new Unknown(`${doubt}; then ${failure}`, headers["idempotency-key"]);
-            throw new Refused(data);
-          }
-          refusing.clear();
+        if (reply.status === 401 && this.#token(true) !== token) continue;
+        if (reply.status >= 400 && data?.code && data.outcome) {
+          fate.nodeAnswered(reply.status, data);
         } else {
-          failure = `${url} answers HTTP ${status}, but not as a node of Quorate does`;
-          // A proxy may have forwarded the request before it failed or stopped waiting.
-          mayBeApplied = status < 400 || status >= 500 || [408, 499].includes(status);
-          if (!mayBeApplied && ![404, 421, 425, 429].includes(status)) refusing.add(node);
-          if (refusing.size === this.#urls.length && !doubt) {
-            throw new Refused({ code: `http_${status}`, status, detail: failure, outcome: "not_applied" });
-          }
+          fate.strangerAnswered(endpoint, url.origin, reply.status);
+          endpoints.avoid(endpoint, performance.now() - began);
         }
-        [why, wasAnswered] = [failure, true];
         // The leader is overloaded. Another node would only forward the request to it.
-        if (status === 429) pause += (Number(reply.header("retry-after")) || 0) * (1000 + Math.random() * 200);
+        if (reply.status === 429) pause += (Number(reply.header("retry-after")) || 0) * (1000 + Math.random() * 200);
+      } else {
+        endpoints.avoid(endpoint, performance.now() - began);
       }
-      if (mayBeApplied && !isRead) doubt ||= failure;
-      if (performance.now() - began >= time * 0.9) share *= 2;
-      [node, pauseMax] = [this.#failed(node), Math.min(1000, pauseMax * 2)];
-      if (doubt && !isRepeatable) break;
+      if (performance.now() - began >= share * 0.9) share *= 2;
+      [endpoint, pauseMax] = [endpoints.leave(endpoint), Math.min(1000, pauseMax * 2)];
       // An attempt without time for its answer could only turn a certain outcome into an unknown one.
-      if (performance.now() + pause + 50 > deadline) break;
+      if (!fate.mayRepeat || performance.now() + pause + 50 > deadline) break;
       await sleep(pause, signal);
     }
-    throw doubt ? new Unknown(doubt, headers["idempotency-key"]) : new Unavailable(why || "the timeout is too short for a request");
+    throw fate.end();
+  }
+
+  /** Without an answer, it adds the failure to `fate` and returns undefined. */
+  async #attempt(
+    request: Request, url: URL, token: string | undefined, until: number, deadline: number, fate: Fate, signal?: AbortSignal,
+  ): Promise<Received | undefined> {
+    const { method, target, body, isRepeatable } = request;
+    const now = performance.now();
+    // No further attempt can follow a request that is not repeatable, once it is sent.
+    const time = (isRepeatable ? until : deadline) - now;
+    // Unlike a spread, this loop leaves out the symbol that marks a key, which `fetch` refuses.
+    const headers: Record<string, string> = {};
+    for (const name in request.headers) headers[name] = request.headers[name]!;
+    // The node gets less time, so that its answer arrives before the client gives up.
+    headers["quorate-timeout"] = `${Math.max(1, Math.floor(Math.min(time, 60_000) * 0.9))}ms`;
+    if (token) headers.authorization ??= token;
+    if (this.session) headers["quorate-session"] ??= this.session;
+    const exchange = this.#transport(url, { method, target, headers, body });
+    const limit = new Limit(exchange, signal);
+    if (isRepeatable) limit.set(time);
+    else limit.set(until - now, () => (exchange.mayBeSent() ? limit.set(deadline - performance.now()) : limit.end()));
+    try {
+      const reply = await exchange.reply;
+      if (request.isStream && isSuccessOfNode(reply)) return { reply, content: new Uint8Array(), limit };
+      const content = await reply.content(() => {
+        // Only another node is a reason to give up an answer that is still arriving.
+        if (this.#endpoints.all.length === 1) limit.set(Math.min(time, deadline - performance.now()));
+      });
+      limit.clear();
+      return { reply, content, limit };
+    } catch (error) {
+      limit.clear();
+      signal?.throwIfAborted();
+      const failure = `${url.origin}: ${limit.hasEnded ? "no answer in time" : (error as Error).message}`;
+      fate.broke(failure, { isTimeout: limit.hasEnded, mayBeSent: exchange.mayBeSent() });
+      return undefined;
+    }
   }
 
   /** Reads one page of a list. */
@@ -429,11 +380,11 @@ export class Caller {
     const headers: Record<string, string> = { ...ownHeaders, accept: "text/event-stream" };
     for (;;) {
       const ask = { query: { ...query, since }, headers, signal };
-      const { reply, node, limit } = await this.#attempts("GET", path, ask);
+      const { reply, endpoint, limit } = await this.#send("GET", path, ask);
       // `since` belongs to this history, even if another call takes the client into that of a restored cluster.
       const session = reply.header("quorate-session");
       if (session) headers["quorate-session"] = session;
-      const [chunks, parser] = [reply.body[Symbol.asyncIterator](), new EventParser()];
+      const [chunks, parser] = [reply.pieces()[Symbol.asyncIterator](), new EventParser()];
       try {
         for (;;) {
           limit.set(SILENCE_MAX);
@@ -449,10 +400,10 @@ export class Caller {
         }
       } finally {
         limit.clear();
-        limit.abort();
+        limit.end();
       }
       signal?.throwIfAborted();
-      this.#failed(node);
+      this.#endpoints.leave(endpoint);
       await sleep(20 + Math.random() * 80, signal);
     }
   }

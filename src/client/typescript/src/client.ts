@@ -1,7 +1,8 @@
 // The requests of the client.
 
 import { type Amount, type Available, type MinorUnits, type Owed, WholeNumbers, amountText, placesOf } from "./amounts.js";
-import { type Caller, type Json, type Level, type Query, Refused, Unknown, keyed, only, segment, sleep } from "./call.js";
+import { type Caller, type Json, type Level, type Query, keyed, only, segment, sleep } from "./call.js";
+import { Refused, Unknown } from "./errors.js";
 import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 import { accountQuery, momentQuery, periodQuery, transactionList, transferList, turnoverQuery } from "./filters.js";
 import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
@@ -38,6 +39,8 @@ type AtIndex = { atIndex?: string };
 
 const condition = (tag?: string): Record<string, string> => (tag === undefined ? {} : { "if-match": `"${tag}"` });
 
+const newUnits = (history: string | undefined) => ({ history, ofAccount: new Map<string, Unit>(), ofLedger: new Map<string, Unit>() });
+
 function keyHeader({ idempotencyKey, ...rest }: Keyed): Record<string, string> {
   only(rest);
   return keyed(idempotencyKey);
@@ -49,7 +52,7 @@ export class Client {
   readonly #wholeNumbers = new WholeNumbers();
   #needsMinorUnits = false;
   /** The units of accounts and ledgers. They can differ only in another history of the cluster. */
-  readonly #units = new Map<string, Unit>();
+  #units = newUnits(undefined);
 
   constructor(caller: Caller) {
     this.#caller = caller;
@@ -71,7 +74,8 @@ export class Client {
     const sent = typeof body === "string" || body instanceof Uint8Array ? toBytes(body) : body;
     const { reply, content } = await this.#caller.raw(method, path, { query, body: sent, headers, isRepeatable: repeatable });
     const json = () => JSON.parse(new TextDecoder().decode(content));
-    return { status: reply.status, body: content, header: (name) => reply.header(name.toLowerCase()), json };
+    // The transport can return a view of a larger buffer.
+    return { status: reply.status, body: new Uint8Array(content), header: (name) => reply.header(name.toLowerCase()), json };
   }
 
   /**
@@ -267,7 +271,7 @@ export class Client {
   /** Posts all postings or none. */
   async transaction(id: string, postings: readonly NewPosting[], { metadata, ...rest }: Described = {}): Promise<Transaction> {
     only(rest);
-    return this.#post("/v1/transactions", id, [...postings], (rows) => ({ postings: rows, metadata }));
+    return this.#post("/v1/transactions", id, [...postings], (rows) => ({ id, postings: rows, metadata }));
   }
 
   /** Posts transfers in order, in one request. The refusal of a row is a result, not an error. */
@@ -493,8 +497,9 @@ export class Client {
   #account(row: Json): Account {
     const { id, ledger } = row;
     const [unit, history] = [unitOf(row), this.#caller.history];
-    if (this.#units.size > UNITS_MAX) this.#units.clear();
-    this.#units.set(`${history} account ${id}`, unit).set(`${history} ledger ${ledger}`, unit);
+    if (this.#units.history !== history || this.#units.ofAccount.size > UNITS_MAX) this.#units = newUnits(history);
+    this.#units.ofAccount.set(id, unit);
+    this.#units.ofLedger.set(ledger, unit);
     return toAccount(row);
   }
 
@@ -502,19 +507,29 @@ export class Client {
     return page.data.map((row: Json) => this.#account(row));
   }
 
+  #knownUnit(row: Json): Unit | undefined {
+    const { history, ofLedger, ofAccount } = this.#units;
+    if (history !== this.#caller.history) return undefined;
+    return ofLedger.get(row.ledger) ?? ofAccount.get(row.debit_account) ?? ofAccount.get(row.credit_account);
+  }
+
   /** Returns the unit of a transfer. It asks for accounts, because a token with a prefix cannot read ledgers. */
   async #unit(row: Json, consistency: Level): Promise<Unit> {
-    const known = (kind: string, name = "") => this.#units.get(`${this.#caller.history} ${kind} ${name}`);
-    const unit = known("ledger", row.ledger ?? "") ?? known("account", row.debit_account) ?? known("account", row.credit_account);
-    if (unit !== undefined) return unit;
-    const read = (id: string) => this.#caller.call("GET", `/v1/accounts/${segment(id)}`, { query: { consistency } });
-    const account = await read(row.credit_account).catch((error) => {
-      // One account is enough. The other one may be missing, or hidden from the token.
-      if (error instanceof Refused && [403, 404].includes(error.problem.status)) return read(row.debit_account);
-      throw error;
-    });
-    this.#account(account);
-    return unitOf(account);
+    // In the first burst of a client, each call would otherwise read the same account.
+    const read = (id: string) => this.#caller.readUnless(() => this.#knownUnit(row), `/v1/accounts/${segment(id)}`, { consistency });
+    for (;;) {
+      const unit = this.#knownUnit(row);
+      if (unit !== undefined) return unit;
+      const account = await read(row.credit_account).catch((error) => {
+        // One account is enough. The other one may be missing, or hidden from the token.
+        if (error instanceof Refused && [403, 404].includes(error.problem.status)) return read(row.debit_account);
+        throw error;
+      });
+      if (account) {
+        this.#account(account);
+        return unitOf(account);
+      }
+    }
   }
 
   async #transfer(row: Json, created = false): Promise<Transfer> {
@@ -528,14 +543,19 @@ export class Client {
 
   async #transfers(rows: Json[], created = false): Promise<Transfer[]> {
     const transfers = [];
-    for (const row of rows) transfers.push(await this.#transfer(row, created));
+    for (const row of rows) {
+      const unit = this.#knownUnit(row);
+      transfers.push(unit ? toTransfer(row, unit, created) : await this.#transfer(row, created));
+    }
     return transfers;
   }
 
   async #transaction(data: Json, created = false): Promise<Transaction> {
     // The properties are not enumerable, so the result equals a plain array.
-    const properties = { id: { value: data.id }, created: { value: created }, skipped: { value: toSkipped(data) } };
-    return Object.defineProperties(await this.#transfers(data.postings ?? [data], created), properties);
+    const transfers = await this.#transfers(data.postings ?? [data], created);
+    Object.defineProperty(transfers, "id", { value: data.id });
+    Object.defineProperty(transfers, "created", { value: created });
+    return Object.defineProperty(transfers, "skipped", { value: toSkipped(data) });
   }
 
   async #step(id: string, options: Described, fields: NewPosting): Promise<Transaction> {
@@ -544,20 +564,23 @@ export class Client {
     const { metadata, ...rest } = options;
     const posting = { ...rest, ...fields };
     if (posting.fee !== undefined || posting.splits?.length) return this.transaction(id, [posting], { metadata });
-    return this.#post("/v1/transfers", id, [posting], ([row]) => ({ ...row, metadata }));
+    return this.#post("/v1/transfers", id, [posting], ([row]) => Object.assign(row!, { id, metadata }));
   }
 
   async #post(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
     for (const posting of postings) {
       if (posting.of === undefined && posting.amount !== undefined) {
         // The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
-        this.#wholeNumbers.check(amountsOf(posting), await this.#certainScale(posting));
+        const accounts = { debit_account: posting.debitAccount, credit_account: posting.creditAccount };
+        this.#wholeNumbers.check(amountsOf(posting), (this.#knownUnit(accounts) ?? (await this.#unit(accounts, "leader"))).scale);
       }
     }
     const posted = await this.#send(path, id, postings, body);
+    const steps = postings.filter(({ of }) => of !== undefined);
+    if (steps.length === 0) return posted;
     // Only the result tells in which asset a step has moved money.
     const scales = posted.filter(({ kind }) => kind === "capture" || kind === "refund").map(({ amount }) => placesOf(amount));
-    this.#wholeNumbers.check(postings.filter(({ of }) => of !== undefined).flatMap(amountsOf), Math.max(0, ...scales));
+    this.#wholeNumbers.check(steps.flatMap(amountsOf), Math.max(0, ...scales));
     return posted;
   }
 
@@ -565,7 +588,7 @@ export class Client {
   async #send(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
     if (!this.#needsMinorUnits) {
       try {
-        return await this.#write("POST", path, id, { id, ...body(postings.map(postingRow)) });
+        return await this.#write("POST", path, id, body(postings.map(postingRow)));
       } catch (error) {
         if (!isAboutAmount(error)) throw error;
       }
@@ -576,7 +599,7 @@ export class Client {
       const scale = amountsOf(posting).length > 0 ? await this.#certainScale(posting) : undefined;
       rows.push(postingRow(scale === undefined ? posting : inMinorUnits(posting, scale)));
     }
-    const posted = await this.#write("POST", path, id, { id, ...body(rows) });
+    const posted = await this.#write("POST", path, id, body(rows));
     this.#needsMinorUnits = true;
     return posted;
   }

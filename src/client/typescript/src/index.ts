@@ -1,13 +1,16 @@
 // Client of Quorate, a replicated ledger and key-value store. The manual is docs/clients.md in its repository.
 
-import { Caller, type Options, type Transport } from "./call.js";
+import { Caller, type Options } from "./call.js";
 import { Client } from "./client.js";
+import { fixedToken } from "./token.js";
+import { type Reply, type Transport, concatenate } from "./transport.js";
 
 export {
   type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Split, available, minorUnits, owed,
 } from "./amounts.js";
-export { type Level, type Options, QuorateError, Refused, Unavailable, Unknown } from "./call.js";
+export type { Level, Options } from "./call.js";
 export type { Client } from "./client.js";
+export { QuorateError, Refused, Unauthorized, Unavailable, Unknown } from "./errors.js";
 export { escapeKey, unescapeKey } from "./escaped.js";
 export type { AccountFilter, Moment, Period, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 export type { Comparison, KeyTransaction, Operation, OperationResult } from "./key-transactions.js";
@@ -18,18 +21,31 @@ export type {
 } from "./records.js";
 export type { Duration, Time } from "./times.js";
 
-/** `fetch` does not tell whether a failed request was sent, so each failure of a write leaves its outcome unknown. */
-const transport: Transport = async (url, request) => {
-  const response = await fetch(url, { ...(request as RequestInit), cache: "no-store", redirect: "manual" });
-  async function* body() {
+function toReply(response: globalThis.Response): Reply {
+  async function* pieces() {
     const reader = response.body?.getReader();
     for (let chunk; (chunk = await reader?.read()) && !chunk.done; ) yield chunk.value;
   }
-  return { status: response.status, header: (name) => response.headers.get(name) ?? undefined, body: body() };
+  async function content(onProgress: () => void) {
+    const all = [];
+    for await (const piece of pieces()) {
+      all.push(piece);
+      onProgress();
+    }
+    return concatenate(all);
+  }
+  return { status: response.status, header: (name) => response.headers.get(name) ?? undefined, content, pieces };
+}
+
+/** `fetch` does not tell whether a failed request was sent, so each failure of a write leaves its outcome unknown. */
+const transport: Transport = ({ origin }, { method, target, headers, body }) => {
+  const ending = new AbortController();
+  const sent = fetch(origin + target, { method, headers, body: body as BodyInit, signal: ending.signal, cache: "no-store", redirect: "manual" });
+  return { reply: sent.then(toReply), mayBeSent: () => true, abort: () => ending.abort() };
 };
 
 /** Creates a client. `endpoints` are the URLs of the nodes, as a list or separated by commas. It connects at the first request. */
-export function connect(endpoints: string | readonly string[], { tokenFile, ca, ...options }: Options = {}): Client {
+export function connect(endpoints: string | readonly string[], { token, tokenFile, ca, ...options }: Options = {}): Client {
   if (tokenFile !== undefined || ca !== undefined) throw new TypeError("only Node.js can read the files tokenFile and ca");
-  return new Client(new Caller(transport, endpoints, options));
+  return new Client(new Caller(transport, endpoints, fixedToken(token), options));
 }

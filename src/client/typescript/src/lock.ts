@@ -1,6 +1,7 @@
 // Locks. Each contender writes a key with a lease, and the oldest key holds the lock.
 
-import { type Caller, QuorateError, Refused, keyed, segment, sleep } from "./call.js";
+import { type Caller, keyed, segment, sleep } from "./call.js";
+import { QuorateError, Refused } from "./errors.js";
 import { escapeKey, unescapeKey } from "./escaped.js";
 import { toDuration } from "./times.js";
 

@@ -1,40 +1,42 @@
-// The entry for Node.js. Unlike `fetch`, its HTTP modules take a certificate authority and tell whether a request was sent.
+// The entry for Node.js.
 
 import { webcrypto } from "node:crypto";
-import { readFileSync } from "node:fs";
-import http from "node:http";
-import https from "node:https";
+import { type Stats, readFileSync, statSync } from "node:fs";
+import { resolve as toAbsolute } from "node:path";
 
-import { Caller, NotSent, type Options, type Transport } from "./call.js";
+import { Caller, type Options } from "./call.js";
 import { Client } from "./client.js";
+import { transport } from "./node-transport.js";
+import { type Token, fixedToken, toHeader } from "./token.js";
 
 export * from "./index.js";
 
 // Node.js 18 lacks this global.
 globalThis.crypto ??= webcrypto as Crypto;
 
-function transport(ca: Buffer | undefined): Transport {
-  const [plain, encrypted] = [new http.Agent({ keepAlive: true }), new https.Agent({ keepAlive: true, ca })];
-  return (url, { method, headers, body, signal }) =>
-    new Promise((resolve, reject) => {
-      const isEncrypted = url.startsWith("https:");
-      let isConnected = false;
-      const request = (isEncrypted ? https : http).request(url, { method, headers, signal, agent: isEncrypted ? encrypted : plain });
-      request.on("socket", (socket) => {
-        if (request.reusedSocket || !socket.connecting) isConnected = true;
-        else socket.once(isEncrypted ? "secureConnect" : "connect", () => (isConnected = true));
-      });
-      request.on("error", (error: NodeJS.ErrnoException) => reject(isConnected ? error : new NotSent(error.message || error.code)));
-      request.on("response", (reply) => resolve({ status: reply.statusCode!, header: (name) => reply.headers[name]?.toString(), body: reply }));
-      request.end(body);
-    });
+/** Returns a token that follows the changes of its file. */
+function fileToken(file: string): Token {
+  const versionOf = ({ ino, size, mtimeMs }: Stats) => `${ino} ${size} ${mtimeMs}`;
+  const status = statSync(file);
+  let [version, header] = [versionOf(status), toHeader(readFileSync(file, "utf8"))];
+  // A pipe can be read only once.
+  if (!status.isFile()) return () => header;
+  // The program may change its working directory.
+  const path = toAbsolute(file);
+  return (wasRefused) => {
+    try {
+      const present = versionOf(statSync(path));
+      if (wasRefused || present !== version) [version, header] = [present, toHeader(readFileSync(path, "utf8"))];
+    } catch {
+      // While the file is being replaced, it can be missing or empty. The last token is then the best one.
+    }
+    return header;
+  };
 }
 
 /** Creates a client; see `connect` in index.ts. */
-export function connect(endpoints: string | readonly string[], { tokenFile, ca, ...options }: Options = {}): Client {
-  if (tokenFile !== undefined) {
-    if (options.token !== undefined) throw new TypeError("give either a token or a token file, not both");
-    options.token = readFileSync(tokenFile, "utf8");
-  }
-  return new Client(new Caller(transport(ca === undefined ? undefined : readFileSync(ca)), endpoints, options));
+export function connect(endpoints: string | readonly string[], { token, tokenFile, ca, ...options }: Options = {}): Client {
+  if (token !== undefined && tokenFile !== undefined) throw new TypeError("give either a token or a token file, not both");
+  const authorities = ca === undefined ? undefined : readFileSync(ca);
+  return new Client(new Caller(transport(authorities), endpoints, tokenFile === undefined ? fixedToken(token) : fileToken(tokenFile), options));
 }

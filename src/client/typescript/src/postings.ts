@@ -1,15 +1,26 @@
 // Writes postings as the API takes them.
 
 import { type Amount, Available, type Fee, type MinorUnits, Owed, type Split, amountText, toMinorUnits } from "./amounts.js";
-import { type Json, Refused, only } from "./call.js";
+import { type Json, only } from "./call.js";
+import { Refused } from "./errors.js";
 import type { NewPosting, SkippedPosting } from "./records.js";
 import { toDuration } from "./times.js";
 
+const FIELDS = new Set<string>([
+  "debitAccount", "creditAccount", "amount", "kind", "of", "keep", "expiresIn", "code", "fee", "splits", "name", "force", "keepFee", "reversal",
+  "optional", "chargeback", "bankFee", "dispute",
+] satisfies (keyof NewPosting)[]);
+
 export function postingRow(posting: NewPosting): Json {
-  const { debitAccount, creditAccount, amount, kind, of, keep, expiresIn, code, fee, splits, name, ...flags } = posting;
-  const { force, keepFee, reversal, optional, chargeback, bankFee, dispute, ...rest } = flags;
-  only(rest);
-  const row: Json = { debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code, name };
+  // Collecting the rest of the fields by destructuring would cost a large part of a call.
+  for (const field of Object.keys(posting)) if (!FIELDS.has(field)) only({ [field]: true });
+  const { debitAccount, creditAccount, kind, of, keep, expiresIn, code, fee, splits, name } = posting;
+  const { force, keepFee, reversal, optional, chargeback, bankFee, dispute } = posting;
+  const { amount, max_amount } = amountFields(posting.amount);
+  const row: Json = {
+    debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code, name, chargeback, dispute,
+    amount, max_amount,
+  };
   if (fee !== undefined) row.fee = partRow(fee);
   // Older nodes refuse these fields even if they ask for nothing.
   if (splits !== undefined && splits.length !== 0) row.splits = splits.map(partRow);
@@ -18,7 +29,7 @@ export function postingRow(posting: NewPosting): Json {
   if (reversal) row.reversal = reversal;
   if (optional) row.optional = optional;
   if (bankFee !== undefined) row.bank_fee = partRow(bankFee);
-  return { ...row, chargeback, dispute, ...amountFields(amount) };
+  return row;
 }
 
 function amountFields(amount: NewPosting["amount"]): Json {

@@ -1,0 +1,86 @@
+// Combines the failed attempts of a call into its outcome.
+
+import type { Json } from "./call.js";
+import { type QuorateError, Unavailable, Unknown, describe, toRefusal } from "./errors.js";
+import type { Message } from "./transport.js";
+
+/** Marks headers whose idempotency key the client has made, so that no earlier call can have used it. */
+export const HAS_MADE_KEY = Symbol();
+
+/** The parts of a request that all attempts share. */
+export interface Request extends Message {
+  isStream: boolean;
+  needsLeader: boolean;
+  /** The answer need not be JSON. */
+  isRaw: boolean;
+  isRepeatable: boolean;
+}
+
+/** After an attempt that may have been applied, the outcome stays unknown until a later answer proves it. */
+export class Fate {
+  /** The failure of the first attempt that may have been applied. */
+  #doubt = "";
+  #why = "";
+  #wasAnswered = false;
+  /** The endpoints at which another program than a node has refused the request. */
+  #refusing: number[] = [];
+
+  constructor(private readonly request: Request, private readonly endpoints: number) {}
+
+  get mayRepeat(): boolean {
+    return this.request.isRepeatable || !this.#doubt;
+  }
+
+  /** Adds an attempt without an answer. */
+  broke(failure: string, { isTimeout, mayBeSent }: { isTimeout: boolean; mayBeSent: boolean }): void {
+    // An answer says more than an error, and an error more than a timeout: the last attempt can have only milliseconds.
+    if (!this.#why || !(this.#wasAnswered || isTimeout)) this.#why = failure;
+    if (mayBeSent) this.#mayBeApplied(failure);
+  }
+
+  /** Adds the error of a node. Throws the outcome if a repetition would get the same answer. */
+  nodeAnswered(status: number, problem: Json): void {
+    [this.#why, this.#wasAnswered, this.#refusing] = [describe(problem), true, []];
+    const isPassing = problem.retryable || status >= 500 || (status === 421 && problem.code !== "wrong_host");
+    const { headers } = this.request;
+    if (problem.outcome !== "not_applied") {
+      this.#mayBeApplied(this.#why);
+    } else if (!isPassing) {
+      throw this.#doubt && !this.#isFinal(problem) ? new Unknown(`${this.#doubt}; then ${this.#why}`, headers["idempotency-key"]) : toRefusal(problem);
+    } else if (problem.code === "idempotency_keys_full" && !this.#doubt && HAS_MADE_KEY in headers) {
+      // No attempt can have been applied, so a single one without the key cannot execute the write twice.
+      delete headers["idempotency-key"];
+      this.request.isRepeatable = false;
+    }
+  }
+
+  /** Adds the answer of another program, such as a proxy. Throws the refusal if all endpoints refuse. */
+  strangerAnswered(endpoint: number, url: string, status: number): void {
+    [this.#why, this.#wasAnswered] = [`${url} answers HTTP ${status}, but not as a node of Quorate does`, true];
+    // A proxy may have forwarded the request before it failed or stopped waiting.
+    const mayBeForwarded = status < 400 || status >= 500 || [408, 499].includes(status);
+    // It may also have sent the request twice. Without an id or a key, the first copy can cause the refusal of the second.
+    const mayBeSecondCopy = !this.request.isRepeatable && [404, 409, 410, 412, 422].includes(status);
+    if (mayBeForwarded || mayBeSecondCopy) this.#mayBeApplied(this.#why);
+    else if (![404, 421, 425, 429].includes(status)) this.#refusing.push(endpoint);
+    if (new Set(this.#refusing).size === this.endpoints && !this.#doubt) {
+      throw toRefusal({ code: `http_${status}`, status, detail: this.#why, outcome: "not_applied" });
+    }
+  }
+
+  /** Returns the outcome if no further attempt follows. */
+  end(): QuorateError {
+    if (this.#doubt) return new Unknown(this.#doubt, this.request.headers["idempotency-key"]);
+    return new Unavailable(this.#why || "the timeout is too short for a request");
+  }
+
+  #mayBeApplied(failure: string): void {
+    if (this.request.method !== "GET") this.#doubt ||= failure;
+  }
+
+  /** Tells whether a refusal also holds for an earlier attempt, which may still be on its way to another node. */
+  #isFinal(refusal: Json): boolean {
+    // Only the replicated state can promise that. A freeze can end, and its refusal is stored only under an idempotency key.
+    return refusal.index != null && (refusal.code !== "account_frozen" || "idempotency-key" in this.request.headers);
+  }
+}
