@@ -52,7 +52,7 @@ pub struct Global {
     /// File with the certificate and the private key of a user, for endpoints with https.
     #[arg(long, global = true, hide_short_help = true, env = "QUORATE_CERT", value_name = "FILE", value_parser = path)]
     cert: Option<PathBuf>,
-    /// File with the token of this client. The environment variable QUORATE_TOKEN can contain the token itself.
+    /// File with the token of this client, which is read again when it changes. The environment variable QUORATE_TOKEN can contain the token itself.
     #[arg(long, global = true, hide_short_help = true, env = "QUORATE_TOKEN_FILE", value_name = "FILE", value_parser = path)]
     token_file: Option<PathBuf>,
     /// Time for all attempts together [default: 10s, init and etcd 60s, node 5m, backup 10m].
@@ -140,6 +140,11 @@ fn set(path: Option<&PathBuf>) -> Option<&Path> {
     (!path.as_os_str().is_empty()).then_some(path)
 }
 
+fn wrong_token_file(path: &Path, why: &dyn std::fmt::Display) -> Failure {
+    let path = path.display();
+    Failure::usage(format!("--token-file or QUORATE_TOKEN_FILE: {path}: {why}"))
+}
+
 impl Global {
     /// Returns the client options for this command line. `timeout` applies if the user did not set `--timeout`.
     pub fn options(&self, timeout: Duration) -> Options {
@@ -195,32 +200,40 @@ impl Global {
         let client = client
             .map_err(|why| Failure::usage(format!("--endpoint or QUORATE_ENDPOINTS: {why}")))?
             .on_warning(warn_once);
+        if let Some(path) = self.token_file()? {
+            let client = client.with_token_file(path);
+            return client.map_err(|error| wrong_token_file(path, &error));
+        }
         match self.token()? {
             Some(token) => client.with_token(token.trim()).map_err(Failure::usage),
             None => Ok(client),
         }
     }
 
-    /// Returns the token from the file or the environment, if there is one.
-    pub fn token(&self) -> Result<Option<String>> {
-        let Some(path) = set(self.token_file.as_ref()) else {
-            let token = std::env::var(TOKEN).ok();
-            return Ok(token.filter(|token| !token.is_empty()));
-        };
-        let wrong = |why: &dyn std::fmt::Display| {
-            let path = path.display();
-            Failure::usage(format!("--token-file or QUORATE_TOKEN_FILE: {path}: {why}"))
-        };
-        // The error would show the token.
-        if path.to_string_lossy().starts_with("quorate_") && !path.exists() {
+    fn token_file(&self) -> Result<Option<&Path>> {
+        let path = set(self.token_file.as_ref());
+        // Any other error would show the token.
+        if path.is_some_and(|path| path.to_string_lossy().starts_with("quorate_") && !path.exists())
+        {
             let why = "--token-file or QUORATE_TOKEN_FILE: found a token, but expected the path of a file with the token";
             return Err(Failure::usage(why));
         }
-        let token = std::fs::read_to_string(path).map_err(|error| wrong(&error))?;
-        match token.trim().is_empty() {
-            true => Err(wrong(&"is empty")),
-            false => Ok(Some(token)),
+        Ok(path)
+    }
+
+    /// Returns the present token from the file or the environment, if there is one. Unlike the token of
+    /// [`Global::client`], it does not follow the changes of the file.
+    pub fn token(&self) -> Result<Option<String>> {
+        let Some(path) = self.token_file()? else {
+            let token = std::env::var(TOKEN).ok();
+            return Ok(token.filter(|token| !token.is_empty()));
+        };
+        let token =
+            std::fs::read_to_string(path).map_err(|error| wrong_token_file(path, &error))?;
+        if token.trim().is_empty() {
+            return Err(wrong_token_file(path, &"is empty"));
         }
+        Ok(Some(token))
     }
 
     /// Returns the file with the certificate authority, if the user named one.

@@ -198,7 +198,7 @@ fn exit(problem: &Problem) -> Exit {
         404 => Exit::NotFound,
         409 | 412 => Exit::Conflict,
         422 => Exit::Refused,
-        401 | 403 => Exit::Forbidden,
+        401 | 403 | 407 => Exit::Forbidden,
         400 | 405 | 406 | 413..=415 | 431 => Exit::Usage,
         _ => Exit::Failed,
     }

@@ -314,6 +314,12 @@ impl Error {
         !matches!(self, Error::Unknown(_))
     }
 
+    /// Returns true for a rejection because the token or the certificate is missing, is not valid, or does not permit
+    /// the request. The id of a transfer then stays free.
+    pub fn is_unauthorized(&self) -> bool {
+        matches!(self, Error::Rejection(refused) if matches!(refused.problem.status, 401 | 403 | 407))
+    }
+
     /// Returns the error response of a node, if there was one.
     pub fn problem(&self) -> Option<&Problem> {
         match self {

@@ -1,16 +1,23 @@
-//! Chooses the node for the next request: the known leader, or else the endpoints in turn. A failed node is avoided for
-//! a while.
+//! Chooses the endpoint for the next request: the one of the leader, or else the endpoints in turn. A failed node is
+//! avoided for a while. No request goes to another URL, because a proxy may be the only way, and the token must not leak.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
 
+use hyper::HeaderMap;
 use parking_lot::Mutex;
 
+use super::answer::parsed;
+use super::attempt::OF_A_NODE;
 use super::pool::authority;
 use super::request::{Place, SERVER_TIMEOUT_MAX};
 
 /// Time for which the client avoids a node after a failure, unless the node asks for another pause.
 const REST: Duration = Duration::from_millis(250);
+/// The search for the leader avoids an endpoint without a response for this multiple of the time that it has cost.
+const AVOIDANCE_FACTOR: u32 = 30;
+/// Minimum time for which the search avoids that endpoint.
+const AVOIDANCE_MIN: Duration = Duration::from_secs(1);
 /// Time for which a node counts as responsive after a response.
 const AWAKE: Duration = Duration::from_secs(10);
 
@@ -32,15 +39,20 @@ pub enum Contact {
 pub struct Balancer {
     endpoints: Vec<String>,
     follow_leader: bool,
-    /// Whether this client can reach nodes that require encryption.
-    encrypts: bool,
     // The lock is held only for short reads and updates, never across an await.
     known: Mutex<Known>,
 }
 
 #[derive(Debug, Default)]
 struct Known {
+    /// The endpoint for requests that need the leader.
     leader: Option<String>,
+    leader_id: Option<u64>,
+    /// The endpoints that have forwarded a request to this leader. Each is tried once, so the search ends if the leader
+    /// is not listed.
+    forwarders: HashSet<String>,
+    /// For each endpoint at which no node has responded, the time when the search for the leader may return to it.
+    avoided_until: HashMap<String, Instant>,
     /// Index of the next endpoint to ask.
     turn: usize,
     /// For each node that failed, the time when the client may use it again.
@@ -59,15 +71,21 @@ impl Known {
             .copied()
             .filter(|until| *until > now)
     }
+
+    fn may_lead(&self, address: &str, now: Instant) -> bool {
+        let avoided = self.avoided_until.get(address);
+        !self.forwarders.contains(address)
+            && avoided.is_none_or(|until| *until <= now)
+            && self.rests(address, now).is_none()
+    }
 }
 
 impl Balancer {
     /// Creates a balancer. `endpoints` must not be empty.
-    pub fn new(endpoints: Vec<String>, follow_leader: bool, encrypts: bool) -> Balancer {
+    pub fn new(endpoints: Vec<String>, follow_leader: bool) -> Balancer {
         Balancer {
             endpoints,
             follow_leader,
-            encrypts,
             known: Mutex::default(),
         }
     }
@@ -134,25 +152,45 @@ impl Balancer {
         self.known.lock().timeout_max = Some(refused / 2);
     }
 
-    /// Records the URL of the leader that a response contains. If the response contains no URL, the leader is unknown
-    /// from now on.
-    pub fn leads(&self, url: Option<&str>) {
-        if !self.follow_leader {
+    /// Moves towards the leader, by the headers of a response from `address`.
+    pub fn seek_leader(&self, address: &str, headers: &HeaderMap) {
+        let (node, served_by) = (parsed(headers, "quorate-node"), parsed(headers, OF_A_NODE));
+        let is_forwarded = node.is_some() && node != served_by;
+        let leader_id: Option<u64> = if is_forwarded {
+            served_by
+        } else {
+            parsed(headers, "quorate-leader")
+        };
+        if !self.follow_leader || leader_id.is_none() {
             return;
         }
-        let address = url.and_then(|url| authority(url).ok());
-        let address = address.filter(|address| match address.starts_with("https://") {
-            true => self.encrypts,
-            // A client whose endpoints are all encrypted never sends anything in clear text.
-            false => self
-                .endpoints
-                .iter()
-                .any(|endpoint| !endpoint.starts_with("https://")),
-        });
-        let mut known = self.known.lock();
-        let now = Instant::now();
-        // A follower may still name a leader that just failed to answer this client.
-        known.leader = address.filter(|address| known.rests(address, now).is_none());
+        let (now, mut known) = (Instant::now(), self.known.lock());
+        if known.leader_id != leader_id {
+            known.leader_id = leader_id;
+            known.forwarders.clear();
+        }
+        if node == leader_id {
+            known.leader = Some(address.to_owned());
+            return;
+        }
+        if is_forwarded {
+            known.forwarders.insert(address.to_owned());
+        }
+        let url: Option<String> = parsed(headers, "quorate-leader-url");
+        let advertised = url.and_then(|url| authority(&url).ok());
+        let endpoints = self.endpoints.iter();
+        let mut candidates = endpoints.filter(|other| known.may_lead(other, now));
+        let named = candidates
+            .clone()
+            .find(|other| advertised.as_ref() == Some(other));
+        let untried = if is_forwarded {
+            candidates.next()
+        } else {
+            None
+        };
+        if let Some(next) = named.or(untried) {
+            known.leader = Some(next.clone());
+        }
     }
 
     /// Records a failure of the node at `address`. The client avoids the node for the duration `rest`, or for [`REST`]
@@ -170,10 +208,19 @@ impl Balancer {
         }
     }
 
+    /// Records that no node has responded at `address`, which has cost the time `lost`. The followers may still reach a
+    /// leader that this client cannot.
+    pub fn avoid(&self, address: &str, lost: Duration) {
+        let until = Instant::now() + AVOIDANCE_MIN.max(lost * AVOIDANCE_FACTOR);
+        let mut known = self.known.lock();
+        known.avoided_until.insert(address.to_owned(), until);
+    }
+
     /// Records a response of the node at `address`.
     pub fn answered(&self, address: &str) {
         let mut known = self.known.lock();
         known.rest_until.remove(address);
+        known.avoided_until.remove(address);
         known.heard.insert(address.to_owned(), Instant::now());
     }
 }

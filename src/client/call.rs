@@ -10,18 +10,25 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use hyper::Response;
+use hyper::{Response, StatusCode};
 use serde::de::DeserializeOwned;
+use tokio::sync::SemaphorePermit;
+use tokio::time::timeout_at;
 
-use super::answer::{Answer, Error, Read, Unknown, Written};
+use super::answer::{Answer, Error, Read, Unavailable, Unknown, Written};
 use super::attempt::{Attempt, Fate, OF_A_NODE, Step, judge, refuses_deadline};
 use super::balancer::Contact;
 use super::cluster::view_ask;
-use super::pool::{Content, Lost, SendError, url};
+use super::pool::{Content, Deadlines, Lost, SendError, url};
 use super::request::{Ask, Place, Repeat};
 use super::session::Current;
+use super::token::Token;
 use super::{Client, Options};
 
+/// Maximum number of calls in flight.
+pub(super) const CALLS_MAX: usize = 64;
+/// Minimum time for a repetition. With less time, it could only turn a certain outcome into an unknown one.
+const REPETITION_MIN: Duration = Duration::from_millis(50);
 /// Minimum time for an attempt. If less time is left, the client makes no further attempt.
 const ATTEMPT_MIN: Duration = Duration::from_millis(5);
 /// The client sends the node a timeout that is shorter than its own, by at most this duration. A node still answers
@@ -54,6 +61,7 @@ impl Client {
         streams: bool,
     ) -> Result<(Response<Content>, String, u32), Error> {
         let deadline = Instant::now() + self.options.timeout;
+        let _turn = self.take_turn(ask, deadline).await?;
         let mut fate = Fate::new(self.endpoints().len());
         let mut share = self.options.attempt;
         let needs_key = matches!(ask.repeat(), Repeat::ByKey(_));
@@ -72,19 +80,28 @@ impl Client {
                 _ if streams => deadline,
                 Repeat::Read | Repeat::ById | Repeat::ByKey(_) => deadline.min(begun + share),
             };
-            let sent = self.send(&address, asked, until, streams).await?;
-            let leader = sent.as_ref().ok().map(leader_url);
+            // Only another node is a reason to give up a response that is still arriving.
+            let is_alone = self.endpoints().len() == 1;
+            let deadlines = Deadlines {
+                response: until,
+                arriving_body: if is_alone { deadline } else { until },
+            };
+            let sent = self.send(&address, asked, deadlines, streams).await?;
+            match &sent {
+                Ok(response) if contact(response) == Contact::Node => {
+                    self.whom.seek_leader(&address, response.headers());
+                }
+                _ => self.whom.avoid(&address, begun.elapsed()),
+            }
             let mut attempt = judge(asked, &address, sent);
             if Instant::now() >= deadline && deadline < begun + share {
                 fate.keep_cause(&mut attempt);
             }
-            if Instant::now() >= until {
+            // The node gives up a little earlier than the client.
+            if begun.elapsed() >= share - share / 10 {
                 share = share.saturating_mul(2);
             }
             earliest = Instant::now() + self.note(&address, &attempt);
-            if let Some(url) = leader {
-                self.whom.leads(url.as_deref());
-            }
             match fate.add(asked, attempt) {
                 Step::Over(over) => {
                     return over.map(|response| (response, address, fate.attempts()));
@@ -106,7 +123,7 @@ impl Client {
             .map_err(|error| SendError::NotSent(error.to_string()))?;
         let response = self
             .pool
-            .deliver(address, request, until, |_| false)
+            .deliver(address, request, until.into(), |_| false)
             .await?;
         self.session.saw_response(&response);
         self.whom.met(contact(&response));
@@ -118,11 +135,38 @@ impl Client {
     #[doc(hidden)]
     pub async fn ask_once(&self, address: &str, ask: &Ask) -> Result<Answer, Error> {
         let until = Instant::now() + self.options.timeout.min(self.options.attempt);
-        let attempt = judge(ask, address, self.send(address, ask, until, false).await?);
+        let sent = self.send(address, ask, until.into(), false).await?;
+        let attempt = judge(ask, address, sent);
         let mut fate = Fate::new(1);
         match fate.add(ask, attempt) {
             Step::Over(over) => over.map(|response| Answer::new(response, address, 1)),
             Step::Again | Step::WithoutKey => Err(fate.end(ask)),
+        }
+    }
+
+    /// Waits until fewer than [`CALLS_MAX`] calls are in flight. The call keeps its turn until it drops the permit.
+    async fn take_turn(
+        &self,
+        ask: &Ask,
+        deadline: Instant,
+    ) -> Result<Option<SemaphorePermit<'_>>, Error> {
+        if !ask.needs_turn() {
+            return Ok(None);
+        }
+        if let Ok(turn) = self.turns.try_acquire() {
+            return Ok(Some(turn));
+        }
+        // A write that is sent at the last moment would end as unknown.
+        let until = deadline - self.options.timeout / 10;
+        match timeout_at(until.into(), self.turns.acquire()).await {
+            Ok(Ok(turn)) if Instant::now() < until => Ok(Some(turn)),
+            _ => Err(Error::Unavailable(Box::new(Unavailable {
+                why: format!(
+                    "the request was not sent, because {CALLS_MAX} earlier calls of this client were still in flight"
+                ),
+                problem: None,
+                attempts: 0,
+            }))),
         }
     }
 
@@ -138,7 +182,15 @@ impl Client {
         let drawn = Instant::now() + before(&self.options, fate.attempts());
         let (_, rests) = self.whom.choose(ask.place());
         let at = rests.into_iter().chain([drawn, earliest]).max()?;
-        if at + ATTEMPT_MIN > deadline {
+        let is_first = fate.attempts() == 0;
+        if at
+            + if is_first {
+                ATTEMPT_MIN
+            } else {
+                REPETITION_MIN
+            }
+            > deadline
+        {
             return None;
         }
         if at > Instant::now() {
@@ -152,9 +204,10 @@ impl Client {
         &self,
         address: &str,
         ask: &Ask,
-        until: Instant,
+        deadlines: Deadlines,
         streams: bool,
     ) -> Result<Result<Response<Content>, Lost>, Error> {
+        let until = deadlines.response;
         loop {
             let left = until.saturating_duration_since(Instant::now());
             let left = (left - RESERVE_MAX.min(left / 10)).min(self.whom.timeout_max());
@@ -165,7 +218,8 @@ impl Client {
                 // Such a request has much time. If its connection had died unnoticed, the client would wait for all of it.
                 self.pool.forget(address);
             }
-            let sent = self.pool.deliver(address, request, until, |response| {
+            let token = self.pool.token().map(Token::last);
+            let sent = self.pool.deliver(address, request, deadlines, |response| {
                 streams && response.status().is_success()
             });
             let response = match sent.await {
@@ -176,6 +230,12 @@ impl Client {
             // The node refused the request only because its timeout is too long. From now on, the client uses a shorter one.
             if left > TIMEOUT_MIN && refuses_deadline(&response) {
                 self.whom.shorten_timeout(left);
+                continue;
+            }
+            if response.status() == StatusCode::UNAUTHORIZED
+                && self.pool.token().map(Token::read_again) != token
+                && Instant::now() < until
+            {
                 continue;
             }
             if ask.has_level() && Current::is_older(seen, &response) {
@@ -260,12 +320,6 @@ pub(super) fn contact<B>(response: &Response<B>) -> Contact {
     }
 }
 
-/// Returns the URL of the leader, if the response contains it.
-fn leader_url<B>(response: &Response<B>) -> Option<String> {
-    let url = response.headers().get("quorate-leader-url")?;
-    url.to_str().ok().map(str::to_owned)
-}
-
 /// If a node has not answered within an eighth of the time limit of an attempt, the client also asks the next node.
 const SHARE: u32 = 8;
 /// Maximum time for this search, even if the time limit of an attempt is longer.
@@ -284,7 +338,9 @@ impl Client {
         let until = deadline.min(Instant::now() + attempt);
         let mut asked = FuturesUnordered::new();
         let mut silent: Vec<String> = Vec::new();
-        for address in self.whom.in_turn() {
+        let (begun, mut endpoints) = (Instant::now(), self.whom.in_turn());
+        endpoints.sort_by_key(|address| *address != next);
+        for address in endpoints {
             silent.push(address.clone());
             asked.push(self.hear(address, until));
             let patience = until.min(Instant::now() + attempt / SHARE);
@@ -309,6 +365,7 @@ impl Client {
             silent.retain(|other| *other != address);
         }
         for address in silent {
+            self.whom.avoid(&address, begun.elapsed());
             self.whom.failed(&address, None);
         }
     }
@@ -321,7 +378,7 @@ impl Client {
         let sent = self.pool.send(&address, request, until).await;
         let answered = sent.is_ok_and(|response| {
             self.whom.met(contact(&response));
-            self.whom.leads(leader_url(&response).as_deref());
+            self.whom.seek_leader(&address, response.headers());
             contact(&response) == Contact::Node
         });
         match answered {

@@ -50,8 +50,10 @@
 //!   sessions, so the client compares the log index in their responses itself. Each read includes the client's own writes. If
 //!   the cluster was restored, the next call fails with the code `history_changed`, and a new [`session`] begins.
 //! - **One timeout** covers all attempts of a call. Each request tells the node how much time is left.
+//! - **A burst waits in order.** A client and its clones have at most 64 calls in flight, besides watches and renewals of leases.
+//!   A call that does not get its turn in time is [`Error::Unavailable`].
 //!
-//! The client has no queue and stores nothing on disk. Only a [`lock`] sends requests in the
+//! The client stores nothing on disk. Only a [`lock`] sends requests in the
 //! background. A program that must know the outcome after its own crash stores the id or the key
 //! before it sends the request.
 //!
@@ -93,6 +95,7 @@ pub mod request;
 pub mod save;
 pub mod session;
 mod time;
+mod token;
 pub mod transactions;
 pub mod txn;
 
@@ -103,6 +106,8 @@ mod scenarios;
 #[doc = include_str!("README.md")]
 struct Readme;
 
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -124,6 +129,8 @@ use balancer::Balancer;
 #[doc(hidden)]
 pub use balancer::Contact;
 use quorate_net::tls::connector::CertificateFault;
+use token::Token;
+use tokio::sync::Semaphore;
 
 pub use bytes::Bytes;
 pub use quorate_machine::{KvRow, ModIndex};
@@ -173,8 +180,8 @@ pub struct Options {
     pub pause_max: Duration,
     /// The read level for all reads of this client.
     pub level: Level,
-    /// If true, requests go directly to the URL that the leader advertises, even if that URL is not an endpoint of this
-    /// client. If false, requests go only to the endpoints, which forward them to the leader.
+    /// If true, the client looks for the leader among its endpoints. If false, it stays at one endpoint until that fails,
+    /// and the node there forwards the requests to the leader. Requests never go to another URL than an endpoint.
     pub follow_leader: bool,
     /// If true, the client adds an idempotency key to each write that it could not repeat safely without one. If false,
     /// the client repeats such a write only if no byte of it was sent. If the cluster can hold no more keys, the client
@@ -202,6 +209,8 @@ impl Default for Options {
 pub struct Client {
     pool: Arc<Pool>,
     whom: Arc<Balancer>,
+    /// Has a permit for each call in flight, and serves the waiting calls in order.
+    turns: Arc<Semaphore>,
     session: Arc<session::Current>,
     options: Options,
     escapes_keys: bool,
@@ -252,11 +261,8 @@ impl Client {
             );
         }
         Ok(Client {
-            whom: Arc::new(Balancer::new(
-                addresses,
-                options.follow_leader,
-                connector.is_some(),
-            )),
+            whom: Arc::new(Balancer::new(addresses, options.follow_leader)),
+            turns: Arc::new(Semaphore::new(call::CALLS_MAX)),
             pool: Arc::new(Pool::new(connector)),
             session: Arc::default(),
             options,
@@ -270,10 +276,23 @@ impl Client {
     /// # Errors
     /// If the token has characters that no token has.
     pub fn with_token(&self, token: &str) -> Result<Client, String> {
-        Ok(Client {
-            pool: Arc::new(self.pool.with_token(token)?),
+        Ok(self.sending(Token::fixed(token)?))
+    }
+
+    /// Returns a client like this one, which sends the token in the file `path` with every request. It reads the file
+    /// again when the file changes, and when a node refuses the token.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or contains no token.
+    pub fn with_token_file(&self, path: impl AsRef<Path>) -> io::Result<Client> {
+        Ok(self.sending(Token::from_file(path.as_ref())?))
+    }
+
+    fn sending(&self, token: Token) -> Client {
+        Client {
+            pool: Arc::new(self.pool.with_token(token)),
             ..self.clone()
-        })
+        }
     }
 
     /// Returns a clone of this client with other options.

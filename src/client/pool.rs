@@ -5,7 +5,8 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
@@ -24,11 +25,15 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{timeout, timeout_at};
 use tokio_util::either::Either;
 
+use super::token::Token;
+
 /// Maximum time to establish a connection. An encrypted connection may take twice as long, because it needs two round trips.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Connections that were idle for longer than this are not used again, because the server closes idle connections. If
 /// the server closes a connection while a request is being sent, the outcome of the request is unknown.
 const IDLE_MAX: Duration = Duration::from_secs(20);
+/// A late body is given up if nothing of it arrives for this time.
+const BODY_SILENCE_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of idle connections kept per address.
 const IDLE_CONNECTIONS_MAX: usize = 64;
 
@@ -85,6 +90,23 @@ impl Content {
     }
 }
 
+/// The limits on the time of a request.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Deadlines {
+    pub(super) response: Instant,
+    /// A body that keeps arriving may take until then.
+    pub(super) arriving_body: Instant,
+}
+
+impl From<Instant> for Deadlines {
+    fn from(deadline: Instant) -> Deadlines {
+        Deadlines {
+            response: deadline,
+            arriving_body: deadline,
+        }
+    }
+}
+
 /// A pool of connections that stay open between requests.
 #[derive(Debug, Default)]
 pub struct Pool {
@@ -92,8 +114,8 @@ pub struct Pool {
     idle: Mutex<HashMap<String, Vec<Idle>>>,
     /// Encrypts the connections to addresses that begin with [`ENCRYPTED`].
     connector: Option<Connector>,
-    /// Value of the `Authorization` header of all requests.
-    authorization: Option<HeaderValue>,
+    /// The token of all requests.
+    token: Option<Token>,
     /// Set if the pool refuses addresses without encryption.
     needs_encryption: bool,
     /// Set if the connections go through the laboratory of `quorate dev`.
@@ -145,15 +167,15 @@ impl Pool {
     }
 
     /// Returns a new pool with the same connector, which adds `token` to all requests.
-    pub(super) fn with_token(&self, token: &str) -> Result<Pool, String> {
-        let value = HeaderValue::from_str(&format!("Bearer {token}"));
-        let mut value = value.map_err(|_| "the token has invalid characters".to_owned())?;
-        // The value is then hidden in debug output.
-        value.set_sensitive(true);
-        Ok(Pool {
-            authorization: Some(value),
+    pub(super) fn with_token(&self, token: Token) -> Pool {
+        Pool {
+            token: Some(token),
             ..Pool::new(self.connector.clone())
-        })
+        }
+    }
+
+    pub(super) fn token(&self) -> Option<&Token> {
+        self.token.as_ref()
     }
 
     /// Sends `request` to the server at `address` (see [`super::authority`]), and reads the whole response. The URI of the request
@@ -164,7 +186,8 @@ impl Pool {
         request: Request<Full<Bytes>>,
         deadline: Instant,
     ) -> Result<Response<Bytes>, SendError> {
-        let response = self.deliver(address, request, deadline, |_| false).await?;
+        let sent = self.deliver(address, request, deadline.into(), |_| false);
+        let response = sent.await?;
         Ok(response.map(|body| body.whole()))
     }
 
@@ -179,7 +202,7 @@ impl Pool {
         streams: bool,
     ) -> Result<Response<Content>, SendError> {
         let is_long = |len: Option<u64>| len.is_none_or(|len| len > ANSWER_LEN_MAX as u64);
-        let sent = self.deliver(address, request, deadline, |response| {
+        let sent = self.deliver(address, request, deadline.into(), |response| {
             streams && is_long(response.body().size_hint().exact())
         });
         Ok(sent.await?)
@@ -191,13 +214,14 @@ impl Pool {
         &self,
         address: &str,
         mut request: Request<Full<Bytes>>,
-        deadline: Instant,
+        deadlines: Deadlines,
         streams: impl Fn(&Response<Incoming>) -> bool,
     ) -> Result<Response<Content>, Lost> {
+        let deadline = deadlines.response;
         let headers = request.headers_mut();
         headers.insert(header::HOST, host_header(address)?);
-        if let Some(value) = &self.authorization {
-            headers.insert(header::AUTHORIZATION, value.clone());
+        if let Some(token) = &self.token {
+            headers.insert(header::AUTHORIZATION, token.present());
         }
         let no_answer = |why: &str| SendError::NoAnswer(broken(address, why));
         loop {
@@ -229,13 +253,12 @@ impl Pool {
                 return Ok(response.map(Content::Stream));
             }
             let (head, body) = response.into_parts();
-            let body = Limited::new(body, ANSWER_LEN_MAX).collect();
-            let body = timeout_at(deadline.into(), body).await;
-            let body = body.map_err(|_| silent(address))?;
+            let body = collect(body, deadlines).await;
+            let body = body.ok_or_else(|| silent(address))?;
             let body =
                 body.map_err(|error| no_answer(&format!("the answer is incomplete: {error}")))?;
             self.put(address, sender);
-            return Ok(Response::from_parts(head, Content::Whole(body.to_bytes())));
+            return Ok(Response::from_parts(head, Content::Whole(body)));
         }
     }
 
@@ -335,6 +358,26 @@ impl Pool {
                 since: Instant::now(),
             });
         }
+    }
+}
+
+/// Reads a whole body. Returns `None` if its time has passed.
+async fn collect(body: Incoming, deadlines: Deadlines) -> Option<Result<Bytes, String>> {
+    let has_grown = AtomicBool::new(false);
+    let body = Limited::new(body, ANSWER_LEN_MAX).map_frame(|frame| {
+        has_grown.store(true, Ordering::Relaxed);
+        frame
+    });
+    let (mut reading, mut until) = (pin!(body.collect()), deadlines.response);
+    loop {
+        if let Ok(read) = timeout_at(until.into(), &mut reading).await {
+            let read = read.map_err(|error| error.to_string());
+            return Some(read.map(|body| body.to_bytes()));
+        }
+        if until >= deadlines.arriving_body || !has_grown.swap(false, Ordering::Relaxed) {
+            return None;
+        }
+        until = deadlines.arriving_body.min(until + BODY_SILENCE_MAX);
     }
 }
 

@@ -236,6 +236,14 @@ impl Ask {
         self.is_read() && self.target.contains(LEVEL)
     }
 
+    /// Returns false for a watch, which would keep its turn for long, and for the renewal of a lease, which must not
+    /// expire behind a burst.
+    pub(super) fn needs_turn(&self) -> bool {
+        let path = self.target.split('?').next().unwrap_or_default();
+        let is_renewal = path.starts_with("/v1/leases/") && path.ends_with("/renew");
+        !is_renewal && !matches!(path, "/v1/feed" | "/v1/kv-watch")
+    }
+
     /// Returns all headers except the one for the timeout, which differs between attempts.
     fn all_headers(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let given = self.headers.iter().map(|(name, value)| (*name, &**value));

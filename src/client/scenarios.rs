@@ -1,7 +1,8 @@
-//! Tests of the client with simulated nodes that follow a script.
+//! Tests of the client with simulated nodes that follow a script. `tests/clients/rules.py` tests the rules that all
+//! clients share.
 
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -168,19 +169,6 @@ async fn a_last_attempt_with_too_little_time_does_not_hide_the_cause() {
 }
 
 #[tokio::test]
-async fn all_attempts_of_a_write_carry_one_key_and_two_writes_carry_two() {
-    let node = Node::start(vec![busy(), Act::HangUp, stored()]).await;
-    let client = client(&[&node.url]);
-    client.put(&Put::new("a", "v")).await.unwrap();
-    client.put(&Put::new("a", "v")).await.unwrap();
-    let keys = node.header("idempotency-key");
-    assert_eq!(keys.len(), 4);
-    assert!(keys[0].is_some());
-    assert!(keys[..3].iter().all(|key| *key == keys[0]), "{keys:?}");
-    assert_ne!(keys[3], keys[0]);
-}
-
-#[tokio::test]
 async fn without_keys_a_write_in_doubt_is_not_sent_again() {
     let node = Node::start(vec![busy(), Act::HangUp, stored()]).await;
     let client = client(&[&node.url]);
@@ -198,35 +186,6 @@ async fn a_success_that_cannot_be_read_is_no_proof() {
     let node = Node::start(vec![answer(201, "<html>")]).await;
     let told = hasty(&[&node.url]).put(&Put::new("a", "v")).await;
     assert!(matches!(told, Err(Error::Unknown(_))), "{told:?}");
-}
-
-#[tokio::test]
-async fn a_full_store_of_keys_is_asked_once_without_one() {
-    let full = answer(
-        429,
-        r#"{"status":429,"code":"idempotency_keys_full","outcome":"not_applied","retryable":true}"#,
-    );
-    let node = Node::start(vec![full, stored()]).await;
-    client(&[&node.url]).put(&Put::new("a", "v")).await.unwrap();
-    let keys = node.header("idempotency-key");
-    assert!(keys[0].is_some() && keys[1].is_none(), "{keys:?}");
-}
-
-#[tokio::test]
-async fn the_leader_that_an_answer_names_is_asked_from_then_on() {
-    let leader = Node::start(vec![stored()]).await;
-    let named = format!("{OF_A_NODE}: 1\r\nquorate-leader-url: {}\r\n", leader.url);
-    let body = r#"{"mod_index":"40.0","version":"1"}"#;
-    let other = Node::start(vec![Act::Answer(201, named, body)]).await;
-    let client = client(&[&other.url]);
-    for _ in 0..2 {
-        client.put(&Put::new("a", "v")).await.unwrap();
-    }
-    // The leader's answer names no leader, so the client forgets the leader. A read at level `follower` never goes to
-    // the leader.
-    assert_eq!((other.count(), leader.count()), (1, 1));
-    let _ = client.at(Level::Follower).get("a").await;
-    assert_eq!(leader.count(), 1);
 }
 
 #[tokio::test]
@@ -295,18 +254,6 @@ async fn a_deadline_that_a_node_refuses_as_too_long_is_shortened_for_good() {
         .put(&Put::new("a", "v"))
         .await;
     assert!(matches!(told, Err(Error::Rejection(_))), "{told:?}");
-}
-
-#[tokio::test]
-async fn too_much_load_is_not_carried_to_another_node() {
-    let body = r#"{"status":429,"code":"overloaded","outcome":"not_applied","retryable":true}"#;
-    let full = Act::Answer(429, "retry-after: 1\r\n".to_owned(), body);
-    let full = Node::start(vec![full]).await;
-    let other = Node::start(vec![stored()]).await;
-    let begun = Instant::now();
-    let client = client(&[&full.url, &other.url]);
-    client.put(&Put::new("a", "v")).await.unwrap();
-    assert!(begun.elapsed() >= Duration::from_secs(1));
 }
 
 /// An answer of a node with the log index `index`. Nodes of the first release do not add the token of the session.

@@ -2,48 +2,40 @@ use super::*;
 
 fn whom(follow_leader: bool) -> Balancer {
     let endpoints = ["a:1", "b:1", "c:1"].map(str::to_owned).into();
-    Balancer::new(endpoints, follow_leader, false)
+    Balancer::new(endpoints, follow_leader)
 }
 
 fn next(whom: &Balancer, place: Place) -> String {
     whom.choose(place).0
 }
 
-#[test]
-fn the_leader_is_asked_for_what_only_it_can_do() {
-    let whom = whom(true);
-    whom.leads(Some("http://d:1"));
-    assert_eq!(next(&whom, Place::Leader), "d:1");
-    assert_eq!(next(&whom, Place::Anywhere), "a:1");
-    whom.leads(None);
-    assert_eq!(next(&whom, Place::Leader), "a:1");
-    whom.leads(Some("https://d:1"));
-    assert_eq!(next(&whom, Place::Leader), "a:1");
-    let encrypted = Balancer::new(vec!["https://a:1".to_owned()], true, true);
-    encrypted.leads(Some("https://d:1"));
-    assert_eq!(next(&encrypted, Place::Leader), "https://d:1");
-    encrypted.leads(Some("http://d:1"));
-    assert_eq!(next(&encrypted, Place::Leader), "https://a:1");
+/// Lets node 1 at `a:1` report that the leader, node 2 with this URL, has served a request.
+fn forward(whom: &Balancer, leader_url: &'static str) {
+    let mut headers = HeaderMap::new();
+    headers.insert("quorate-node", 1.into());
+    headers.insert(OF_A_NODE, 2.into());
+    headers.insert("quorate-leader-url", leader_url.parse().unwrap());
+    whom.seek_leader("a:1", &headers);
 }
 
 #[test]
-fn a_client_that_does_not_follow_asks_its_endpoints_only() {
+fn a_client_that_does_not_follow_stays_at_its_endpoint() {
     let whom = whom(false);
-    whom.leads(Some("http://b:1"));
+    forward(&whom, "http://b:1");
     assert_eq!(next(&whom, Place::Leader), "a:1");
 }
 
 #[test]
 fn a_leader_that_failed_is_not_believed_in_again_at_once() {
     let whom = whom(true);
-    whom.leads(Some("http://b:1"));
-    whom.failed("b:1", Some(Duration::from_secs(60)));
+    forward(&whom, "http://c:1");
+    whom.failed("c:1", Some(Duration::from_secs(60)));
     assert_eq!(next(&whom, Place::Leader), "a:1");
-    whom.leads(Some("http://b:1"));
-    assert_eq!(next(&whom, Place::Leader), "a:1");
-    whom.answered("b:1");
-    whom.leads(Some("http://b:1"));
+    forward(&whom, "http://c:1");
     assert_eq!(next(&whom, Place::Leader), "b:1");
+    whom.answered("c:1");
+    forward(&whom, "http://c:1");
+    assert_eq!(next(&whom, Place::Leader), "c:1");
 }
 
 #[test]
