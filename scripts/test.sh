@@ -95,7 +95,7 @@ area_steps() {
     'tests/units/units.sh slow'
   program_step zones 1 '' "five nodes lose the zone of their leader, and get it back at new addresses" \
     'tests/cluster/zones.sh'
-  takes 6 program_step clients 1 '' "the clients for Python and TypeScript, and the recipes of their manual" \
+  takes 6 program_step clients 1 '' "the rules of all clients, the methods for Python and TypeScript, and their recipes" \
     "$RECIPES; tests/clients/client-check.sh"
   takes 8 program_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
     'tests/backups/backups.sh'
@@ -186,8 +186,8 @@ release_steps() {
   takes 15 optimized_step long-waits all '' "the tests of gRPC and of backups that wait for a minute" \
     'tests/clients/grpc.sh release; tests/backups/backups.sh release'
   # The other tests of the clients have no long form, and the step clients runs them.
-  takes 15 optimized_step long-clients 2 '' "the clients under 20 killed leaders, and 4,000 generated requests" \
-    'tests/clients/client-check.sh release -k leaders_are_killed; tests/compat/schemathesis.sh release'
+  takes 15 optimized_step long-clients 2 build "the clients under 20 killed leaders, and 4,000 generated requests" \
+    "$RECIPES; tests/clients/client-check.sh release -k leaders_are_killed -k of_a_burst; tests/compat/schemathesis.sh release"
   optimized_step long-undo 2 '' "10,000 wrong transfers among 100,000 good ones are reversed while the leader is killed" \
     'QUORATE_UNDO_TRANSFERS=10000 tests/undo/undo.sh ThreeNodes'
   takes 20 optimized_step all-limits 1 '' "the most expensive request to every route neither ends nor stalls a node" \

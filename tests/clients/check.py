@@ -1,4 +1,4 @@
-"""Tests of the clients for Python and TypeScript. tests/clients/client-check.sh runs them."""
+"""Tests of the clients. tests/clients/client-check.sh runs them."""
 
 import itertools
 import json
@@ -23,12 +23,12 @@ from amounts import Amounts
 from disturbances import Disturbances, Forks
 from operations import Operations, ProxiedOperations
 from payments import Payments, ProxiedPayments
-from support import BUSY, CLUSTER, FULL, HERE, LONG_TTL, PYTHON, SHORT_TTL, WORK, Case, Failure
-from support import Proxy, fields, forward, hang, lose_answer, problem, run
+from rules import Bursts, Rules
+from support import CLUSTER, FULL, HERE, LONG_TTL, NODE, NUMBERS, PYTHON, SHORT_TTL, WORK, Case, Failure
+from support import Proxy, any_request, fields, forward, hang, problem, run
 from testbed import BINARY, PATIENCE, ROOT, Cluster, send, wait_for, with_elections
 
 PYTHON_TOOLS, NODE_MODULES = Path(os.environ["PYTHON_TOOLS"]), Path(os.environ["NODE_TOOLS"], "node_modules")
-STREAM = {"quorate-served-by": "1", "content-type": "text/event-stream"}
 EXAMPLE_LINES_MAX = {"checkout.py": 30, "checkout.mts": 30, "marketplace.py": 80, "marketplace.mts": 80}
 # Each seller gets 12 payments of 19.99, less a fee of 0.87 each. The fees of the cart are 1.17 for Bob and 2.33 for Eve.
 # The refunds of the orders 2 and 7 do not count for January.
@@ -56,10 +56,6 @@ MARKETPLACE = "\n".join([
 
 def setUpModule():
     unittest.enterModuleContext(CLUSTER)
-
-
-def any_request(_):
-    return True
 
 
 def code_blocks(text, language):
@@ -181,43 +177,19 @@ class Requests:
         self.assertEqual((watch.next()["entry"]["value"], watch.next()["entry"]), ("e280a8", None))
         watch.stop()
 
-    def test_a_dead_node_is_passed_over(self):
-        self.assertTrue(self.pay(self.connect(self.dead(), CLUSTER.urls[1]))["created"])
-
 
 class Retries:
-    """Tests with nodes and proxies that fail in a chosen way."""
+    """Tests with nodes and proxies that fail in a chosen way, beyond the rules of all clients."""
 
-    def test_a_lost_answer_is_asked_for_again(self):
-        self.assertFalse(self.pay(self.connect(self.proxy(lose_answer, forward)))["created"])
-        self.assertEqual(self.balance(), "99.00")
-        self.connect(self.proxy(lose_answer, forward)).put(self.name, "v", if_absent=True)
-        self.connect(self.proxy(lose_answer, forward)).delete(self.name)
-
-    def test_an_unknown_write_is_settled_with_its_key(self):
-        with self.fails("Unknown") as caught:
-            self.connect(self.proxy(lose_answer, FULL)).put(self.name, "v", if_absent=True)
-        self.q.put(self.name, "v", if_absent=True, idempotency_key=caught.exception.idempotency_key)
-
-    def test_each_series_of_answers_has_its_outcome(self):
-        unproven, proven = problem(403, "forbidden"), problem(422, "exceeds_credits", index="5")
-        for error, *script in [
-            ("Unavailable", BUSY, FULL), ("Unavailable", problem(421, "not_leader"), FULL), ("Unavailable", (404, {}, b""), FULL),
-            ("Refused", unproven), ("Refused", BUSY, unproven), ("Refused", None, proven), ("Refused", (413, {}, b"")),
-            ("Unknown", None, FULL), ("Unknown", None, unproven), ("Unknown", problem(504, "timeout", "unknown"), FULL),
-            ("Unknown", (502, {}, b""), FULL), ("Unknown", (408, {}, b""), FULL), ("Unknown", None, (413, {}, b""), FULL),
-            ("Unknown", (200, {"quorate-served-by": "1"}, b'{"id'), FULL), ("Unknown", (200, {}, b'{"ok": true}'), FULL),
-        ]:
-            with self.subTest(script), self.fails(error):
-                self.connect(self.proxy(*script)).delete(self.name)
+    def test_a_success_that_cannot_be_read_is_no_proof(self):
         with self.fails("Unknown"):
-            self.connect(self.proxy(hang), timeout=1).delete(self.name)
+            self.connect(self.proxy((200, NODE, b'{"id'), FULL)).delete(self.name)
 
-    def test_reads_and_unsent_writes_are_never_unknown(self):
-        with self.fails("Unavailable"):
-            self.connect(self.dead(), self.dead(), timeout=0.3).put(self.name, "v")
-        with self.fails("Unavailable"):
-            self.connect(self.proxy(None, picks=any_request), timeout=0.3).get(self.name)
+    def test_a_refusal_of_the_history_without_a_session_ends_the_session(self):
+        client = self.connect(self.proxy(problem(410, "history_changed"), picks=any_request), session="v1.0000000a.1.9")
+        with self.fails("Refused", "history_changed"):
+            client.get("k")
+        self.assertIsNone(client.session())
 
     def test_timeouts_do_not_hide_an_earlier_error(self):
         dead, silent = self.dead(), self.proxy(hang, picks=any_request)
@@ -230,60 +202,6 @@ class Retries:
             self.connect(proxy).refund(self.tid, self.name)
         self.assertEqual(self.balance(), "0.00")
 
-    def test_a_silent_node_is_passed_over_and_then_avoided(self):
-        silent = self.proxy(hang, picks=any_request)
-        client = self.connect(silent, CLUSTER.urls[0])
-        client.put(self.name, "v")
-        client.get(self.name)
-        self.assertEqual(len(silent.picked), 1)
-
-    def test_pauses_grow_and_follow_the_wish_of_a_node(self):
-        busy = self.proxy(BUSY, picks=any_request)
-        with self.fails("Unavailable", "no_leader"):
-            self.connect(busy, timeout=2).get(self.name)
-        self.assertIn(len(busy.picked), range(2, 20))
-        full = self.proxy(problem(429, "overloaded", retryable=True, headers={"retry-after": "1"}), forward)
-        self.connect(full).put(self.name, "v")
-        self.assertGreaterEqual(full.picked[1].time - full.picked[0].time, 1)
-
-    def test_requests_carry_the_newest_session(self):
-        first, newest, older, restored = "v1.0000000a.1.9", "v1.0000000a.1.10", "v1.0000000a.1.8", "v1.0000000b.2.3"
-        script = [problem(404, "key_not_found", headers={"quorate-session": token}) for token in (newest, older, restored)]
-        proxy = self.proxy(*script, problem(410, "history_changed"), script[0], picks=any_request)
-        client = self.connect(proxy, session=first, consistency="follower")
-        for _ in script:
-            client.get("k")
-        with self.fails("Refused", "history_changed"):
-            client.get("k")
-        client.get("k")
-        self.assertEqual([request.headers["quorate-session"] for request in proxy.picked], [first, newest, newest, restored, None])
-        self.assertEqual((client.session(), proxy.picked[0].path), (newest, "/v1/kv/k?consistency=follower"))
-
-    def test_only_a_refusal_by_another_cluster_leads_to_a_lower_epoch(self):
-        good, behind, other = "v1.0000000b.2.30", "v1.0000000b.1.40", "v1.0000000a.1.40"
-        script = [problem(404, "key_not_found", headers={"quorate-session": token}) for token in (behind, other)]
-        refusal = problem(410, "history_changed", headers={"quorate-session": other})
-        client = self.connect(self.proxy(*script, refusal, picks=any_request), session=good)
-        for _ in script:
-            client.get("k")
-            self.assertEqual(client.session(), good)
-        with self.fails("Refused", "history_changed"):
-            client.get("k")
-        self.assertEqual(client.session(), other)
-
-    def test_a_read_at_a_node_that_lags_does_not_go_back(self):
-        behind = 3 if CLUSTER.leader() == 2 else 2
-
-        def lagging(request):
-            return send(CLUSTER.urls[behind - 1], "GET", request.path, None, dict(request.headers), lambda: CLUSTER.signal(behind, signal.SIGCONT))
-
-        client = self.connect(self.proxy(lagging, picks=lambda request: request.command == "GET"), consistency="follower")
-        CLUSTER.signal(behind, signal.SIGSTOP)
-        self.addCleanup(CLUSTER.signal, behind, signal.SIGCONT)
-        for value in "123":
-            tag = client.put(self.name, value)
-        self.assertEqual((client.get(self.name) or {}).get("tag"), tag)
-
     def test_decimal_places_are_read_again_in_a_new_history(self):
         def restored(request):
             status, headers, body = forward(request)
@@ -295,24 +213,6 @@ class Retries:
             client.get(self.name)
         self.assertEqual(self.pay(client)["amount"], "1.00")
         self.assertEqual(self.balance(), "99.00")
-
-    def test_a_watch_resumes_after_its_last_whole_event(self):
-        def event(id):
-            return f'id: {id}\nevent: delete\ndata: {{"key":"k"}}\n\n'.encode()
-
-        def idle(request):
-            request.write(200, STREAM, event("6.0"))
-            # A stream may be silent for longer than an attempt may take.
-            request.server.ended.wait(2.5)
-            request.wfile.write(event("6.1"))
-
-        first = self.proxy((200, STREAM, event("5.0") + event("6.0")[:20]), problem(410, "history_compacted"), picks=any_request)
-        second = self.proxy(idle, picks=any_request)
-        watch = self.connect(first, second).watch("k")
-        self.assertEqual([watch.next()["id"] for _ in range(3)], ["5.0", "6.0", "6.1"])
-        with self.fails("Refused", "history_compacted"):
-            watch.next()
-        self.assertEqual([re.search("since=([^&]*)", request.path)[1] for request in (second.picked[0], first.picked[1])], ["5.0", "6.1"])
 
     def test_a_limited_token_pays_through_an_encrypted_connection(self):
         node = self.enterContext(testbed.Node())
@@ -336,7 +236,7 @@ class Retries:
         feed.stop()
         self.connect(url, ca=ca, token=run(*admin, "token", "create", "deploy", "--scope", "keys:write")).put("k", "v")
         self.assertEqual(fields(client.key_history("k")["changes"], "author"), [("deploy",)])
-        with self.fails("Refused", "token"):
+        with self.fails("Unauthorized", "token"):
             self.connect(url, ca=ca).get("k")
 
         def reason():
@@ -544,7 +444,11 @@ class Kills:
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
 
 
-class Blocking(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Forks, Kills, Case):
+class Library(Rules, Bursts, Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Kills):
+    """The tests for Python and TypeScript."""
+
+
+class Blocking(Library, Forks, Case):
     command = [PYTHON, HERE / "driver.py", "blocking"]
 
     def test_a_small_decimal_is_accepted_as_str_writes_it(self):
@@ -556,11 +460,11 @@ class Blocking(Requests, Operations, ProxiedOperations, Payments, ProxiedPayment
             self.q.account(self.wallet, at={"time": "2100-01-01T10:00:00"})
 
 
-class Async(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Kills, Case):
+class Async(Library, Case):
     command = [PYTHON, HERE / "driver.py", "async"]
 
 
-class Node(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Kills, Case):
+class Node(Library, Case):
     command = ["node", "driver.mjs"]
 
     def test_a_signal_ends_a_watch(self):
@@ -582,6 +486,19 @@ class Node(Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, A
 @unittest.skipUnless(os.environ["CHROMIUM"], "Chromium cannot be installed (Debian: chromium)")
 class Browser(Requests, Operations, Payments, Case):
     command = [PYTHON_TOOLS / "python", HERE / "driver_browser.py", os.environ["CHROMIUM"], CLUSTER.urls[0], WORK]
+
+
+@unittest.skipUnless(os.environ["RECIPES"], "the driver for Rust is not compiled; set QUORATE_RECIPES")
+class Rust(Rules, Bursts, Case):
+    command = [Path(os.environ["RECIPES"]).parent / "client-driver"]
+
+
+class CommandLine(Rules, Case):
+    command = [sys.executable, HERE / "driver_command.py", BINARY]
+
+    def pay_each(self, client, count):
+        row = {"debit_account": self.wallet, "credit_account": self.bank, "amount": "1.00"}
+        client.transfer_each([{"id": f"{self.tid}{next(NUMBERS)}", **row} for _ in range(count)])
 
 
 class Completeness(unittest.TestCase):

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Builds and installs the clients for Python and TypeScript, tests them, and runs the recipes of docs/clients.md in all four languages.
+# Builds and installs the clients for Python and TypeScript, and tests them. Also tests the rules of all clients with Rust and the command
+# line, and runs the recipes of docs/clients.md in all four languages.
 #
 #   tests/clients/client-check.sh           each client posts 400 transfers while 2 leaders are killed
 #   tests/clients/client-check.sh release   10,000 transfers and 20 leaders; also installs the clients from a folder and from git
 #   tests/clients/client-check.sh TEST...   only these tests of tests/clients/check.py, such as `Node` or `-k lock`; `release` can precede them
 #
 #   QUORATE_BIN      a built binary; with it, nothing is compiled
-#   QUORATE_RECIPES  the built example `recipes`; without it, QUORATE_BIN skips the recipes in Rust
+#   QUORATE_RECIPES  the built example `recipes`, with `client-driver` beside it; without it, QUORATE_BIN skips the tests of Rust
 #   QUORATE_PYTHON   the Python that runs the client (default python3). The tests themselves need python3 in version 3.11
 set -euo pipefail
 # shellcheck source=tests/lib/testbed.sh
@@ -16,7 +17,7 @@ FULL=
 export TRANSFERS=400 KILLS=2
 case ${1:-} in
   help | --help | -h) usage && exit ;;
-  release) FULL=yes TRANSFERS=10000 KILLS=20 && shift ;;
+  release) FULL=yes TRANSFERS=10000 KILLS=20 && export TESTBED_RELEASE=yes && shift ;;
 esac
 need nodejs npm python3-pip
 need_python_tools
@@ -27,10 +28,10 @@ CLIENT_PYTHON=${QUORATE_PYTHON:-python3}
 RECIPES=${QUORATE_RECIPES:+$(realpath "$QUORATE_RECIPES")}
 if [[ -z ${QUORATE_BIN:-} && -z $RECIPES ]]; then
   build_binary
-  cargo_step "building the recipes in Rust" 20 build --release --locked --package quorate --example recipes
+  cargo_step "building the recipes in Rust" 20 build --release --locked --package quorate --example recipes --example client-driver
   RECIPES=$(realpath "$(dirname "$(binary)")/examples/recipes")
 fi
-prepare_nodes 600
+prepare_nodes 800
 tolerate_load
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-clients.XXXXXX")
 export PYTHON_TOOLS NODE_TOOLS CHROMIUM RECIPES WORK

@@ -1,18 +1,11 @@
 """Tests with deleted lock keys, crowds, slow endpoints, rewritten streams and forks. check.py runs them for each client."""
 
 import http.client
-import itertools
 from concurrent.futures import as_completed
 from contextlib import closing, suppress
 
-from support import CLUSTER, HERE, LONG_TTL, PYTHON, SHORT_TTL, forward, hang, problem, run
+from support import CLUSTER, HERE, LONG_TTL, NODE, PYTHON, SHORT_TTL, any_request, forward, hang, problem, run
 from testbed import PATIENCE, wait_for
-
-NODE = {"quorate-served-by": "1"}
-
-
-def every(_):
-    return True
 
 
 def relay(request):
@@ -26,20 +19,6 @@ def relay(request):
         while chunk := answer.read1():
             request.removals = getattr(request, "removals", 0) + chunk.count(b"event: delete")
             request.wfile.write(chunk)
-
-
-def trickle(start, rest, pause):
-    """Returns a step that sends `start` at once, and `rest` byte by byte."""
-
-    def step(request):
-        with suppress(ConnectionError):
-            request.wfile.write(b"HTTP/1.1 200 OK\r\nquorate-served-by: 1\r\nconnection: close\r\n" + start)
-            for byte in rest:
-                if request.server.ended.wait(pause):
-                    return
-                request.wfile.write(bytes([byte]))
-
-    return step
 
 
 class Disturbances:
@@ -60,10 +39,10 @@ class Disturbances:
             lock.leave()
 
     def test_a_silent_endpoint_does_not_use_up_a_short_ttl(self):
-        self.connect(self.proxy(hang, picks=every), CLUSTER.urls[0]).lock(self.name, ttl=2).leave()
+        self.connect(self.proxy(hang, picks=any_request), CLUSTER.urls[0]).lock(self.name, ttl=2).leave()
 
     def test_a_release_wakes_one_of_a_hundred_waiters(self):
-        proxy = self.proxy(relay, picks=every)
+        proxy = self.proxy(relay, picks=any_request)
         client, holder = self.connect(proxy, timeout=PATIENCE), self.q.lock(self.name, ttl=LONG_TTL)
 
         def count(path):
@@ -93,27 +72,9 @@ class Disturbances:
             wait_for("the end of the wait", lambda: self.q.put(f"{self.name}/b", "", ttl=LONG_TTL) and waiting.done())
             waiting.result()
 
-    def test_the_timeout_ends_an_answer_that_arrives_slowly(self):
-        for start in (b"long-header: ", b"\r\n"):
-            # The answer has no end, so only the timeout can end the call.
-            client = self.connect(self.proxy(trickle(start, itertools.cycle(b"x"), 0.02), picks=every), timeout=1)
-            with self.subTest(start), self.fails("Unknown"):
-                client.put(self.name, "v")
-
-    def test_a_watch_reads_every_form_of_server_sent_events(self):
-        stream = (
-            '\ufeffid: 1.0\nevent: delete\n: ping\ndata: {"key":"a: \u00e9"}\n\n: ping\n\n\nretry: 5\n\ndata: ping\n\n'
-            'event:delete\r\nid:2.0\r\ndata:{"key":\r\ndata\r\ndata: "b"}\r\n\r\nid: 3.0\revent: delete\rdata: {"key":"c"}\r\r'
-        ).encode()
-        for step in ((200, NODE, stream), trickle(b"\r\n", stream, 0.001)):
-            watch = self.connect(self.proxy(step, problem(410, "history_compacted"), picks=every)).watch("")
-            changes = [watch.next() for _ in range(3)]
-            self.assertEqual([(change["id"], change["key"]) for change in changes], [("1.0", "a: \u00e9"), ("2.0", "b"), ("3.0", "c")])
-            watch.stop()
-
     def test_a_watch_does_not_resume_in_another_history(self):
         before_restore = 200, {**NODE, "quorate-session": "v1.0000000a.1.1"}, b'id: 1.0\nevent: delete\ndata: {"key":"k"}\n\n'
-        client = self.connect(self.proxy(before_restore, relay, picks=every))
+        client = self.connect(self.proxy(before_restore, relay, picks=any_request))
         watch = client.watch(self.name)
         watch.next()
         with self.fails("Refused", "history_changed"):
@@ -134,3 +95,17 @@ class Forks:
 
     def test_a_client_moves_to_the_next_event_loop(self):
         run(PYTHON, HERE / "loops.py", CLUSTER.urls[0], self.name)
+
+    def test_neither_cancelled_calls_nor_those_of_the_parent_keep_their_turns(self):
+        def step(request):
+            def stuck():
+                return sum(other.path == "/v1/kv/stuck" for other in request.server.picked)
+
+            if request.path.startswith("/stuck/"):
+                wait_for("the stuck calls", lambda: stuck() >= int(request.path.removeprefix("/stuck/")))
+                return 200, {}, b""
+            return hang(request) if request.command == "PUT" else problem(404, "key_not_found")
+
+        for scenario in ("cancel", "fork"):
+            with self.subTest(scenario):
+                run(PYTHON, HERE / "crowds.py", scenario, self.proxy(step, picks=any_request).url)

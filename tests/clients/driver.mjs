@@ -52,11 +52,16 @@ async function execute(line) {
   return typeof target[method] === "function" ? target[method](...args, options) : target[method];
 }
 
+function kindOf(error) {
+  if (error instanceof quorate.Unauthorized) return "Unauthorized";
+  return error instanceof TypeError ? "Invalid" : error.name;
+}
+
 export async function answer(line) {
   const [number] = JSON.parse(line);
   const result = await execute(line).then(
     (value) => ({ value }),
-    (error) => ({ error: error instanceof TypeError ? "Invalid" : error.name, message: error.message, code: error.code, idempotencyKey: error.idempotencyKey }),
+    (error) => ({ error: kindOf(error), message: error.message, code: error.code, idempotencyKey: error.idempotencyKey }),
   );
   return JSON.stringify([number, result], encode);
 }

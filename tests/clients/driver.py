@@ -1,7 +1,7 @@
 """Calls the Python client for the tests: `driver.py blocking` or `driver.py async`.
 
 Each line of the input is a call of a method of an object, and each line of the output is its result. Calls run at the same time.
-driver.mjs does the same for TypeScript, so each test is written once for all clients.
+The other drivers do the same for TypeScript, Rust and the command line, so each test is written once for all clients.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from decimal import Decimal
 import quorate
 
 IS_ASYNC = sys.argv[1] == "async"
-THREADS = ThreadPoolExecutor(128)
+THREADS = ThreadPoolExecutor(512)
 WARNINGS = logging.handlers.BufferingHandler(sys.maxsize)
 logging.getLogger("quorate").addHandler(WARNINGS)
 objects = {}

@@ -41,6 +41,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let order = NewPosting::transfer("alice", "shop", "250.00".parse::<Amount>()?);
     match q.post(&TransactionTerms::new("order-1", order)).await {
         Ok(_) => println!("paid"),
+        Err(error) if error.is_unauthorized() => return Err(error.into()),
         Err(Error::Rejection(refusal)) => println!("{}", refusal.problem.code),
         Err(Error::Unknown(_)) => println!("send the same transfer again"),
         Err(error) => println!("not paid: {error}"),

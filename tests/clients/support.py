@@ -20,6 +20,7 @@ HERE = Path(__file__).parent
 # The folder in which both packages are installed.
 WORK = Path(os.environ["WORK"])
 PYTHON = WORK / "venv/bin/python"
+NODE = {"quorate-served-by": "1"}
 NUMBERS = itertools.count(1)
 # The time to live of a lease that must end, or be renewed, during a test.
 SHORT_TTL = 4
@@ -95,9 +96,27 @@ def hang(request):
     request.server.ended.wait()
 
 
+def trickle(start, rest, pause, status=200):
+    """Returns a step that sends `start` at once, and `rest` byte by byte."""
+
+    def step(request):
+        with suppress(ConnectionError):
+            request.wfile.write(b"HTTP/1.1 %d X\r\nquorate-served-by: 1\r\nconnection: close\r\n" % status + start)
+            for byte in rest:
+                if request.server.ended.wait(pause):
+                    return
+                request.wfile.write(bytes([byte]))
+
+    return step
+
+
+def any_request(_):
+    return True
+
+
 def problem(status, code, outcome="not_applied", retryable=False, headers={}, **members):
     body = {"status": status, "code": code, "detail": code, "outcome": outcome, "retryable": retryable, **members}
-    return status, {"quorate-served-by": "1", **headers}, json.dumps(body).encode()
+    return status, {**NODE, **headers}, json.dumps(body).encode()
 
 
 BUSY = problem(503, "no_leader", retryable=True)
@@ -175,9 +194,9 @@ class Case(unittest.TestCase):
         self.name = f"n{next(NUMBERS)}"
         self.bank, self.wallet, self.tid = f"{self.name}:bank", f"{self.name}:wallet", f"{self.name}.t"
         self.q = self.connect(",".join(cluster.urls))
-        self.q.create_ledger(self.name, "USD", 2)
-        self.q.create_account(self.bank, self.name)
-        self.q.create_account(self.wallet, self.name, debits_must_not_exceed_credits=True)
+        cluster.ask("POST", "/v1/ledgers", {"id": self.name, "asset": "USD", "scale": 2})
+        for id, limits in ((self.bank, {}), (self.wallet, {"debits_must_not_exceed_credits": True})):
+            cluster.ask("POST", "/v1/accounts", {"id": id, "ledger": self.name, "limits": limits})
         self.q.transfer(self.name, self.bank, self.wallet, "100.00")
 
     def connect(self, *endpoints, **options):
@@ -198,6 +217,11 @@ class Case(unittest.TestCase):
 
     def pay(self, client, amount="1.00"):
         return client.transfer(self.tid, self.wallet, self.bank, amount)
+
+    def pay_each(self, client, count):
+        """Sends transfers one after the other, from one process."""
+        for _ in range(count):
+            client.transfer(f"{self.tid}{next(NUMBERS)}", self.wallet, self.bank, "1.00")
 
     def balance(self):
         return CLUSTER.ask("GET", f"/v1/accounts/{self.wallet}")["balance"]["display"]
