@@ -50,8 +50,8 @@ def type_of(schema: Node) -> str:
         return " or ".join(dict.fromkeys(map(type_of, schema["oneOf"])))
     if "allOf" in schema:
         return " with ".join(map(type_of, schema["allOf"]))
-    if "enum" in schema:
-        return ", ".join(f"`{value}`" for value in schema["enum"] if value is not None)
+    if values := schema.get("enum", schema.get("x-extensible-enum")):
+        return ", ".join(f"`{value}`" for value in values if value is not None)
     if "items" in schema:
         return f"list of {type_of(schema['items'])}"
     names = schema.get("type", "any")

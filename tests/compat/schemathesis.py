@@ -13,8 +13,8 @@ REPLACED = {
     "timeout": (r"[1-9][0-9]{0,8}(ms|s|m|h|d)", "20s"),
     "quorate-timeout": (r"[1-9][0-9]{0,8}(ms|s|m|h|d)", "30s"),
     # For an index that is still far away, a node waits until the deadline.
-    "min_index": (r"[0-9]{1,19}|1844674407370955161[0-5]", "1"),
-    "at_index": (r"[0-9]{1,19}|1[0-8][0-9]{18}", "3"),
+    "min_index": (r"[0-9]+", "1"),
+    "at_index": (r"[0-9]+", "3"),
     "since": (r"[0-9]+(\.[0-9]+)?", "1"),
     "last-event-id": (r"[0-9]+(\.[0-9]+)?", "1.0"),
     # Only a cursor from an earlier answer is accepted.
@@ -22,6 +22,26 @@ REPLACED = {
     # A token of another cluster is rightly refused.
     "quorate-session": (r"v1\.[0-9a-f]{8}\.[0-9]+\.[0-9]+", os.environ["QUORATE_SESSION"]),
 }
+# The beginning of the pattern of an amount in a request.
+AMOUNT = "^([0-9]{1,39}"
+
+
+def make_exact(part):
+    """Restores what the description leaves out for the sake of generated clients."""
+    if isinstance(part, dict):
+        if "x-extensible-enum" in part and "pattern" not in part:
+            part["enum"] = part["x-extensible-enum"]
+        if str(part.get("pattern")).startswith(AMOUNT):
+            part.update(type=["string", "integer"], minimum=0, maximum=2**53 - 1)
+        part = list(part.values())
+    if isinstance(part, list):
+        for inner in part:
+            make_exact(inner)
+
+
+@schemathesis.hook
+def before_load_schema(context, raw_schema):
+    make_exact(raw_schema)
 
 
 @schemathesis.hook

@@ -12,6 +12,7 @@ mod limits;
 mod manual;
 mod mutants;
 mod names;
+mod openapi;
 mod steps;
 mod tiers;
 mod version;

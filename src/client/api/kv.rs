@@ -9,6 +9,7 @@ use quorate_machine::id::is_digits;
 use quorate_machine::{KvRow, ModIndex};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use utoipa::openapi::{RefOr, Schema};
 
 use super::schema;
 use super::text::{self, Text};
@@ -197,7 +198,7 @@ pub struct TxnBody {
 }
 
 /// The result of an operation.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OpResult {
     /// The new `mod_index` of the key.
@@ -206,6 +207,36 @@ pub enum OpResult {
     Deleted(u64),
     /// The keys that were read.
     Keys(Vec<Record>),
+}
+
+/// The result of an operation. It has exactly one of the fields.
+#[derive(ToSchema)]
+#[expect(
+    dead_code,
+    reason = "it only provides the schema of `OpResult`, which as an enum would be a `oneOf`"
+)]
+struct OpResultFields {
+    /// The new `mod_index` of the key.
+    #[schema(nullable = false)]
+    mod_index: Option<String>,
+    /// The number of removed keys.
+    #[schema(nullable = false)]
+    deleted: Option<u64>,
+    /// The keys that were read.
+    #[schema(nullable = false)]
+    keys: Option<Vec<Record>>,
+}
+
+impl utoipa::PartialSchema for OpResult {
+    fn schema() -> RefOr<Schema> {
+        OpResultFields::schema()
+    }
+}
+
+impl ToSchema for OpResult {
+    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+        OpResultFields::schemas(schemas);
+    }
 }
 
 /// A lease.

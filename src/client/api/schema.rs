@@ -4,9 +4,9 @@ use quorate_machine::{ASSET_LEN_MAX, KEY_LEN_MAX};
 use serde_json::Value;
 use utoipa::Number;
 use utoipa::openapi::schema::{
-    KnownFormat, Object, ObjectBuilder, OneOfBuilder, Schema, SchemaFormat, SchemaType, Type,
+    KnownFormat, Object, ObjectBuilder, Schema, SchemaFormat, SchemaType, Type,
 };
-use utoipa::openapi::{Array, ArrayBuilder};
+use utoipa::openapi::{Array, ArrayBuilder, RefOr};
 
 /// Description of the amounts in responses.
 const MINOR_UNITS: &str =
@@ -84,9 +84,12 @@ pub fn maybe_digits() -> Object {
 }
 
 /// Returns the schema of an amount in a request. The maximum is 2^128 - 1 minor units, but the
-/// pattern can limit only the number of digits.
-pub fn amount() -> Object {
-    pattern("^[0-9]{1,39}([.][0-9]+)?$")
+/// pattern can limit only the number of digits. The field also takes these `words`.
+///
+/// A node accepts small amounts as JSON integers too. The schema omits them, because generators need one type for each field.
+pub fn amount(words: &[&str]) -> Object {
+    let forms = [&["[0-9]{1,39}([.][0-9]+)?"], words].concat();
+    pattern(&format!("^({})$", forms.join("|")))
 }
 
 /// Returns the schema of a value that is either a string or null. `about` describes the value.
@@ -113,10 +116,12 @@ pub fn display() -> Object {
         .build()
 }
 
-/// Returns the schema of a time in a response.
+/// Returns the schema of a time in a response. It has no format `date-time`, because generated C# cannot parse nanoseconds.
 pub fn time() -> Object {
     object(Type::String)
-        .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
+        .pattern(Some(
+            "^[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-9]{2}){2}([.][0-9]{1,9})?Z$",
+        ))
         .examples(["2026-01-31T09:08:07.123456789Z"])
         .build()
 }
@@ -165,11 +170,10 @@ pub fn integer(min: usize, max: usize) -> Object {
         .build()
 }
 
-/// Returns the schema of up to `max` arbitrary bytes.
-pub fn bytes(max: usize) -> Object {
+/// Returns the schema of arbitrary bytes.
+pub fn bytes() -> Object {
     object(Type::String)
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::Binary)))
-        .max_length(Some(max))
         .build()
 }
 
@@ -201,7 +205,6 @@ pub fn described(schema: Schema, about: &str) -> Schema {
             .build()
             .into(),
         Schema::Array(list) => ArrayBuilder::from(list).description(about).build().into(),
-        Schema::OneOf(one) => Schema::OneOf(OneOfBuilder::from(one).description(about).build()),
         other => other,
     }
 }
@@ -234,6 +237,19 @@ pub fn with_fields(fields: impl IntoIterator<Item = (&'static str, Object)>) -> 
     fields.fold(ObjectBuilder::new(), |object, (name, schema)| {
         object.property(name, schema).required(name)
     })
+}
+
+/// Returns the schema of an object that has the fields of either `one` or `other`. Generated clients cannot tell the two objects of a
+/// `oneOf` apart. A field of both has the schema from `one`.
+pub fn either(one: RefOr<Schema>, other: RefOr<Schema>) -> ObjectBuilder {
+    let (RefOr::T(Schema::Object(mut both)), RefOr::T(Schema::Object(other))) = (one, other) else {
+        panic!("only the schemas of structs can be merged");
+    };
+    both.required.retain(|name| other.required.contains(name));
+    for (name, field) in other.properties {
+        both.properties.entry(name).or_insert(field);
+    }
+    both.into()
 }
 
 /// Returns a builder for a schema of the given type.

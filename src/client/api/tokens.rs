@@ -31,6 +31,7 @@ pub struct Tokens {
 
 /// A token with its secret.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = TokenWithSecret)]
 pub struct NewToken {
     #[serde(flatten)]
     /// The token.

@@ -7,8 +7,9 @@ use quorate_machine::kinds::{Dispute, Kind, Status};
 use quorate_machine::refusal;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use utoipa::ToSchema;
-use utoipa::openapi::schema::Object;
+use utoipa::openapi::RefOr;
+use utoipa::openapi::schema::{Object, Schema};
+use utoipa::{PartialSchema, ToSchema};
 
 use super::answer::{Existence, created_or_exists};
 pub use super::batch::{BatchFate, SkippedPosting, Summary};
@@ -262,14 +263,32 @@ fn transaction_statuses() -> Object {
 }
 
 /// The answer to a transfer.
-#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
-#[schema(as = Posted)]
 #[doc(hidden)]
 pub enum PostedBody {
     Transfer(Box<TransferBody>),
     /// A step that was taken for each posting of a transaction.
     Transaction(TransactionBody),
+}
+
+impl PartialSchema for PostedBody {
+    fn schema() -> RefOr<Schema> {
+        let about = "The transfer. If `postings` is present, it is a transaction: a step was taken for each posting of an earlier one.";
+        schema::either(TransferBody::schema(), TransactionBody::schema())
+            .description(Some(about))
+            .into()
+    }
+}
+
+impl ToSchema for PostedBody {
+    fn name() -> Cow<'static, str> {
+        "Posted".into()
+    }
+
+    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+        TransactionBody::schemas(schemas);
+    }
 }
 
 /// The debits and credits of both accounts right after the transfer.

@@ -48,7 +48,6 @@ const CHEAP: &str = "/v1/ledgers?limit=1&consistency=leader";
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "node", summary, description).reads();
-    let index = || schema::integer(0, usize::MAX);
     Routes::default()
         .route(
             "GET /v1/log/applied",
@@ -61,17 +60,17 @@ pub fn routes() -> Routes {
                  converts them to lines and checks these against the digest that the node stored. At level `follower`, a node also \
                  answers without a leader. The encoding depends on the version of the node and can change.",
             )
-            .query("from", "The first log index. The default is 0.", index())
+            .query("from", "The first log index. The default is 0.", schema::digits())
             .query(
                 "to",
                 "The last log index. The default and the maximum are the last applied one.",
-                index(),
+                schema::digits(),
             )
             .makes(&[BYTES])
             .answers_in(
                 200,
                 "A part of the applied log.",
-                &[(BYTES, schema::bytes(PAGE_LEN_MAX))],
+                &[(BYTES, schema::bytes())],
             ),
         )
         .route(
@@ -95,7 +94,7 @@ pub fn routes() -> Routes {
                 schema::one_of(PERIODS),
             )
             .makes(&[TAR])
-            .answers_in(200, "The backup.", &[(TAR, schema::bytes(usize::MAX >> 1))]),
+            .answers_in(200, "The backup.", &[(TAR, schema::bytes())]),
         )
 }
 
@@ -245,9 +244,6 @@ impl From<BackupError> for ApiError {
         }
     }
 }
-
-/// Maximum length of a page, in bytes. This is several times the maximum size of a log entry.
-const PAGE_LEN_MAX: usize = 32 << 20;
 
 async fn applied_log(app: &Shared, call: &ClientRequest) -> Result {
     call.refuse_range()?;

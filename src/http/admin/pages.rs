@@ -15,7 +15,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::path::{HttpMethod, PathItem, PathsBuilder};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::{InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder, RefOr};
+use utoipa::openapi::{InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder};
 
 use crate::access::{Access, Need, Scope};
 use crate::app::{App, Served, Shared, blocking};
@@ -24,7 +24,7 @@ use crate::core::{
     TEXT, choose_media,
 };
 use crate::listener::Phase;
-use crate::openapi::{Operation, shared};
+use crate::openapi::{Operation, forms, shared};
 use crate::routes::Routes;
 
 /// The permission for metrics.
@@ -473,8 +473,9 @@ pub fn render(routes: &Routes, limits: &Limits, requires_tokens: bool) -> Bytes 
 const ABOUT: &str = "A strongly consistent, replicated ledger and key-value store. Any node accepts any request and forwards \
 it to the leader if necessary. Every answer states the log index and the consistency level of its data. Every problem states \
 whether the change was made. Amounts, indexes and terms are strings of digits, because many JSON readers cannot represent \
-integers above 2^53 exactly. Unknown parameters and fields are refused. A field that is null counts as absent. Every GET \
-endpoint also accepts HEAD, and OPTIONS lists the methods of a path.";
+integers above 2^53 exactly. Unknown parameters and fields are refused. A field that is null counts as absent, but an amount \
+cannot be null. Later versions can add fields to an answer, and names to a list in `x-extensible-enum`. Every GET endpoint \
+also accepts HEAD, and OPTIONS lists the methods of a path.";
 
 async fn openapi(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
@@ -503,7 +504,8 @@ fn document(routes: &Routes, limits: &Limits, requires_tokens: bool) -> OpenApi 
             .schemas
             .extend(route.operation.schemas().iter().cloned());
     }
-    components.security_schemes.extend(security_schemes());
+    forms::adapt_components(&mut components);
+    components.add_security_scheme(TOKEN, token_scheme());
     let license = LicenseBuilder::new()
         .name("Apache-2.0")
         .identifier(Some("Apache-2.0"));
@@ -519,30 +521,19 @@ fn document(routes: &Routes, limits: &Limits, requires_tokens: bool) -> OpenApi 
         .build()
 }
 
-/// Names of the two kinds of credentials in the document.
+/// Name of the kind of credentials in the document.
 const TOKEN: &str = "token";
-const CERTIFICATE: &str = "certificate";
 
-fn security_schemes() -> [(String, RefOr<SecurityScheme>); 2] {
+/// Certificates have no scheme of their own, because openapi-generator reports the type `mutualTLS` as an error for each endpoint.
+fn token_scheme() -> SecurityScheme {
     let token = HttpBuilder::new()
         .scheme(HttpAuthScheme::Bearer)
         .description(Some(
             "A token of the cluster. Each request lists the scopes that it needs. `admin` permits everything, and `write` \
-             includes `read`.",
-        ))
-        .build();
-    let certificate = SecurityScheme::MutualTls {
-        description: Some(
-            "A certificate of a user, with the scopes of the token that has the user's name."
-                .to_owned(),
-        ),
-        deprecated: None,
-        extensions: None,
-    };
-    [
-        (TOKEN.to_owned(), SecurityScheme::Http(token).into()),
-        (CERTIFICATE.to_owned(), certificate.into()),
-    ]
+             includes `read`. A client with the TLS certificate of a user needs no token, and has the scopes of the token with the \
+             user's name.",
+        ));
+    SecurityScheme::Http(token.build())
 }
 
 /// Returns the credentials with which a client can use an endpoint. One of them is enough. An empty list means that everyone can use
@@ -551,10 +542,7 @@ fn security(need: Need, requires_tokens: bool) -> Vec<SecurityRequirement> {
     let Some(scopes) = need.scopes() else {
         return Vec::new();
     };
-    let credentials = [TOKEN, CERTIFICATE];
-    let mut accepted: Vec<_> = credentials
-        .map(|name| SecurityRequirement::new(name, scopes.clone()))
-        .into();
+    let mut accepted = vec![SecurityRequirement::new(TOKEN, scopes)];
     if !requires_tokens {
         accepted.push(SecurityRequirement::default());
     }

@@ -95,7 +95,7 @@ pub fn routes() -> Routes {
             )
             .path("number", "The number of the period.", schema::pattern("^[0-9]{1,9}$"))
             .makes(&[BYTES])
-            .answers_in(200, "The file.", &[(BYTES, schema::bytes(usize::MAX >> 1))]),
+            .answers_in(200, "The file.", &[(BYTES, schema::bytes())]),
         )
 }
 

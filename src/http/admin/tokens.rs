@@ -61,7 +61,7 @@ pub fn routes() -> Routes {
                 .waits()
                 .takes(describe(new_token), example)
                 .answers::<NewToken>(201, "The token was created.")
-                .sends(&["Location"]),
+                .sends(&["Location", "Quorate-Index"]),
         )
         .route(
             "POST /v1/tokens/{name}/rotate",
@@ -74,6 +74,7 @@ pub fn routes() -> Routes {
             ))
             .waits()
             .takes(describe(rotation), json!({ "overlap": "24h" }))
+            .sends(&["Quorate-Index"])
             .answers::<NewToken>(200, "The token has a new secret."),
         )
         .route(
@@ -87,6 +88,7 @@ pub fn routes() -> Routes {
                  the node has applied this change.",
             ))
             .waits()
+            .sends(&["Quorate-Index"])
             .answers::<Token>(200, "The token that was revoked."),
         )
 }

@@ -1,10 +1,8 @@
 //! Amounts in JSON bodies. With a decimal point, an amount is in the unit of the asset. Without
 //! one, it is in minor units.
 
-use quorate_client::api::schema;
 use quorate_machine::decimal::{self, DecimalError};
 use quorate_machine::id;
-use utoipa::openapi::schema::OneOfBuilder;
 
 use crate::input::json::Value;
 
@@ -40,13 +38,6 @@ pub enum TransferAmount {
 
 impl SentAmount {
     pub const ZERO: SentAmount = SentAmount::Minor(0);
-
-    pub fn schema() -> OneOfBuilder {
-        let exact = usize::try_from(EXACT_MAX).unwrap_or(usize::MAX);
-        OneOfBuilder::new()
-            .item(schema::amount())
-            .item(schema::integer(0, exact))
-    }
 
     /// Converts the value of the field `name`, or describes why it is invalid.
     #[inline]

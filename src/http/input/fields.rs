@@ -89,10 +89,10 @@ pub fn describe<'a, T>(read: impl Fn(&mut Fields<'_, 'a>) -> T) -> Object {
     let mut object =
         ObjectBuilder::new().additional_properties(Some(AdditionalProperties::FreeForm(false)));
     for (name, is_needed, value) in sheet(read) {
-        object = match is_needed {
-            true => object.required(&name).property(name, value),
-            false => object.property(name, schema::or_null(value)),
-        };
+        if is_needed {
+            object = object.required(&name);
+        }
+        object = object.property(name, value);
     }
     object.build()
 }
@@ -185,10 +185,11 @@ impl<'v, 'a> Fields<'v, 'a> {
         is_needed: bool,
         schema: impl FnOnce() -> Schema,
     ) -> Option<Value<'a>> {
-        let value = self.take_any(name, is_needed, schema);
         if !is_needed {
+            let value = self.take_any(name, false, || schema::or_null(schema()));
             return value.filter(|value| *value != Value::Null);
         }
+        let value = self.take_any(name, true, schema);
         if value.is_none() {
             self.missing(name);
         }
@@ -306,7 +307,7 @@ impl<'v, 'a> Fields<'v, 'a> {
     /// Takes an optional amount. Zero is accepted here, but the ledger may refuse it later.
     pub fn amount(&mut self, name: &str) -> Option<SentAmount> {
         // A limit that is null by mistake must not count as no limit.
-        let value = self.take_any(name, false, || Schema::OneOf(SentAmount::schema().build()))?;
+        let value = self.take_any(name, false, || schema::amount(&[]).into())?;
         let parsed = SentAmount::parse(name, &value);
         parsed.map_err(|detail| self.wrong(name, detail)).ok()
     }
@@ -314,13 +315,7 @@ impl<'v, 'a> Fields<'v, 'a> {
     /// Takes an optional amount that can also be `available` or `owed`.
     #[inline]
     pub fn transfer_amount(&mut self, name: &str) -> Option<TransferAmount> {
-        let schema = || {
-            Schema::OneOf(
-                SentAmount::schema()
-                    .item(schema::one_of(&[AVAILABLE, OWED]))
-                    .build(),
-            )
-        };
+        let schema = || schema::amount(&[AVAILABLE, OWED]).into();
         // A program whose amount is null by mistake must not move everything that is left.
         let parsed = match &self.take_any(name, false, schema)? {
             Value::Text(text) if text == AVAILABLE => Ok(TransferAmount::Available),

@@ -13,7 +13,7 @@ use quorate_client::api::kv::{DeleteBody, PutBody, Record};
 use quorate_client::api::schema;
 use quorate_machine::{
     Attach, Command, Compare, Done, Expect, KeyCommand, KeyRange, KeyRow, KvDelete, KvPut,
-    LARGE_VALUE_LEN_MAX, ModIndex, Op, Rejection, Relation, Reply, Target, leading_text,
+    ModIndex, Op, Rejection, Relation, Reply, Target, leading_text,
 };
 use quorate_raft::Written;
 use utoipa::openapi::Object;
@@ -297,7 +297,7 @@ pub fn routes(limits: &Limits) -> Routes {
             Operation::new("listKeys", "kv", "List keys", list_about)
                 .reads()
                 .pages()
-                .query("at_index", past, schema::integer(0, usize::MAX))
+                .query("at_index", past, schema::digits())
                 .query("prefix", "Only keys that start with this prefix.", schema::text())
                 .has_keys()
                 .answers::<KeyPage<Record>>(200, "A page of keys."),
@@ -312,7 +312,7 @@ pub fn routes(limits: &Limits) -> Routes {
                 "Returns the bytes that were written, or a JSON record.",
             )
             .reads()
-            .query("at_index", past, schema::integer(0, usize::MAX))
+            .query("at_index", past, schema::digits())
             .reads_header(
                 "If-None-Match",
                 "Tags of the answers that the client already has, or `*`.",
@@ -327,7 +327,7 @@ pub fn routes(limits: &Limits) -> Routes {
             .answers_also::<Indexed<Record>>(
                 200,
                 "The value.",
-                &[(BYTES, schema::bytes(LARGE_VALUE_LEN_MAX))],
+                &[(BYTES, schema::bytes())],
             )
             .answers_in(304, "The client already has this value.", &[])
             .sends(&["ETag", "Kv-Version", "Kv-Create-Index"]),

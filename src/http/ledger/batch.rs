@@ -29,7 +29,9 @@ use crate::ledger::draft::{Draft, command, drop_skipped, find_units, place_in_re
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::scales;
+use crate::ledger::spreadsheet::CSV;
 use crate::ledger::transactions::{self, OTHER_POSTINGS};
+use crate::ledger::transfer_stream::NDJSON;
 use crate::ledger::transfers::example;
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -55,7 +57,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .writes()
         .sends(&["Quorate-Warning"])
         .takes(body(limits.batch_transfers_max), example)
-        .takes_also(&MEDIA.map(|(media, _)| media), &schema::text());
+        .takes_also(&[CSV, NDJSON], &schema::text());
     let max = limits.batch_transfers_max;
     let about = format!(
         "The transactions are posted in order, each with all of its postings or none. Each transaction has its own result, and a refusal \

@@ -64,6 +64,7 @@ pub fn routes() -> Routes {
                  posting in this zone, also the earlier ones. This cannot be undone. A repeated request changes nothing.",
             )
             .waits()
+            .sends(&["Quorate-Index"])
             .takes(describe(read_new_zone), json!({ "time_zone": "Europe/Berlin" }))
             .answers::<Indexed<LedgerClose>>(200, "The time zone and the last close."),
         )
@@ -78,7 +79,7 @@ pub fn routes() -> Routes {
                  days. Repeat the request until `complete` is true. A day that is closed already changes nothing.",
             )
             .waits()
-            .sends(&["Quorate-Warning"])
+            .sends(&["Quorate-Index", "Quorate-Warning"])
             .takes(describe(read), json!({ "before": "2020-02-01", "time_zone": "Europe/Berlin" }))
             .answers::<Indexed<LedgerClose>>(200, "The close is complete.")
             .answers::<Indexed<LedgerClose>>(202, "The days are closed, but their sums are not stored yet."),

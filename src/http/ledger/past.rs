@@ -39,11 +39,9 @@ fn describe(operation: Operation) -> Operation {
         Accounts that did not exist yet are left out. The field `final` is false if a later transfer could still \
         get an earlier log time.";
     let at_index = "Shows the balances after the log entry at this index, such as the `Quorate-Index` of an earlier answer.";
-    operation.query("at", at, schema::moment()).query(
-        "at_index",
-        at_index,
-        schema::integer(0, usize::MAX),
-    )
+    operation
+        .query("at", at, schema::moment())
+        .query("at_index", at_index, schema::digits())
 }
 
 /// Reads the parameters `at` and `at_index`, and the time zone of the first.

@@ -48,7 +48,7 @@ pub fn describe_filters(list: Operation) -> Operation {
             "at_index",
             "Shows the list after the recent log entry at this index. With the `index` of an account and `status=held`, it has the \
              holds behind the pending sums. A node that has forgotten this state answers 410 `state_forgotten`.",
-            schema::integer(0, usize::MAX),
+            schema::digits(),
         );
     let time = "The format is RFC 3339, or a date, which means midnight.";
     dates::describe(list, "`from` and `to`")

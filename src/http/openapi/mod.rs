@@ -1,5 +1,7 @@
 //! Descriptions of the endpoints. `GET /openapi.json` returns these descriptions.
 
+pub mod forms;
+mod problem;
 pub mod shared;
 
 use std::collections::BTreeMap;
@@ -143,7 +145,7 @@ impl Operation {
         self.body(JSON, content)
     }
 
-    /// Adds media types that are also accepted for the request body.
+    /// Adds media types that are also accepted for the request body. The document sorts them, and JSON must stay the first.
     pub fn takes_also(mut self, media: &[&str], schema: &Object) -> Operation {
         let Some(RefOr::T(body)) = &mut self.head.request_body else {
             panic!("the first media type of a body is described before others");
@@ -158,8 +160,9 @@ impl Operation {
 
     /// Adds a request body of up to `max` arbitrary bytes.
     pub fn takes_bytes(self, media: &str, max: usize) -> Operation {
-        let content = ContentBuilder::new().schema(Some(schema::bytes(max)));
-        self.body(media, content)
+        let about = format!("At most {}.", schema::size(max));
+        let bytes = schema::described(schema::bytes().into(), &about);
+        self.body(media, ContentBuilder::new().schema(Some(bytes)))
     }
 
     fn body(mut self, media: &str, content: ContentBuilder) -> Operation {
@@ -239,11 +242,12 @@ impl Operation {
             let answer = answer.build().into();
             responses.responses.insert(status.to_string(), answer);
         }
-        let problem = Ref::from_response_name(shared::PROBLEM).into();
+        let problem = Ref::from_response_name(problem::PROBLEM).into();
         responses.responses.insert("default".to_owned(), problem);
-        OperationBuilder::from(self.head.clone())
-            .responses(responses)
-            .build()
+        let mut operation = self.head.clone();
+        operation.responses = responses;
+        forms::adapt_operation(&mut operation);
+        operation
     }
 }
 

@@ -4,16 +4,14 @@
 use quorate_client::api::schema;
 use quorate_client::api::schema::key_schema;
 use utoipa::openapi::path::{ParameterBuilder, ParameterIn};
-use utoipa::openapi::schema::{Array, Object, ObjectBuilder, SchemaType, Type};
+use utoipa::openapi::schema::Object;
 use utoipa::openapi::{
     Components, ContentBuilder, HeaderBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
     Schema,
 };
 
-use crate::core::{ACKS, LEVELS, LIMIT_DEFAULT, LIMIT_MAX, LISTED_MAX, Limits, ON_STALE, ROUTES};
-
-/// Name of the description of all error responses.
-pub const PROBLEM: &str = "Problem";
+use crate::core::{ACKS, LEVELS, LIMIT_DEFAULT, LIMIT_MAX, Limits, ON_STALE, ROUTES};
+use crate::openapi::problem::{self, PROBLEM};
 
 /// Headers of every answer.
 pub const ALL_HEADERS: &[&str] = &[
@@ -40,6 +38,7 @@ pub const READ_HEADERS: &[&str] = &[
 
 /// Headers that only some error responses have, beside [`ALL_HEADERS`] and [`READ_HEADERS`].
 const PROBLEM_HEADERS: &[&str] = &[
+    "Accept-Encoding",
     "ETag",
     "Idempotency-Replayed",
     "Quorate-Refused-Earlier",
@@ -151,6 +150,10 @@ const HEADERS: &[(&str, &str)] = &[
          token, `error` tells what is wrong: `invalid_token` or `insufficient_scope`.",
     ),
     (
+        "Accept-Encoding",
+        "`identity`: the node accepts no compressed body.",
+    ),
+    (
         "Upgrade",
         "`TLS`: the node accepts only encrypted connections.",
     ),
@@ -211,15 +214,10 @@ pub fn components(limits: &Limits) -> Components {
             .insert((*name).to_owned(), header.build().into());
     }
     add_parameters(&mut components, limits);
-    components
-        .schemas
-        .insert(PROBLEM.to_owned(), problem().into());
+    components.schemas.extend(problem::schemas());
     components
         .responses
         .insert(PROBLEM.to_owned(), problem_response().into());
-    components
-        .schemas
-        .insert("Invalid".to_owned(), invalid().into());
     components
 }
 
@@ -273,7 +271,7 @@ fn add_parameters(components: &mut Components, limits: &Limits) {
         "min_index",
         Query,
         "The answer shows at least this log index, such as the `Quorate-Index` of an earlier answer.",
-        schema::integer(0, usize::MAX),
+        schema::digits(),
     );
     add(
         "OnStale",
@@ -358,95 +356,6 @@ fn problem_response() -> Response {
         answer = answer.header_ref(name, header(name));
     }
     answer.build()
-}
-
-/// Returns the schema of an error response. The schema contains all fields that every error response has, and the optional field
-/// `errors`.
-fn problem() -> ObjectBuilder {
-    let leader =
-        ObjectBuilder::new().schema_type(SchemaType::from_iter([Type::Integer, Type::Null]));
-    let raft = schema::with_fields([
-        ("node", schema::small()),
-        ("leader", leader.build()),
-        ("term", schema::digits()),
-        ("index", schema::digits()),
-    ]);
-    let raft = raft.description(Some(
-            "The node that served the request, the leader that it knows, and its term and applied index.",
-        ));
-    let members = [
-        (
-            "type",
-            schema::pattern("^/errors/[a-z_]+$"),
-            "The path of the page that explains the code, on every node.",
-        ),
-        ("title", schema::text(), "A short description of the code."),
-        (
-            "status",
-            schema::integer(400, 599),
-            "The HTTP status of the answer.",
-        ),
-        (
-            "code",
-            schema::pattern("^[a-z_]+$"),
-            "The stable code, for decisions by programs.",
-        ),
-        (
-            "detail",
-            schema::text(),
-            "A description of this occurrence, for people.",
-        ),
-        ("instance", schema::text(), "The path of the request."),
-        (
-            "outcome",
-            schema::one_of(&["not_applied", "unknown"]),
-            "`not_applied` if the requested change was certainly not made, `unknown` if it may have been made. A failed read changes \
-             nothing.",
-        ),
-        (
-            "retryable",
-            schema::flag(),
-            "True if the same request can be repeated safely and may then succeed.",
-        ),
-        ("request_id", schema::text(), "The request's id."),
-    ];
-    let members = members.map(|(name, schema, about)| {
-        let described = ObjectBuilder::from(schema).description(Some(about));
-        (name, described.build())
-    });
-    let problem = schema::with_fields(members);
-    problem
-        .property("raft", raft)
-        .required("raft")
-        .property("errors", wrong_places())
-        .description(Some(
-            "A problem as in RFC 9457. Some codes have additional members, such as `fields` (the fields that differ), \
-             `current` (the present version), `limit` and `setting` (the exceeded limit), `index` (the log index at which the state \
-             refused the request) or `check` (the path where the result can be read if the outcome is unknown).",
-        ))
-}
-
-fn wrong_places() -> Array {
-    let mut list = Array::new(Ref::from_schema_name("Invalid"));
-    list.max_items = Some(LISTED_MAX);
-    list
-}
-
-/// Returns the schema of one validation error.
-fn invalid() -> ObjectBuilder {
-    ObjectBuilder::new()
-        .property("pointer", schema::text())
-        .property("parameter", schema::text())
-        .property("header", schema::text())
-        .property("line", schema::integer(1, u32::MAX as usize))
-        .property("code", schema::pattern("^[a-z_]+$"))
-        .property("detail", schema::text())
-        .property("allowed", Array::new(schema::text()))
-        .required("code")
-        .required("detail")
-        .description(Some(
-            "An error and its place: a JSON pointer into the body, a line of the body, a parameter or a header.",
-        ))
 }
 
 /// Names of fields with their descriptions. A field has the same meaning in all answers. A field with the attribute `schema_with`

@@ -68,7 +68,7 @@ fn the_document_has_the_limits_of_the_node() {
     let text = String::from_utf8(render(&all_routes(&limits), &limits, true).to_vec()).unwrap();
     for limit in [
         "The longest one is 1s",
-        "\"maxLength\": 2048",
+        "At most 2 KiB.",
         "3 KiB at most",
         "\"maxItems\": 7",
     ] {
@@ -174,7 +174,7 @@ fn an_open_node_needs_no_credentials() {
     let limits = Limits::default();
     let open = render(&all_routes(&limits), &limits, false);
     let open: Value = serde_json::from_slice(&open).unwrap();
-    let optional = &open["paths"]["/v1/kv"]["get"]["security"][2];
+    let optional = &open["paths"]["/v1/kv"]["get"]["security"][1];
     assert_eq!(*optional, json!({}));
 }
 

@@ -35,7 +35,8 @@ const found = (object) => (object?.$ref ? found(object.$ref.slice(2).split('/').
 /** Returns a short name for a schema. */
 function typeOf(schema) {
   if (schema?.$ref) return typeOf(found(schema));
-  const { type, enum: values, items, oneOf, allOf, format } = schema ?? {};
+  const { type, items, oneOf, allOf, format } = schema ?? {};
+  const values = schema?.enum ?? schema?.['x-extensible-enum'];
   if (values) return values.map((value) => JSON.stringify(value)).join(' | ');
   if (items) return `list of ${typeOf(items)}`;
   if (oneOf) return oneOf.map(typeOf).join(' or ');
