@@ -75,6 +75,8 @@ if [[ -n $RELEASE ]]; then
   python_tools >/dev/null || say "the tools for Python cannot be installed from PyPI"
   node_tools >/dev/null || say "the tools for TypeScript cannot be installed from npm"
   mdbook_program >/dev/null || say "mdBook cannot be installed"
+  { provide golang-go libjakarta-annotation-api-java && openapi_generator && dotnet_folder; } >/dev/null ||
+    say "the tools for generated clients cannot be installed"
   reason=$(s3_server) || say "there is no S3 server: $reason"
   [[ -n ${KUBE_BIN:-} ]] || kubernetes_folder >/dev/null || say "Kubernetes cannot be installed from conda-forge"
 fi

@@ -133,6 +133,8 @@ area_steps() {
     'tests/clients/grpc.sh'
   program_step description 1 '' "the responses to generated requests match the description of the API" \
     'tests/compat/schemathesis.sh'
+  program_step generated-go 1 '' "a client for Go is generated from that description, and pays through a killed leader as its guide shows" \
+    'tests/generated/generated.sh go; tests/install/manual.sh docs/languages.md'
   takes 10 computing_step simulation setup "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
     'scripts/faults.sh simulations'
   computing_step scripts setup "mistakes in shell scripts" \
@@ -194,6 +196,8 @@ release_steps() {
     'tests/limits/limits.sh release'
   optimized_step proxies 1 '' "plain Python, Node.js and nginx work with the API" \
     'tests/clients/clients.sh'
+  program_step generated-others 1 '' "generated clients for Java and C# make payments" \
+    'tests/generated/generated.sh java csharp'
   takes 15 optimized_step locks 2 '' "a lock has one holder while leaders are killed, disks hang and clocks are wrong" \
     'tests/compat/locks.sh'
   takes 10 optimized_step patroni 2 '' "Patroni keeps one primary and all rows while leaders are killed" \
@@ -257,6 +261,7 @@ area 'tests of the console' 'browser' 'tests/browser'
 area 'tests of commands' 'journals postgres closed-month undo recipes long-undo' 'tests/journals tests/postgres tests/undo'
 area 'tests of limits' 'limits all-limits' 'tests/limits'
 area 'tests of the description' 'description long-clients' 'tests/compat/schemathesis.*'
+area 'generated clients' 'generated-go generated-others' 'tests/openapi.json tests/generated docs/languages.md'
 area 'tests of etcd' 'etcd migration etcd-checks' 'tests/compat/etcd* tests/compat/migration.sh tests/compat/bump_revision.py benches/compare/peers.sh'
 area 'tests of locks' 'locks patroni' 'tests/compat/locks.* tests/compat/patroni* benches/compare/etcd'
 area 'tests of Kubernetes' 'control-plane many-objects' 'tests/compat/kubernetes* tests/compat/bump_revision.py'

@@ -32,10 +32,13 @@ is_installed() {
   case $1 in
     beancount) has bean-report ;;
     chromium) [[ -n $(find_chromium) ]] ;;
+    default-jdk-headless) has javac ;;
     etcd-client) has etcdctl ;;
     etcd-server) has etcd ;;
+    golang-go) has go ;;
     iproute2) has ip ;;
     libfaketime) [[ -n $(faketime_library) ]] ;;
+    libjakarta-annotation-api-java) [[ -f /usr/share/java/jakarta-annotation-api.jar ]] ;;
     libprotobuf-dev) protoc --descriptor_set_out=/dev/null google/protobuf/descriptor.proto &>/dev/null ;;
     nginx-light) has nginx ;;
     nodejs) has node ;;
@@ -98,6 +101,23 @@ s3_server() {
   fi
   "$weed" version &>/dev/null || { say "$weed does not run" && return 1; }
   say "$weed"
+}
+
+# openapi_generator: prints the Python environment with the version of OpenAPI Generator that docs/languages.md names.
+openapi_generator() {
+  local package
+  provide default-jdk-headless python3-venv || return
+  package=$(grep --only-matching 'openapi-generator-cli==[0-9.]*' "$ROOT/docs/languages.md")
+  cached_tool openapi-generator "$(python3 -c 'import sys; print(sys.base_prefix, sys.version)') $package" make_openapi_generator "$package"
+}
+
+make_openapi_generator() { python3 -m venv "$2" && "$2/bin/pip" install --quiet --disable-pip-version-check "$1"; }
+
+# dotnet_folder: prints the folder with the SDK of .NET and with ASP.NET Core. Debian has no package of them.
+dotnet_folder() {
+  local folder
+  folder=$(conda_tool dotnet=10.0) || return
+  say "${folder%/bin}/lib/dotnet"
 }
 
 # kubernetes_folder: prints the folder with kubeadm and the control plane of Kubernetes.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the commands of pages of the manual as written, in order, and fails if one does not do what the page says. A line that ends with
 # "# refused: ..." must fail; every other command must succeed. tests/install/outputs.py compares the outputs that a page shows. A block
-# after the comment `<!-- not run: REASON -->` is left out.
+# after the comment `<!-- not run: REASON -->` is left out, and one after `<!-- file: NAME -->` is saved under that name.
 #
 #   tests/install/manual.sh [FILE...]          these pages, by default README.md, docs/tour.md and docs/ledger.md. A link to the binary
 #                                              stands for scripts/demo.sh, which tests/install/demo-check.sh runs
@@ -32,6 +32,7 @@ need python3-venv jq
 [[ " $* " != *' docs/etcd.md '* ]] || need etcd-client
 [[ " $* " != *' docs/journals.md '* ]] || need hledger
 [[ " $* " != *' docs/migration.md '* ]] || need etcd-client etcd-server
+[[ " $* " != *' docs/languages.md '* ]] || { need golang-go && need_generator; }
 [[ -n $IS_RELEASE ]] || build_binary
 BIN=$(realpath --canonicalize-missing "$(binary)")
 cd "$ROOT"
@@ -68,6 +69,10 @@ fi
 commands() {
   awk -v is_release="$IS_RELEASE" -v patience="$PATIENCE" '
     /^<!-- not run: .* -->$/ { left_out = NR + 1 }
+    /^<!-- file: .* -->$/ { file = $3; print ""; next }
+    file && !is_saving { is_saving = 1; print "cat >" file " <<\"FILE\""; next }
+    is_saving && /^```/ { is_saving = 0; file = ""; print "FILE"; next }
+    is_saving { print; next }
     /^```(sh|python)$/ && NR != left_out {
       inside = 1
       python = /python/
@@ -80,7 +85,7 @@ commands() {
     # The next command needs the cluster, which a reader sees become ready.
     /quorate dev.*&$/ { $0 = $0 " timeout " patience " sh -c \"until quorate status; do sleep 0.1; done\" >/dev/null 2>&1" }
     # A loop that waits must not hang the test.
-    /^until / { $0 = "SECONDS=0; " $0; sub(/; do /, "; do ((SECONDS < " patience ")) || exit; ") }
+    /^ *until / { $0 = "SECONDS=0; " $0; sub(/; do /, "; do ((SECONDS < " patience ")) || exit; ") }
     { print }
     END { print "touch \"$WORK/outputs/end\"" }' "$1"
 }

@@ -18,6 +18,13 @@ need_python_tools() { PYTHON_TOOLS=$(python_tools) || skip "the tools for Python
 # need_deployment: skips the test unless the programs for tests/lib/deployment.py are there or can be installed.
 need_deployment() { need python3 nginx-light haproxy prometheus; }
 
+# need_generator: puts OpenAPI Generator on the PATH and sets GENERATOR to its folder, or skips the test.
+need_generator() {
+  GENERATOR=$(openapi_generator) || skip "OpenAPI Generator cannot be installed from PyPI, or Java from Debian"
+  # Java's optimizing compiler would double the time of such a short run.
+  export PATH=$PATH:$GENERATOR/bin JAVA_TOOL_OPTIONS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+}
+
 # prepare_nodes PORTS: provides the binary and that many ports, as QUORATE_BIN and QUORATE_PORT. The settings of the developer do not
 # reach the nodes.
 prepare_nodes() {
