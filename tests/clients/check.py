@@ -235,6 +235,9 @@ class Retries:
         self.assertEqual(fields([next(event["transfer"] for event in feed if event["transfer"])], "id", "author"), [("t", "shop")])
         feed.stop()
         self.connect(url, ca=ca, token=run(*admin, "token", "create", "deploy", "--scope", "keys:write")).put("k", "v")
+        # The value does not fit into the buffer of a socket.
+        client.put("long", "v" * 1_000_000)
+        self.assertEqual(client.get("long")["value"], "76" * 1_000_000)
         self.assertEqual(fields(client.key_history("k")["changes"], "author"), [("deploy",)])
         with self.fails("Unauthorized", "token"):
             self.connect(url, ca=ca).get("k")

@@ -4,6 +4,7 @@ import itertools
 import os
 import re
 import signal
+import socket
 import threading
 from concurrent.futures import wait
 from functools import partial
@@ -23,6 +24,10 @@ def forward_to(node, request):
     answer = send(CLUSTER.url(node), request.command, request.path, request.body, dict(request.headers))
     request.was_forwarded = answer[1]["quorate-node"] != answer[1]["quorate-served-by"]
     return answer
+
+
+def send_bytes(answer, request):
+    request.wfile.write(answer)
 
 
 def writes(*proxies):
@@ -86,6 +91,37 @@ class Outcomes:
             client = self.connect(self.proxy(trickle(start, itertools.cycle(b"x"), 0.02), picks=any_request), timeout=1)
             with self.subTest(start), self.fails("Unknown"):
                 client.put(self.name, "v")
+
+    def test_a_connection_that_the_server_has_closed_is_not_used(self):
+        closed = threading.Event()
+
+        def answer_and_close(request):
+            _, _, body = problem(404, "key_not_found")
+            request.wfile.write(b"HTTP/1.1 404 X\r\nquorate-served-by: 1\r\ncontent-length: %d\r\n\r\n%b" % (len(body), body))
+            answered.wait(PATIENCE)
+            request.connection.shutdown(socket.SHUT_RDWR)
+            closed.set()
+
+        answered, client = threading.Event(), self.connect(self.proxy(answer_and_close, FULL, picks=any_request))
+        client.get("k")
+        answered.set()
+        closed.wait(PATIENCE)
+        # The client has just used the connection, and its event loop must come round.
+        for _ in range(50):
+            client.session()
+        with self.fails("Unavailable"):
+            client.delete("k")
+
+    def test_every_framing_of_an_answer_is_read_and_a_cut_one_is_not(self):
+        _, _, body = problem(422, "exceeds_credits", index="5")
+        head = b"HTTP/1.1 422 X\r\nQuorate-Served-By: 1\r\nConnection: close\r\n"
+        chunked = head + b"Transfer-Encoding: chunked\r\n\r\n5\r\n%b\r\n%x\r\n%b\r\n" % (body[:5], len(body) - 5, body[5:])
+        for error, answer in [
+            ("Refused", b"HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" + chunked + b"0\r\n\r\n"), ("Unknown", chunked),
+            ("Unknown", head + b"Content-Length: 999\r\n\r\n" + body), ("Unknown", b"SSH-2.0\r\n"),
+        ]:
+            with self.subTest(answer), self.fails(error):
+                self.connect(self.proxy(partial(send_bytes, answer), FULL)).delete("k")
 
     def test_an_answer_that_keeps_arriving_at_the_only_endpoint_outlasts_its_attempt(self):
         status, _, body = problem(404, "key_not_found")

@@ -119,7 +119,7 @@ class WholeNumbers:
 
     def check(self, amounts: Iterable[Amount | MinorUnits | None], scale: int | None = None) -> None:
         for amount in amounts:
-            if isinstance(amount, (Decimal, str)):
+            if isinstance(amount, Decimal) or (isinstance(amount, str) and "." not in amount):
                 whole, fraction = digits_of(amount)
                 if not fraction and whole.strip("0") and scale != 0 and not self._has_warned:
                     self._warn(whole, scale)

@@ -73,8 +73,11 @@ class AsyncStream(asyncio.Protocol):
             raise ConnectionError(str(self._error))
         return data
 
+    def has_sent_all(self) -> bool:
+        return not self._transport.is_closing() and not self._transport.get_write_buffer_size()
+
     def is_quiet(self) -> bool:
-        if self._unread or self._has_ended or self._transport.is_closing() or self._transport.get_write_buffer_size():
+        if self._unread or self._has_ended or self._transport.is_closing():
             return False
         # A busy event loop may not have noticed yet that the server has closed the connection.
         return not self._is_readable(0)

@@ -37,11 +37,12 @@ OPTIONAL_FIELDS = "refunds, authors, dates, disputes"
 WITH_KEYS = re.compile(r"\w+ /v1/kv(/|$|-txn|-watch|-history)|GET /v1/leases/")
 SESSION = re.compile(r"v1\.(?P<cluster>[0-9a-f]{8})\.(?P<epoch>[0-9]+)\.(?P<index>[0-9]+)")
 # A watch would keep its turn for long, and a lease must not expire behind a burst.
-WITHOUT_TURN = re.compile(r"GET /v1/(feed|kv-watch)$|POST /v1/leases/[^/]+/renew$")
+WITHOUT_TURN = re.compile(r"/v1/(feed|kv-watch|leases/[^/]+/renew)$")
 # The part of its timeout for which a call waits for its turn. A write that is sent at the last moment would end as unknown.
 WAITING_SHARE = 0.9
 # The client itself decides how a body is framed and encoded.
 OWN_HEADERS = ("content-length", "transfer-encoding", "accept-encoding")
+ENCODER, DECODER = json.JSONEncoder(separators=(",", ":")), json.JSONDecoder()
 
 
 class Answer(NamedTuple):
@@ -83,7 +84,7 @@ def present(fields: Mapping[str, object]) -> Json:
 
 def document(body: bytes) -> Json:
     try:
-        data = json.loads(body.decode())
+        data, _ = DECODER.raw_decode(body.decode())
     except ValueError:
         return {}
     return data if isinstance(data, dict) else {}
@@ -93,7 +94,7 @@ def is_success_of_node(status: int, headers: Headers) -> bool:
     return (200 <= status < 300 or status == 304) and "quorate-served-by" in headers
 
 
-async def take_turn(pool: Pool, timeout: float) -> None:
+async def await_turn(pool: Pool, timeout: float) -> None:
     if not await pool.turns.take(time.monotonic() + timeout * WAITING_SHARE):
         raise Unavailable(f"the request was not sent, because {CALLS_MAX} earlier calls of this client were still in flight")
 
@@ -173,9 +174,10 @@ class Caller:
         request = self._request(method, path, query, body, headers, is_raw, is_repeatable)
         timeout = self._timeout if timeout is None else timeout
         pool, deadline = self.pool, time.monotonic() + timeout
-        if WITHOUT_TURN.match(f"{method} {path}"):
+        if WITHOUT_TURN.match(path):
             return await self._attempts(pool, request, timeout, deadline)
-        await take_turn(pool, timeout)
+        if not pool.turns.try_take():
+            await await_turn(pool, timeout)
         try:
             return await self._attempts(pool, request, timeout, deadline)
         finally:
@@ -185,7 +187,7 @@ class Caller:
         """Reads, unless another call has made that needless while this one waited for its turn."""
         request = self._request("GET", path, query, None, {}, is_raw=False, is_repeatable=True)
         pool, deadline = self.pool, time.monotonic() + self._timeout
-        await take_turn(pool, self._timeout)
+        await await_turn(pool, self._timeout)
         try:
             return None if is_known() else (await self._attempts(pool, request, self._timeout, deadline)).data
         finally:
@@ -208,7 +210,7 @@ class Caller:
         if query and (parameters := urlencode(present(query))):
             path = f"{path}?{parameters}"
         if isinstance(body, dict):
-            body, sent["content-type"] = json.dumps(body).encode(), "application/json"
+            body, sent["content-type"] = ENCODER.encode(body).encode(), "application/json"
         needs_leader = not is_read or not (is_stream or query.get("consistency", self.level) == "follower")
         return Request(method, path, sent, body, is_stream, needs_leader, is_raw, is_repeatable)
 
@@ -229,8 +231,8 @@ class Caller:
                 self._saw(headers.get("quorate-session"), data.get("code") == "history_changed")
                 endpoints.answered(endpoint, headers)
                 if is_success and (data or request.is_raw or stream):
-                    if warning := headers.get("quorate-warning"):
-                        logging.getLogger("quorate").warning("%s", warning)
+                    if "quorate-warning" in headers:
+                        logging.getLogger("quorate").warning("%s", headers.to_dict()["quorate-warning"])
                     return Answer(data, status, headers, body, endpoint, began, stream)
                 if status == 401 and self._token.header(was_refused=True) != token:
                     continue

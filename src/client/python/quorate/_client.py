@@ -487,7 +487,10 @@ class AsyncClient:
         return to_transfer(row, unit, created)
 
     async def _transaction(self, data: Json, created: bool = False) -> Transaction:
-        transaction = Transaction([await self._transfer(row, created) for row in data.get("postings", [data])])
+        transaction = Transaction()
+        for row in data.get("postings", [data]):
+            unit = self._known_unit(row)
+            transaction.append(to_transfer(row, unit, created) if unit else await self._transfer(row, created))
         transaction.skipped = to_skipped(data)
         return transaction
 

@@ -7,23 +7,22 @@ class Headers:
     """Finds headers in a head that httptools has checked. A callback for each of them would cost a tenth of a call."""
 
     def __init__(self, head: bytes) -> None:
-        self._head = head + b"\r\n"
-        self._lowered = head.decode("latin-1").lower()
+        self._text = head.decode("latin-1") + "\r"
+        self._lowered = self._text.lower()
 
     def get(self, name: str) -> str:
-        """`name` is in lower case. Several values are joined by commas, and a missing header is empty."""
-        mark = f"\n{name}:"
-        start = self._lowered.find(mark)
-        values = []
-        while start >= 0:
-            end = self._head.index(b"\r", start)
-            values.append(self._head[start + len(mark) : end].decode("utf-8", "replace").strip())
-            start = self._lowered.find(mark, end)
-        return ", ".join(values)
+        """Returns the first value, or an empty text. `name` is in lower case."""
+        start = self._lowered.find(f"\n{name}:")
+        return "" if start < 0 else self._text[start + len(name) + 2 : self._text.find("\r", start)].strip()
 
     def __contains__(self, name: str) -> bool:
         return f"\n{name}:" in self._lowered
 
     def to_dict(self) -> dict[str, str]:
-        names = (line.partition(":")[0] for line in self._lowered.split("\r\n")[1:])
-        return {name: self.get(name) for name in names}
+        """The names are in lower case, and several values of one name are joined by commas."""
+        headers: dict[str, str] = {}
+        for line in self._text.encode("latin-1").splitlines()[1:]:
+            name, _, value = line.decode(errors="replace").partition(":")
+            name, value = name.lower(), value.strip()
+            headers[name] = f"{headers[name]}, {value}" if name in headers else value
+        return headers

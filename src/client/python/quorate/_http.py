@@ -17,6 +17,8 @@ from ._turns import CALLS_MAX, Turns
 
 # Servers close idle connections. If that happens while a request is being sent, the outcome of the request is unknown.
 IDLE_SECONDS_MAX = 20
+# A connection that has just worked is not tested. No test covers the time that the request itself is on its way either.
+JUST_USED_SECONDS = 0.0005
 HEAD_BYTES_MAX = 256 * 1024
 NO_HEADERS = Headers(b"")
 
@@ -131,7 +133,8 @@ class Pool:
                 connection = idle.pop()
             except IndexError:
                 break
-            if time.monotonic() - connection.idle_since < IDLE_SECONDS_MAX and connection.stream.is_quiet():
+            seconds = time.monotonic() - connection.idle_since
+            if seconds < JUST_USED_SECONDS or (seconds < IDLE_SECONDS_MAX and connection.stream.is_quiet()):
                 return connection
             self.discard(connection)
         return None
@@ -147,7 +150,7 @@ class Pool:
 
     def give_back(self, connection: Connection) -> None:
         """Keeps a connection whose answer was read completely."""
-        if not connection.answer.keeps_alive or connection not in self._open:
+        if not connection.answer.keeps_alive or not connection.stream.has_sent_all() or connection not in self._open:
             self.discard(connection)
             return
         idle = self._idle.get(connection.address)

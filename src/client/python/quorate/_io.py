@@ -37,6 +37,9 @@ class Stream(Protocol):
     async def receive(self, until: float) -> bytes:
         """Returns no bytes at the end of the connection."""
 
+    def has_sent_all(self) -> bool:
+        """False if the server has answered before it had the whole request."""
+
     def is_quiet(self) -> bool:
         """False if the server has closed the connection or sent something."""
 
@@ -99,6 +102,7 @@ class BlockingStream:
         connection.setblocking(False)
         self._socket, self._is_encrypted = connection, isinstance(connection, ssl.SSLSocket)
         self._is_readable = readiness_test(connection.fileno())
+        self._has_sent_all = True
 
     async def send(self, data: bytes, until: float) -> None:
         sent = 0
@@ -115,7 +119,7 @@ class BlockingStream:
                         self._socket.setblocking(False)
         except (ConnectionError, ssl.SSLEOFError):
             # A server can refuse a long request and close the connection before it has read everything. Its answer may be readable.
-            pass
+            self._has_sent_all = False
 
     async def receive(self, until: float) -> bytes:
         # TLS can have data in its own buffer.
@@ -127,6 +131,9 @@ class BlockingStream:
                     return self._socket.recv(PIECE_BYTES)
                 except WOULD_BLOCK:
                     may_have_data = False
+
+    def has_sent_all(self) -> bool:
+        return self._has_sent_all
 
     def is_quiet(self) -> bool:
         return not self._is_readable(0)

@@ -403,7 +403,7 @@ def to_account(row: Json) -> Account:
 
 
 def to_skipped(row: Json) -> tuple[SkippedPosting, ...]:
-    return tuple(SkippedPosting(posting["id"], posting.get("name")) for posting in row.get("skipped", []))
+    return tuple(SkippedPosting(posting["id"], posting.get("name")) for posting in row["skipped"]) if "skipped" in row else ()
 
 
 def to_batch_result(row: Json) -> BatchResult:
@@ -427,7 +427,7 @@ def to_transfer(row: Json, unit: Unit, created: bool) -> Transfer:
     scale = unit.scale
     # The constructor of a frozen class sets each field by a call, which would cost a tenth of a transfer.
     transfer, find = object.__new__(Transfer), row.get
-    vars(transfer).update({
+    object.__setattr__(transfer, "__dict__", {
         "id": row["id"], "kind": find("kind", "transfer"), "status": row["status"], "debit_account": row["debit_account"],
         "credit_account": row["credit_account"], "amount": to_decimal(row["amount"], scale),
         "remaining": to_optional_decimal(find("remaining"), scale), "of": find("of"), "code": row["code"], "metadata": row["metadata"] or {},

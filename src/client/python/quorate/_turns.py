@@ -20,11 +20,17 @@ class Turns:
         self._free = CALLS_MAX
         self._waiting: OrderedDict[Signal, None] = OrderedDict()
 
+    def try_take(self) -> bool:
+        """Takes a turn if one is free, which saves the coroutines of `take`."""
+        with self._guard:
+            is_free = self._free > 0
+            self._free -= is_free
+            return is_free
+
     async def take(self, until: float) -> bool:
         """Returns False if the call has not got its turn at the time `until`. After True, it must call `pass_on`."""
         with self._guard:
-            if self._free:
-                self._free -= 1
+            if self.try_take():
                 return True
             signal = self._new_signal()
             self._waiting[signal] = None

@@ -75,7 +75,7 @@ const OPTIONAL_FIELDS = "refunds, authors, dates, disputes";
 /** The requests that have keys, or whose responses have. */
 const WITH_KEYS = /^(\w+ \/v1\/kv(\/|$|-txn|-watch|-history)|GET \/v1\/leases\/)/;
 /** A watch would keep its turn for long, and a lease must not expire behind a burst. */
-const WITHOUT_TURN = /^(GET \/v1\/(feed|kv-watch)|POST \/v1\/leases\/[^/]+\/renew)$/;
+const WITHOUT_TURN = /^\/v1\/(feed|kv-watch|leases\/[^/]+\/renew)$/;
 /** The part of its timeout for which a call waits for its turn. A write that is sent at the last moment would end as unknown. */
 const WAITING_SHARE = 0.9;
 /** The client itself decides how a body is framed and encoded. */
@@ -84,9 +84,9 @@ const DECODER = new TextDecoder();
 const SESSION = /^v1\.([0-9a-f]{8})\.(\d+)\.(\d+)$/;
 
 /** Returns the parts of a session token, if it is one. */
-function parseSession(token: string | undefined): { cluster: string; epoch: bigint; index: bigint } | undefined {
+function parseSession(token: string | undefined): { cluster: string; epoch: bigint } | undefined {
   const parts = SESSION.exec(token ?? "");
-  return parts ? { cluster: parts[1]!, epoch: BigInt(parts[2]!), index: BigInt(parts[3]!) } : undefined;
+  return parts ? { cluster: parts[1]!, epoch: BigInt(parts[2]!) } : undefined;
 }
 
 /** Encodes an id or a key for a path. */
@@ -169,11 +169,20 @@ export class Caller {
 
   /** Keeps the newest session token. Answers can arrive in any order, and from a node that is still in an earlier epoch. */
   #saw(token: string | undefined, hasChanged: boolean): void {
-    if (token === this.session) return;
+    const [history, known] = [token?.slice(0, token.lastIndexOf(".")), this.session];
+    if (token && known && history === this.history) {
+      // Indexes have no leading zeros, so the longer one is the greater one. Nearly all answers end here.
+      if (SESSION.test(token) && (token.length === known.length ? token > known : token.length > known.length)) this.session = token;
+    } else {
+      this.#sawOtherHistory(token, hasChanged);
+    }
+  }
+
+  #sawOtherHistory(token: string | undefined, hasChanged: boolean): void {
     const [seen, known] = [parseSession(token), parseSession(this.session)];
     let isNewer;
     if (!seen || !known) isNewer = hasChanged || seen !== undefined;
-    else if (seen.cluster === known.cluster) isNewer = seen.epoch === known.epoch ? seen.index > known.index : seen.epoch > known.epoch;
+    else if (seen.cluster === known.cluster) isNewer = seen.epoch > known.epoch;
     else isNewer = hasChanged || seen.epoch >= known.epoch;
     if (isNewer) this.session = seen && token;
   }
@@ -222,7 +231,7 @@ export class Caller {
     const request = this.#request(method, path, ask);
     const deadline = performance.now() + timeout;
     const attempts = () => this.#attempts(request, timeout, deadline, signal);
-    return WITHOUT_TURN.test(`${method} ${path}`) ? attempts() : this.#turns.run(timeout * WAITING_SHARE, signal, attempts);
+    return WITHOUT_TURN.test(path) ? attempts() : this.#turns.run(timeout * WAITING_SHARE, signal, attempts);
   }
 
   #request(method: string, path: string, { query, body, headers = {}, isRaw = false, isRepeatable = true }: Ask): Request {
@@ -237,7 +246,7 @@ export class Caller {
       query = { consistency: this.level, ...query };
       sent.prefer = headers.prefer ? `${OPTIONAL_FIELDS}, ${headers.prefer}` : OPTIONAL_FIELDS;
     }
-    const pairs = Object.entries(query ?? {}).filter(([, value]) => value !== undefined);
+    const pairs = query ? Object.entries(query).filter(([, value]) => value !== undefined) : [];
     const target = pairs.length > 0 ? `${path}?${new URLSearchParams(pairs.map(([name, value]) => [name, String(value)]))}` : path;
     const isJson = body !== undefined && !(body instanceof Uint8Array);
     if (isJson) sent["content-type"] = "application/json";

@@ -18,10 +18,14 @@ export class Turns {
       return await work();
     } finally {
       this.#free++;
-      for (const wake of this.#waiting) {
-        if (this.#free === 0) break;
-        wake();
-      }
+      if (this.#waiting.size > 0) this.#passOn();
+    }
+  }
+
+  #passOn(): void {
+    for (const wake of this.#waiting) {
+      wake();
+      if (this.#free === 0) return;
     }
   }
 
