@@ -16,6 +16,9 @@ pub use crate::api::answer::{Created, Existence, Page, SearchPage};
 use crate::api::problem::{InvalidPart, Outcome, ProblemBody};
 use crate::api::text;
 
+/// Name of a header that every response of a node contains. A response without this header comes from another program.
+pub(super) const OF_A_NODE: &str = "quorate-served-by";
+
 /// Returns the value of the header `name`, or `None` if it is absent or invalid.
 #[doc(hidden)]
 pub fn parsed<T: FromStr>(headers: &HeaderMap, name: impl AsHeaderName) -> Option<T> {

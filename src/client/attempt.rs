@@ -5,13 +5,10 @@ use std::time::Duration;
 
 use hyper::{Response, StatusCode};
 
-use super::answer::{Error, Problem, Rejection, Unavailable, Unknown, parsed};
+use super::answer::{Error, OF_A_NODE, Problem, Rejection, Unavailable, Unknown, parsed};
 use super::pool::{Content, Lost, SendError, url};
 use super::request::{Ask, Key, Repeat};
 use crate::api::problem::{InvalidPart, Outcome};
-
-/// Name of a header that every response of a node contains. A response without this header comes from another program.
-pub const OF_A_NODE: &str = "quorate-served-by";
 
 /// The error code for a server that refuses the certificate of this client.
 const CERTIFICATE_REFUSED: &str = "certificate_refused";

@@ -7,8 +7,7 @@ use std::time::{Duration, Instant};
 use hyper::HeaderMap;
 use parking_lot::Mutex;
 
-use super::answer::parsed;
-use super::attempt::OF_A_NODE;
+use super::answer::{OF_A_NODE, parsed};
 use super::pool::authority;
 use super::request::{Place, SERVER_TIMEOUT_MAX};
 

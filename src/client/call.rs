@@ -15,18 +15,16 @@ use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
 use tokio::time::timeout_at;
 
-use super::answer::{Answer, Error, Read, Unavailable, Unknown, Written};
-use super::attempt::{Attempt, Fate, OF_A_NODE, Step, judge, refuses_deadline};
+use super::answer::{Answer, Error, OF_A_NODE, Read, Unavailable, Unknown, Written};
+use super::attempt::{Attempt, Fate, Step, judge, refuses_deadline};
 use super::balancer::Contact;
 use super::cluster::view_ask;
 use super::pool::{Content, Deadlines, Lost, SendError, url};
 use super::request::{Ask, Place, Repeat};
 use super::session::Current;
-use super::token::Token;
-use super::{Client, Options};
+use super::token::TokenSource;
+use super::{CALLS_MAX, Client, Options};
 
-/// Maximum number of calls in flight.
-pub(super) const CALLS_MAX: usize = 64;
 /// Minimum time for a repetition. With less time, it could only turn a certain outcome into an unknown one.
 const REPETITION_MIN: Duration = Duration::from_millis(50);
 /// Minimum time for an attempt. If less time is left, the client makes no further attempt.
@@ -218,7 +216,7 @@ impl Client {
                 // Such a request has much time. If its connection had died unnoticed, the client would wait for all of it.
                 self.pool.forget(address);
             }
-            let token = self.pool.token().map(Token::last);
+            let token = self.pool.token().map(TokenSource::last);
             let sent = self.pool.deliver(address, request, deadlines, |response| {
                 streams && response.status().is_success()
             });
@@ -233,7 +231,7 @@ impl Client {
                 continue;
             }
             if response.status() == StatusCode::UNAUTHORIZED
-                && self.pool.token().map(Token::read_again) != token
+                && self.pool.token().map(TokenSource::read_again) != token
                 && Instant::now() < until
             {
                 continue;

@@ -129,7 +129,7 @@ use balancer::Balancer;
 #[doc(hidden)]
 pub use balancer::Contact;
 use quorate_net::tls::connector::CertificateFault;
-use token::Token;
+use token::TokenSource;
 use tokio::sync::Semaphore;
 
 pub use bytes::Bytes;
@@ -137,6 +137,9 @@ pub use quorate_machine::{KvRow, ModIndex};
 pub use quorate_net::tls::Connector;
 pub use quorate_net::tls::names::Expiry;
 pub use {http_body_util, hyper, serde_json};
+
+/// Maximum number of calls that a client has in flight.
+const CALLS_MAX: usize = 64;
 
 /// The read level, which determines how current the data of a read must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -262,7 +265,7 @@ impl Client {
         }
         Ok(Client {
             whom: Arc::new(Balancer::new(addresses, options.follow_leader)),
-            turns: Arc::new(Semaphore::new(call::CALLS_MAX)),
+            turns: Arc::new(Semaphore::new(CALLS_MAX)),
             pool: Arc::new(Pool::new(connector)),
             session: Arc::default(),
             options,
@@ -276,7 +279,7 @@ impl Client {
     /// # Errors
     /// If the token has characters that no token has.
     pub fn with_token(&self, token: &str) -> Result<Client, String> {
-        Ok(self.sending(Token::fixed(token)?))
+        Ok(self.sending(TokenSource::fixed(token)?))
     }
 
     /// Returns a client like this one, which sends the token in the file `path` with every request. It reads the file
@@ -285,10 +288,10 @@ impl Client {
     /// # Errors
     /// If the file cannot be read, or contains no token.
     pub fn with_token_file(&self, path: impl AsRef<Path>) -> io::Result<Client> {
-        Ok(self.sending(Token::from_file(path.as_ref())?))
+        Ok(self.sending(TokenSource::from_file(path.as_ref())?))
     }
 
-    fn sending(&self, token: Token) -> Client {
+    fn sending(&self, token: TokenSource) -> Client {
         Client {
             pool: Arc::new(self.pool.with_token(token)),
             ..self.clone()

@@ -25,7 +25,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{timeout, timeout_at};
 use tokio_util::either::Either;
 
-use super::token::Token;
+use super::token::TokenSource;
 
 /// Maximum time to establish a connection. An encrypted connection may take twice as long, because it needs two round trips.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -115,7 +115,7 @@ pub struct Pool {
     /// Encrypts the connections to addresses that begin with [`ENCRYPTED`].
     connector: Option<Connector>,
     /// The token of all requests.
-    token: Option<Token>,
+    token: Option<TokenSource>,
     /// Set if the pool refuses addresses without encryption.
     needs_encryption: bool,
     /// Set if the connections go through the laboratory of `quorate dev`.
@@ -167,14 +167,14 @@ impl Pool {
     }
 
     /// Returns a new pool with the same connector, which adds `token` to all requests.
-    pub(super) fn with_token(&self, token: Token) -> Pool {
+    pub(super) fn with_token(&self, token: TokenSource) -> Pool {
         Pool {
             token: Some(token),
             ..Pool::new(self.connector.clone())
         }
     }
 
-    pub(super) fn token(&self) -> Option<&Token> {
+    pub(super) fn token(&self) -> Option<&TokenSource> {
         self.token.as_ref()
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use super::attempt::OF_A_NODE;
+use super::answer::OF_A_NODE;
 use super::kv::Put;
 use super::{Client, Error, Level, Options};
 

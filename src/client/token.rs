@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 /// The source of the header `Authorization`.
 #[derive(Debug)]
-pub(super) enum Token {
+pub(super) enum TokenSource {
     Fixed(HeaderValue),
     File {
         path: PathBuf,
@@ -36,18 +36,18 @@ impl From<&Metadata> for Version {
     }
 }
 
-impl Token {
-    pub(super) fn fixed(token: &str) -> Result<Token, String> {
-        to_header(token).map(Token::Fixed)
+impl TokenSource {
+    pub(super) fn fixed(token: &str) -> Result<TokenSource, String> {
+        to_header(token).map(TokenSource::Fixed)
     }
 
-    pub(super) fn from_file(path: &Path) -> io::Result<Token> {
+    pub(super) fn from_file(path: &Path) -> io::Result<TokenSource> {
         let (metadata, header) = read(path)?;
         // A pipe can be read only once.
         if !metadata.is_file() {
-            return Ok(Token::Fixed(header));
+            return Ok(TokenSource::Fixed(header));
         }
-        Ok(Token::File {
+        Ok(TokenSource::File {
             // The program may change its working directory.
             path: path::absolute(path)?,
             last: Mutex::new((Version::from(&metadata), header)),
@@ -57,14 +57,14 @@ impl Token {
     /// Returns the header without a look at the file.
     pub(super) fn last(&self) -> HeaderValue {
         match self {
-            Token::Fixed(header) => header.clone(),
-            Token::File { last, .. } => last.lock().1.clone(),
+            TokenSource::Fixed(header) => header.clone(),
+            TokenSource::File { last, .. } => last.lock().1.clone(),
         }
     }
 
     /// Returns the header for a request.
     pub(super) fn present(&self) -> HeaderValue {
-        if let Token::File { path, last } = self
+        if let TokenSource::File { path, last } = self
             && fs::metadata(path).is_ok_and(|now| Version::from(&now) != last.lock().0)
         {
             return self.read_again();
@@ -75,7 +75,7 @@ impl Token {
     /// Returns the header after reading the file, even if the file seems unchanged.
     pub(super) fn read_again(&self) -> HeaderValue {
         // While the file is being replaced, it can be missing or empty. The last token is then the best one.
-        if let Token::File { path, last } = self
+        if let TokenSource::File { path, last } = self
             && let Ok((metadata, header)) = read(path)
         {
             *last.lock() = (Version::from(&metadata), header);
