@@ -240,3 +240,10 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Then nobody can connect to the node."
           action: "Create new certificates with `quorate certs`; etcd_tls_cert comes from its own authority. A node that restarts with an expired one cannot return."
+      # All nodes report the same tokens. The alert goes on after the end, because the programs then fail.
+      - alert: QuorateTokenExpires
+        expr: min by (job, token) (quorate_token_valid_seconds) < 7 * 24 * 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "The token {{ $labels.token }} is valid for {{ $value | humanizeDuration }}. Then its programs are refused."
+          action: "Run `quorate token rotate` with `--valid-for` and `--overlap`, and replace the token file. Revoke a token that nobody uses."

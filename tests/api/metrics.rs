@@ -7,6 +7,7 @@ use quorate_test_support::wait::PATIENCE;
 use serde_json::json;
 
 use crate::nodes::{Nodes, certify, run};
+use crate::permissions::{ask, closed};
 
 /// Every series and its value, after checking the page as strictly as Prometheus' own linter: each family has a help and a
 /// type before its series, its name tells its type and unit, no series stands twice, and histograms add up.
@@ -72,7 +73,7 @@ fn selectors(rules: &str) -> Vec<Selector> {
     found
 }
 
-/// Starts three nodes with certificates and backups in `dir`, and waits for the first backup.
+/// Starts three nodes with certificates, a token, and backups in `dir`. Waits for the first backup.
 async fn with_all_metrics(dir: &std::path::Path) -> Nodes {
     let nodes = Nodes::formed_with_all(3, |config| {
         certify(&mut config.base, dir, 99);
@@ -86,6 +87,8 @@ async fn with_all_metrics(dir: &std::path::Path) -> Nodes {
     let has_backup =
         || async { nodes.get(leader, "/v1/cluster").await.json()["backup"]["age_ms"].is_u64() };
     nodes.wait_for(has_backup).await;
+    let token = json!({ "name": "shop", "scopes": ["admin"], "valid_for": "1h" });
+    assert_eq!(nodes.post(leader, "/v1/tokens", &token).await.status, 201);
     nodes
 }
 
@@ -151,6 +154,30 @@ fn the_leader_names_the_member_whose_memory_limit_is_too_small() {
         assert_eq!((found.len(), &found[0]["node"]), (1, &json!(3)));
         let detail = found[0]["detail"].as_str().unwrap();
         assert!(detail.contains("its limit is 256 MiB"), "{detail}");
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_token_shows_the_time_until_it_expires() {
+    run(async {
+        let (nodes, admin) = closed().await;
+        let admin = Some(&*admin);
+        for (name, time) in [("shop", "24h"), ("past", "1ms")] {
+            let token = json!({ "name": name, "scopes": ["metrics"], "valid_for": time });
+            let created = ask(&nodes, 1, admin, "POST", "/v1/tokens", token).await;
+            assert_eq!(created.status, 201);
+        }
+        let left = async |name: &str| {
+            let page = ask(&nodes, 1, admin, "GET", "/metrics", json!(null)).await;
+            let found = series(std::str::from_utf8(&page.body).expect("text"));
+            let wanted = format!("quorate_token_valid_seconds{{token=\"{name}\"}}");
+            found.get(&wanted).copied()
+        };
+        let has_expired = || async { left("past").await == Some(0.0) };
+        nodes.wait_for(has_expired).await;
+        assert!((80_000.0..86_400.0).contains(&left("shop").await.unwrap()));
+        assert_eq!(left("admin").await, None);
         nodes.end().await;
     });
 }
