@@ -19,6 +19,7 @@ use tokio::process::ChildStdin;
 
 use super::Global;
 use super::format::{Format, decode, show};
+use super::history::{Difference, differences};
 use super::output::{Failure, Result, is_lost, note, print, remark};
 use super::program::{Occurrence, Supervisor, die_of};
 
@@ -134,15 +135,33 @@ fn line(global: &Global, event: &Event) {
         Format::Table => {
             let mut cells = vec![id.clone(), name.clone(), summary(data)];
             cells.extend(event.time.clone());
-            let author = event
-                .author
-                .clone()
-                .or_else(|| TransferBody::deserialize(data).ok()?.author);
+            let author = match event.time {
+                Some(_) => event.author.clone(),
+                // An older node names only the author of a transfer, who has not made its later changes.
+                None if ["transfer_changed", "expired"].contains(&name.as_str()) => None,
+                None => TransferBody::deserialize(data)
+                    .ok()
+                    .and_then(|new| new.author),
+            };
             cells.extend(author.map(|author| format!("by {}", json!(author))));
+            cells.extend(replaced_values(event));
             print(&format!("{}\n", cells.join("  ")));
         }
         format => show(format, &json!(event)),
     }
+}
+
+/// Describes each value that an event has replaced. A name of metadata can contain line ends, so the field is in JSON.
+fn replaced_values(event: &Event) -> Vec<String> {
+    let changes = event.changes().ok().flatten().unwrap_or_default();
+    let changes = changes.iter().filter(|change| change.before.is_some());
+    let describe = |difference: Difference| {
+        let [before, after] = [&difference.before, &difference.after]
+            .map(|text| if text.is_empty() { "-" } else { text });
+        format!("{}: {before} -> {after}", json!(difference.field))
+    };
+    let differences = changes.flat_map(|change| differences(change, &event.unknown));
+    differences.map(describe).collect()
 }
 
 /// Runs the shell `command` for each change of a key, one at a time. A failure of the command does not end the watch. A signal

@@ -25,6 +25,7 @@ use super::amount::Number;
 use super::arguments::{check_once, checked_id};
 use super::changes::{Pairs, pair};
 use super::format::{Format, decode, footer, print_record, record_lines};
+use super::history::HistoryOptions;
 use super::import::CreateAll;
 use super::list::{Length, list, list_with};
 use super::output::{Result, hint};
@@ -260,6 +261,15 @@ pub enum Account {
         #[command(flatten)]
         past: Past,
     },
+    /// List who changed the credit limit, the freeze or the metadata of an account, or closed it.
+    #[command(after_help = "Example:\n  quorate account history users:alice --newest-first")]
+    History {
+        /// Id of the account.
+        #[arg(value_parser = checked_id)]
+        id: String,
+        #[command(flatten)]
+        options: HistoryOptions,
+    },
     /// Print the statement of an account: its balance at first, each transfer, and its balance at last.
     #[command(after_help = "Examples:
   quorate account statement users:alice --from 2026-01-01 --to 2026-02-01 -o spreadsheet >january.csv
@@ -325,6 +335,7 @@ impl Account {
             Account::Reopen { id } => close(global, &id, false).await,
             Account::Freeze { id, side } => freeze(global, &id, Some(side)).await,
             Account::Unfreeze { id } => freeze(global, &id, None).await,
+            Account::History { id, options } => options.print(global, "accounts", &id).await,
             Account::Batch(all) => all.run(global).await,
             Account::List {
                 ledger,

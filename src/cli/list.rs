@@ -182,7 +182,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         }
         if let Some(time) = complete_from {
             note(&format!(
-                "older transfers than {time} are missing: only a list of an account finds them by metadata"
+                "rows before the upgrade at {time} can be missing: `quorate feed` has all changes, and a list of an account finds all its transfers by metadata"
             ));
         }
         if all_omitted > 0 {

@@ -17,6 +17,7 @@ mod etcd;
 mod feed;
 mod format;
 mod global;
+mod history;
 mod import;
 mod journal;
 mod kv;

@@ -17,6 +17,7 @@ use super::request::{Ask, LEVEL};
 use super::session::{SESSION_HEADER, Session};
 use super::transactions::TransferState;
 use crate::api::events::EventBody;
+use crate::api::history::ObjectChange;
 use crate::api::kv::Record;
 use crate::api::ledgers::Ledger;
 use crate::api::sums::CloseEvent;
@@ -39,29 +40,38 @@ pub struct Event {
     /// The object that has changed, as the node sent it.
     #[doc(hidden)]
     pub data: Value,
-    /// Log time of the change, as RFC 3339. Only the history of a key has it.
+    /// Log time of the change, as RFC 3339. The history of a key has it, and so has the feed of a node after release 0.1.6.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<String>,
-    /// Name of the token that has made the change. Only the history of a key has it here: the feed
-    /// has [`TransferState::author`].
+    /// Beside `time`: the name of the token that has made the change, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
+    /// The changes, as the node sent them.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    #[doc(hidden)]
+    pub changes: Value,
+    /// What the cluster has not recorded or cannot read, such as `author` or `before.credit_limit`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unknown: Vec<String>,
 }
 
 impl From<EventBody> for Event {
     fn from(body: EventBody) -> Event {
+        let changes = body.changes.map(|text| serde_json::from_str(text.get()));
         Event {
             id: body.id,
             name: body.event.into_owned(),
             data: serde_json::from_str(body.data.get()).unwrap_or_default(),
             time: body.time,
             author: body.author,
+            changes: changes.and_then(Result::ok).unwrap_or_default(),
+            unknown: body.unknown,
         }
     }
 }
 
 /// The kind of an event, with its object. The feed shows each object as it is when the node reads
-/// the event.
+/// the event. [`Event::changes`] has the values at the time of the event.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum EventKind {
@@ -145,9 +155,20 @@ impl Event {
         })
     }
 
+    /// Decodes what an event of the feed has set and replaced. This never changes. Nodes up to release 0.1.6 do not tell it.
+    ///
+    /// # Errors
+    /// [`Error::Protocol`] if the changes do not have their format.
+    pub fn changes(&self) -> Result<Option<Vec<ObjectChange>>, Error> {
+        self.decode(&self.changes)
+    }
+
     fn object<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Error> {
-        T::deserialize(&self.data)
-            .map_err(|why| Error::Protocol(format!("the event {}: {why}", self.id)))
+        self.decode(&self.data)
+    }
+
+    fn decode<'a, T: Deserialize<'a>>(&self, part: &'a Value) -> Result<T, Error> {
+        T::deserialize(part).map_err(|why| Error::Protocol(format!("the event {}: {why}", self.id)))
     }
 
     /// Returns true if the event is not a change.
@@ -181,6 +202,10 @@ impl Parser {
             } else if let (Some(id), Some(name), Some(data)) =
                 (self.id.take(), self.name.take(), self.data.take())
             {
+                // An older node sends only the object, although the client prefers the whole event.
+                if let Ok(whole) = serde_json::from_str::<EventBody>(&data) {
+                    return Ok(Some(whole.into()));
+                }
                 let data = serde_json::from_str(&data).map_err(|_| unreadable())?;
                 return Ok(Some(Event {
                     id,
@@ -188,6 +213,8 @@ impl Parser {
                     data,
                     time: None,
                     author: None,
+                    changes: Value::Null,
+                    unknown: Vec::new(),
                 }));
             }
         }
@@ -248,7 +275,8 @@ impl Client {
 
     /// Follows the changes of one ledger, or of all. `since` is as in [`Client::watch`], or a time.
     pub fn feed(&self, ledger: Option<&str>, since: Option<&str>) -> Events {
-        self.events(Ask::get("/v1/feed").param("ledger", ledger), since)
+        let ask = Ask::get("/v1/feed").param("ledger", ledger);
+        self.events(ask.header("prefer", "changes"), since)
     }
 
     fn events(&self, ask: Ask, since: Option<&str>) -> Events {
@@ -274,7 +302,7 @@ impl Events {
 
     /// Adds the events `close` and `time_zone` to a feed. Call it before the first [`Events::next`].
     pub fn with_closes(mut self) -> Events {
-        self.ask = self.ask.header("prefer", "closes");
+        self.ask = self.ask.header("prefer", "changes, closes");
         self
     }
 

@@ -27,6 +27,7 @@
 //! | [`ledgers`] | ledgers, changes of metadata, and batches with chains |
 //! | [`kv`], [`txn`], [`leases`], [`lock`] | keys; their transactions; leases; locks |
 //! | [`events`] | watches of keys, and the feed of the ledger |
+//! | [`history`] | who has changed what in an account or a payment |
 //! | [`cluster`], [`save`] | members and leadership; backups |
 //!
 //! A result dereferences to its object, so `client.open_account(&terms).await?.id` is the id of the
@@ -79,6 +80,7 @@ mod call;
 mod change;
 pub mod cluster;
 pub mod events;
+pub mod history;
 mod kinds;
 pub mod kv;
 pub mod leases;

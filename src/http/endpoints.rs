@@ -4,7 +4,7 @@ use crate::admin::{backup, backup_policy, cluster, faults, pages, replication, r
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
 use crate::ledger::{
-    account_reads, batch, changes, closes, disputes, freezes, ledgers, statement, sums,
+    account_reads, batch, changes, closes, disputes, freezes, history, ledgers, statement, sums,
     transaction_list, transactions, transfer_list, transfers, turnover,
 };
 use crate::routes::Routes;
@@ -22,6 +22,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(changes::routes())
         .merge(transfer_list::routes())
         .merge(transaction_list::routes())
+        .merge(history::routes())
         .merge(statement::routes())
         .merge(turnover::routes())
         .merge(disputes::routes())

@@ -118,7 +118,9 @@ pub fn apply_decoded<S: Store>(
     timers::fire_due(store, &mut reviser, term, last_time_ns, entry.count)?;
     let mut replies = Vec::with_capacity(decoded.commands.len());
     let mut touched = Touched::default();
-    let (mut authors, mut has_transfers) = (AuthorList::default(), false);
+    let mut authors = AuthorList::default();
+    // The first cluster version at which the authors of this entry belong to the books.
+    let mut lasting_from = None;
     for ((author, command), position) in decoded.commands.iter().zip(0..) {
         let at = ModIndex {
             index,
@@ -144,14 +146,21 @@ pub fn apply_decoded<S: Store>(
         };
         if let Some(author) = author {
             authors.add(first_record..store.record_count(), author);
-            has_transfers |= matches!(reply, Reply::Transfers(_));
+            if matches!(reply, Reply::Transfers(_)) {
+                lasting_from = Some(since::LASTING_DETAILS);
+            } else if command.is_of_ledger() {
+                lasting_from.get_or_insert(since::FACTS);
+            }
         }
         replies.push(reply);
     }
     if time_ns == entry.stamp_ns {
         timers::follow_clock(store, term)?;
     }
-    let authors_last = has_transfers && reviser.cluster_version(store)? >= since::LASTING_DETAILS;
+    let authors_last = match lasting_from {
+        Some(version) => reviser.cluster_version(store)? >= version,
+        None => false,
+    };
     reviser.end(store)?;
     if let Some(list) = authors.encode() {
         let record = if authors_last {

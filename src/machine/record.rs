@@ -23,7 +23,7 @@
 //! | 19 truncation | last truncated log index u64 |
 //! | 20 credit limit | 1 if the account is new u8, account u64, credit limit u128 |
 //! | 21 authors | see `authors.rs` |
-//! | 22 authors of an entry with transfers | as kind 21 |
+//! | 22 authors of an entry that changes the books | as kind 21 |
 //! | 23, 24 auxiliary row of the books set, removed | as kinds 15 and 16 |
 //!
 //! A modification index has 12 bytes: entry u64, command u32.

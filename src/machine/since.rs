@@ -89,3 +89,5 @@ pub const DISPUTES: u8 = 7;
 pub const OWED_AMOUNTS: u8 = 7;
 /// A ledger can have a time zone before its first close.
 pub const LEDGER_ZONES: u8 = 7;
+/// The authors of all ledger records outlast the journal, and the index of changes has the values that were replaced.
+pub const FACTS: u8 = 7;

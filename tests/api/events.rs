@@ -361,11 +361,10 @@ fn the_sql_of_the_feed_commits_whole_entries_with_their_position() {
             panic!("{sql:?}");
         };
         assert_eq!([stop, begin], ["\\set ON_ERROR_STOP on", "begin;"]);
-        let start = format!("insert into quorate_events values ('{index}', '0', 'transfer', '{{");
-        assert!(
-            insert.starts_with(&start) && insert.contains("it''s\\n\u{fffd}"),
-            "{insert}"
-        );
+        let row = insert.strip_prefix("insert into quorate_events ").unwrap();
+        assert!(row.contains(&format!(r#""log_index":"{index}""#)), "{row}");
+        // The text is in the data and in the changes.
+        assert_eq!(row.matches("it''s\\n\u{fffd}").count(), 2, "{row}");
         let position: u64 = position.split('\'').nth(1).unwrap().parse().unwrap();
         assert!(position >= index);
         feed.kill().await.unwrap();

@@ -24,6 +24,7 @@ mod disputes;
 mod etcd;
 mod etcd_monitoring;
 mod events;
+mod facts;
 mod files;
 mod filters;
 mod freshness;

@@ -214,6 +214,23 @@ class Payments:
             [warning] = self.q.warnings()
             self.assertIn(text, warning)
 
+    def test_histories_and_the_feed_have_the_values_before_and_after(self):
+        for limit in ("5", "7.50"):
+            self.q.change_account(self.wallet, credit_limit=limit)
+        hold = self.q.hold(self.tid, self.wallet, self.bank, "9.00")["id"]
+        self.q.capture(f"{hold}-paid", hold, amount="4.00")
+        [raised] = self.q.account_history(self.wallet, newest_first=True, limit=1)
+        self.assertEqual(fields([raised], "kind", "unknown"), [("account_changed", [])])
+        self.assertEqual(fields(raised["changes"], "id", "before", "after"), [(self.wallet, {"credit_limit": "5.00"}, {"credit_limit": "7.50"})])
+        held, paid = self.q.payment_history(hold)
+        self.assertEqual(fields([held["changes"][0]["after"]], "status", "amount"), [("held", "9.00")])
+        ending = ({"status": "held", "remaining": "9.00"}, {"status": "captured", "remaining": "0.00"})
+        self.assertEqual(fields(paid["changes"][1:], "before", "after"), [ending])
+        feed = self.q.feed(ledger=self.name, since=raised["id"])
+        late = feed.next()
+        self.assertEqual((late["fact"], late["transfer"]["status"], late["data"]["id"]), (held, "captured", hold))
+        feed.stop()
+
     def test_the_feed_has_closes_only_on_request(self):
         since = self.q.account_index(self.wallet)
         self.q.close_ledger(self.name, "2020-02-01", time_zone="Europe/Berlin")

@@ -143,6 +143,30 @@ class Feed(unittest.TestCase):
             for copy in copies:
                 self.assert_continues(copy)
 
+    def test_a_history_has_authors_and_earlier_values_also_after_a_second_run_over_an_older_copy(self):
+        ask("POST", "/v1/accounts", id="usd:card", ledger="usd", credit_limit="100.00")
+        for limit in ("77777.00", "100.00"):
+            ask("PATCH", "/v1/accounts/usd:card", credit_limit=limit)
+        ask("POST", "/v1/transfers", id="room", kind="hold", debit_account="usd:card", credit_account="usd:b", amount="7")
+        ask("POST", "/v1/transfers", id="no-room", kind="void", of="room")
+        query = """
+            select event, author, before->>'credit_limit', after->>'credit_limit', before->>'remaining', after->>'status', unknown
+            from quorate_history where id in ('usd:card', 'room') order by log_index, seq"""
+        expected = [
+            "account|billing||10000|||", "account_changed|billing|10000|7777700|||", "account_changed|billing|7777700|10000|||",
+            "hold|billing||||held|", "void|billing|||7|voided|",
+        ]
+        current, older = new_copy(), released_copy(file="released-views.sql")
+        for copy in (current, older):
+            self.assert_continues(copy)
+        self.assertEqual(current.sql(query).splitlines(), expected)
+        self.assertEqual(older.sql(query).splitlines()[0], 'account||||||["time", "author", "changes"]')
+        plan = current.sql("set enable_seqscan = off; explain select * from quorate_history where id = 'room'")
+        self.assertTrue("quorate_ids" in plan and "quorate_releases" in plan, plan)
+        older.recipe = "set -o pipefail; " + re.search(r"## History in PostgreSQL\n.*?```sh\n(.*?)\n```", REFERENCE, re.DOTALL)[1]
+        self.assert_continues(older)
+        self.assertEqual(older.sql(query).splitlines(), expected)
+
     def test_the_views_have_decimals_and_balances(self):
         paid = post()
         ask("POST", "/v1/transfers", id="back", kind="refund", of=paid, amount="2")

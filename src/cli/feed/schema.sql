@@ -1,6 +1,8 @@
 set local client_min_messages = warning;
 create table if not exists quorate_events (
   log_index bigint, seq bigint, event text not null, data jsonb not null, primary key (log_index, seq));
+-- The time, the author and the changes of the event. It is null if an older node or command has sent the event.
+alter table quorate_events add column if not exists fact jsonb;
 create table if not exists quorate_feed (position bigint not null);
 -- What the position belongs to. The first feed sets it. A null ledger stands for all ledgers.
 alter table quorate_feed
@@ -16,6 +18,7 @@ create index if not exists quorate_hold_steps
 create index if not exists quorate_expiries on quorate_events ((data->>'created_index'), (data->>'seq')) where event = 'expired';
 create index if not exists quorate_refunds on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event = 'refund';
 create index if not exists quorate_days on quorate_events (log_index) where event in ('close', 'time_zone');
+create index if not exists quorate_releases on quorate_events ((fact->'changes'->1->>'id')) where fact->'changes'->1 is not null;
 drop index if exists quorate_closes;
 -- An amount times `minor_unit` has exactly the decimal places of the asset. A division would round.
 create or replace view quorate_ledgers as
@@ -167,3 +170,13 @@ create or replace view quorate_balances as
       select data->>'id', data->>'ledger', null from quorate_events where event = 'account'
     ) postings group by account, ledger
   ) accounts left join quorate_ledgers ledgers on ledgers.id = ledger;
+-- An event changes its own object, and a capture or a void also its hold. Each branch has an index for its id.
+create or replace view quorate_history as
+  select log_index, seq, (fact->>'time')::timestamptz as time, fact->>'author' as author, event, change->>'object' as object, id,
+    coalesce(change->>'ledger', data->>'ledger', id) as ledger, (change->>'scale')::int as scale, change->'before' as before, change->'after' as after,
+    case when fact is null then '["time", "author", "changes"]' else fact->'unknown' end as unknown
+  from (
+    select *, data->>'id' as id, fact->'changes'->0 as change from quorate_events where event not in ('close', 'time_zone')
+    union all select *, data->>'ledger', fact->'changes'->0 from quorate_events where event in ('close', 'time_zone')
+    union all select *, fact->'changes'->1->>'id', fact->'changes'->1 from quorate_events where fact->'changes'->1 is not null
+  ) changes;

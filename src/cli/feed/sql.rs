@@ -18,9 +18,10 @@ pub const PREAMBLE: &str = "\\set ON_ERROR_STOP on\nset client_encoding = 'UTF8'
 pub const FAILURE: &str = "do $$ begin raise 'quorate feed has failed'; end $$;\n";
 
 const SCHEMA: &str = include_str!("schema.sql");
-const UNDATED: &str = include_str!("undated.sql");
+const WARNINGS: &str = include_str!("warnings.sql");
 const CHECK: &str = include_str!("check.sql");
 const CLAIM: &str = include_str!("claim.sql");
+const FACTS: &str = include_str!("facts.sql");
 
 /// Maximum number of pages that the search for the last change reads. It runs at each start.
 const PAGES_MAX: usize = 12;
@@ -29,7 +30,7 @@ const WIDENING: u64 = 8;
 
 /// Returns the statements that create the tables, or bring existing ones up to date.
 pub fn schema() -> String {
-    format!("begin;\n{SCHEMA}commit;\n{UNDATED}")
+    format!("begin;\n{SCHEMA}commit;\n{WARNINGS}")
 }
 
 /// The lineage and the filter that the positions of a feed belong to.
@@ -128,13 +129,19 @@ impl Source {
         self.block(CHECK)
     }
 
-    /// Returns a statement that stores this source with the position. It adds the columns for that if they are missing.
+    /// Returns the statements that store this source with the position, and prepare for [`statements`]. They add the columns
+    /// that are missing.
     pub fn claim(&self) -> String {
-        self.block(&format!(
-            "if not (select to_jsonb(quorate_feed) ? 'cluster' from quorate_feed) then\n{SCHEMA}end if;\n{CLAIM}\
+        let claim = self.block(&format!(
+            "begin\n\
+             if not exists (select from pg_attribute where attrelid = 'quorate_events'::regclass and attname = 'fact')\n\
+             or not (select to_jsonb(quorate_feed) ? 'cluster' from quorate_feed) then\n{SCHEMA}end if;\n\
              exception when insufficient_privilege then\n\
-             raise warning 'the owner of the tables must run quorate feed --schema to bring them up to date: %', sqlerrm;\n"
-        ))
+             raise warning 'the owner of the tables must run quorate feed --schema to bring them up to date: %', sqlerrm;\n\
+             end;\n\
+             if (select to_jsonb(quorate_feed) ? 'cluster' from quorate_feed) then\n{CLAIM}end if;\n"
+        ));
+        claim + FACTS
     }
 
     fn block(&self, body: &str) -> String {
@@ -199,17 +206,47 @@ pub fn statements(event: Event, is_open: &mut bool) -> String {
             literal(&event.id)
         );
     };
-    let values = [
-        index,
+    let fact = event.time.map(|time| Fact {
+        time,
+        author: event.author,
+        changes: event.changes,
+        unknown: event.unknown,
+    });
+    let row = json!(Row {
+        log_index: index,
         seq,
-        &event.name,
-        &without_nul(event.data).to_string(),
-    ]
-    .map(literal);
+        event: event.name,
+        data: event.data,
+        fact,
+    });
+    // Unlike a list of values, this also fits a table that lacks the last column.
     format!(
-        "{begin}insert into quorate_events values ({}) on conflict do nothing;\n",
-        values.join(", ")
+        "{begin}insert into quorate_events select * from jsonb_populate_record(null::quorate_events, {}) \
+         on conflict (log_index, seq) :on_conflict;\n",
+        literal(&without_nul(row).to_string())
     )
+}
+
+/// A row of `quorate_events`.
+#[derive(Serialize)]
+struct Row<'a> {
+    log_index: &'a str,
+    seq: &'a str,
+    event: String,
+    data: Value,
+    /// An older node sends none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fact: Option<Fact>,
+}
+
+#[derive(Serialize)]
+struct Fact {
+    time: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    author: Option<String>,
+    changes: Value,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unknown: Vec<String>,
 }
 
 fn literal(text: &str) -> String {
@@ -221,6 +258,7 @@ fn without_nul(value: Value) -> Value {
     let clean = |text: String| text.replace('\0', "\u{fffd}");
     match value {
         Value::String(text) => clean(text).into(),
+        Value::Array(items) => items.into_iter().map(without_nul).collect(),
         Value::Object(fields) => {
             let fields = fields.into_iter();
             Value::Object(

@@ -17,6 +17,7 @@ use crate::cli::Global;
 use crate::cli::arguments::checked_transfer;
 use crate::cli::changes::Pairs;
 use crate::cli::format::{Column, FORCED, Format, WithJson, decode, footer};
+use crate::cli::history::HistoryOptions;
 use crate::cli::import::Import;
 use crate::cli::list::{Length, list_with};
 use crate::cli::output::{Failure, Result, note};
@@ -56,6 +57,15 @@ pub enum Transfer {
         #[command(flatten)]
         length: Length,
     },
+    /// List who posted each step of a payment, and who changed its metadata or its dispute.
+    #[command(after_help = "Example:\n  quorate transfer history order-77")]
+    History {
+        /// Id of any of the steps.
+        #[arg(value_parser = checked_transfer)]
+        id: String,
+        #[command(flatten)]
+        options: HistoryOptions,
+    },
     /// Show a transfer, posted or refused, with the steps of its payment.
     #[command(
         visible_alias = "get",
@@ -85,6 +95,7 @@ impl Transfer {
                 let ask = steps(global, &id);
                 list_transfers(global, &ask, &ask, layout::STEPS, None, length).await
             }
+            Transfer::History { id, options } => options.print(global, "transfers", &id).await,
             Transfer::Show { id } => {
                 let answer = global
                     .ask(&global.read(&path("transfers", &id, "")).with_details())

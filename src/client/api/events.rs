@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::history::ObjectChange;
 use super::kv::Record;
 use super::ledgers::{AccountBody, Ledger};
 use super::transfers::TransferBody;
@@ -19,10 +20,10 @@ pub struct EventBody {
     pub id: String,
     /// The kind of the change.
     pub event: Cow<'static, str>,
-    /// The object that has changed.
+    /// The object that has changed. The feed shows it as it is when the node reads the event.
     #[schema(value_type = Object)]
     pub data: Box<RawValue>,
-    /// The log time. Only in the history of a key with `Prefer: authors`.
+    /// The log time. Only in the feed, and in the history of a key with `Prefer: authors`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub time: Option<String>,
@@ -30,6 +31,13 @@ pub struct EventBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub author: Option<String>,
+    /// Only in the feed: the objects that the event has created or changed, with their values at that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<ObjectChange>>, nullable = false)]
+    pub changes: Option<Box<RawValue>>,
+    /// What the cluster has not recorded or cannot read, such as `author` or `before.credit_limit`. Absent if nothing is missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown: Vec<String>,
 }
 
 /// The next changes.

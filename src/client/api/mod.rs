@@ -14,6 +14,7 @@ pub mod answer;
 pub mod batch;
 pub mod cluster;
 pub mod events;
+pub mod history;
 pub mod kv;
 pub mod ledgers;
 #[doc(hidden)]

@@ -168,7 +168,7 @@ pub struct TransferBody {
 }
 
 /// A period file that the operator has deleted or moved out of reach.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[doc(hidden)]
 pub struct ArchivedIn {
     /// The path below the folder for periods.

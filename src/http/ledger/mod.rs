@@ -11,6 +11,7 @@
 //! | [`changes`] | change metadata or a credit limit; close an account |
 //! | [`transfer_list`] | list and search transfers; list the steps of a payment |
 //! | [`transaction_list`] | list payments with their postings |
+//! | [`history`] | list who changed what in an account or a payment |
 //! | [`turnover`] | the sums of a period |
 //! | [`disputes`] | end a dispute as lost |
 //! | [`freezes`] | freeze an account |
@@ -25,6 +26,7 @@
 //! | [`facts`] | all that this may read: facts that never change |
 //! | [`claims`] | tells the state machine of chargebacks that are older than its lists |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
+//! | [`fact_body`] | what an event has changed, in a history and in the feed |
 //! | [`transfer_query`], [`steps`] | select the transfers of a list |
 //! | [`transfer_stream`] | sends a whole list as CSV or NDJSON |
 //! | [`references`] | finds the earlier transfer that a request names |
@@ -43,8 +45,10 @@ pub mod closes;
 pub mod dates;
 pub mod disputes;
 pub mod draft;
+pub mod fact_body;
 pub mod facts;
 pub mod freezes;
+pub mod history;
 pub mod ledgers;
 pub mod metadata;
 pub mod parts;

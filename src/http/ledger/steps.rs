@@ -4,7 +4,7 @@
 //! reads its own. [`STEPS_MAX`] bounds that work.
 
 use quorate_machine::id;
-use quorate_storage::state::{Reading, TransferQuery, TransferScan};
+use quorate_storage::state::{PaymentSteps, Reading, TransferQuery, TransferScan};
 
 use crate::access::Caller;
 use crate::core::{ApiError, Code, Place, Result, Shown};
@@ -23,20 +23,31 @@ pub fn of_transfer(
     last: u64,
     caller: &Caller,
 ) -> Result<TransferScan> {
+    let steps = find(reading, shown, name, last, caller)?;
+    let all = reading.scan(TransferQuery::default(), last, visibility(caller))?;
+    Ok(all.of_steps(steps))
+}
+
+/// Finds the steps for [`of_transfer`], among them those that `caller` may not see.
+pub fn find(
+    reading: &Reading<'_>,
+    shown: &Shown,
+    name: &str,
+    last: u64,
+    caller: &Caller,
+) -> Result<PaymentSteps> {
     let row = reading.transfer(id::named_transfer(name))?;
     let row = row.ok_or_else(|| ApiError::absent(Code::TransferNotFound, name, shown))?;
     check_seen(caller, &row)?;
     let known = (row.refusal == 0).then_some(row.position);
-    let steps = reading
+    reading
         .steps(known.as_slice(), last, STEPS_MAX)?
         .ok_or_else(|| {
             let detail = format!(
                 "{name} has more than {STEPS_MAX} steps: list the transfers of its accounts"
             );
             ApiError::invalid(Place::parameter("id"), detail)
-        })?;
-    let all = reading.scan(TransferQuery::default(), last, visibility(caller))?;
-    Ok(all.of_steps(steps))
+        })
 }
 
 /// Lists all steps of the matches of a `search`, up to the entry `last`.

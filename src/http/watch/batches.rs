@@ -5,20 +5,16 @@ use std::sync::OnceLock;
 use quorate_client::api::sums::{CloseEvent, DayTimes, ZoneEvent};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Fault, KeyRange, Position, since};
-use quorate_storage::state::{AccountRow, At, ByteKeyChange, NewClose, Reading, StateChange, View};
+use quorate_storage::state::{At, ByteKeyChange, NewClose, Reading, StateChange, View};
 use serde::Serialize;
-use serde_json::value::to_raw_value;
+use serde_json::value::{RawValue, to_raw_value};
 
 use crate::app::blocking;
 use crate::core::{Code, Problem, Result};
+use crate::ledger::fact_body::{event_name, fact_bodies};
 use crate::ledger::ledgers::{account_body, ledger_body};
 use crate::ledger::transfer_row::Details;
-use crate::watch::hub::{Batch, Event, Subjects};
-
-/// Name of the event for a close.
-pub const CLOSE: &str = "close";
-/// Name of the event for the time zone that an existing ledger gets.
-pub const TIME_ZONE: &str = "time_zone";
+use crate::watch::hub::{Batch, Event, EventFact, Subjects};
 
 /// Reads the changes of these `keys`, or of all keys, after the entry at `after`.
 pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<Batch> {
@@ -53,7 +49,7 @@ pub async fn of_ledgers(view: View, after: u64, subjects: Subjects) -> Result<Ba
     Ok(blocking(read).await?.value)
 }
 
-/// All objects in the batch have the state of `reading`.
+/// The data of all events has the state of `reading`.
 fn batch(
     view: &View,
     reading: &Reading<'_>,
@@ -74,40 +70,58 @@ fn batch(
         ..Details::OF_EVENTS
     };
     let mut bodies = details.bodies(reading, transfers.collect())?.into_iter();
-    let mut events = Vec::with_capacity(found.value.len());
+    // The objects of the events, each with the author that the filter compares.
+    let mut objects = Vec::with_capacity(found.value.len() + closes.len());
+    let (mut posted, mut others) = (Vec::new(), Vec::new());
     for (at, change) in found.value {
-        let mut of_transfer = |name| {
-            let body = bodies.next().expect("each transfer has a body");
-            let event = ledger_event(at, name, body.ledger.clone().unwrap_or_default(), &body);
-            Event {
-                author: body.author,
-                ..event
-            }
-        };
-        let of_account = |name, row: AccountRow| {
-            let account = reading.account(&row.id)?.unwrap_or_else(|| row.into());
-            Ok::<_, Fault>(ledger_event(
-                at,
-                name,
-                account.row.ledger.clone(),
-                &account_body(account),
-            ))
-        };
-        events.push(match change {
+        let (data, author) = match &change {
             // The changes of the ledger have no keys.
             StateChange::Key(_) => continue,
-            StateChange::Ledger(row) => {
-                ledger_event(at, "ledger", row.id.clone(), &ledger_body(view, row)?)
+            StateChange::Ledger(row) => (json(&ledger_body(view, row.clone())?), None),
+            StateChange::Account(row) | StateChange::AccountChanged(row) => {
+                let account = reading.account(&row.id)?;
+                let account = account.unwrap_or_else(|| row.clone().into());
+                (json(&account_body(account)), None)
             }
-            StateChange::Account(row) => of_account("account", row)?,
-            StateChange::AccountChanged(row) => of_account("account_changed", row)?,
-            StateChange::Transfer(row) => of_transfer(row.kind().name()),
-            StateChange::TransferChanged(_) => of_transfer("transfer_changed"),
-            StateChange::Expired(_) => of_transfer("expired"),
+            StateChange::Transfer(_)
+            | StateChange::TransferChanged(_)
+            | StateChange::Expired(_) => {
+                let body = bodies.next().expect("each transfer has a body");
+                (json(&body), body.author)
+            }
+        };
+        objects.push((at, data, author));
+        match change {
+            StateChange::Transfer(row) => posted.push(row),
+            _ => others.push(at),
+        }
+    }
+    for close in closes {
+        others.push(close.at);
+        objects.push((close.at, close_data(close), None));
+    }
+    objects.sort_by_key(|(at, ..)| *at);
+    let facts = reading.facts(posted, &others)?;
+    let mut events = Vec::with_capacity(facts.len());
+    for ((at, data, author), fact) in objects.into_iter().zip(&facts) {
+        events.push(Event {
+            at,
+            name: event_name(fact),
+            subject: fact.object.ledger.clone(),
+            data: data.into(),
+            change: None,
+            author,
+            fact: None,
         });
     }
-    events.extend(closes.into_iter().map(close_event));
-    events.sort_by_key(|event| event.at);
+    for (event, fact) in events.iter_mut().zip(fact_bodies(reading, facts)?) {
+        event.fact = Some(Box::new(EventFact {
+            changes: json(&fact.changes),
+            time: fact.time,
+            author: fact.author,
+            unknown: fact.unknown,
+        }));
+    }
     Ok(Batch {
         after,
         last: found.index,
@@ -131,46 +145,33 @@ pub fn key_event(at: Position, change: ByteKeyChange) -> Event {
         data: OnceLock::new(),
         change: Some(Box::new(change)),
         author: None,
+        fact: None,
     }
 }
 
-fn close_event(close: NewClose) -> Event {
+fn close_data(close: NewClose) -> Box<RawValue> {
     let days = close.days.into_iter().map(|(day, times)| DayTimes {
         day: day.to_string(),
         from: rfc3339(times.start),
         to: rfc3339(times.end),
     });
-    let (ledger, time_zone) = (close.ledger.clone(), close.zone.name().to_owned());
+    let (ledger, time_zone) = (close.ledger, close.zone.name().to_owned());
     let days = days.collect();
-    let Some(before) = close.before.map(|day| day.to_string()) else {
-        let data = ZoneEvent {
+    match close.before.map(|day| day.to_string()) {
+        None => json(&ZoneEvent {
             ledger,
             time_zone,
             days,
-        };
-        return ledger_event(close.at, TIME_ZONE, close.ledger, &data);
-    };
-    let data = CloseEvent {
-        ledger,
-        before,
-        time_zone,
-        days,
-    };
-    ledger_event(close.at, CLOSE, close.ledger, &data)
+        }),
+        Some(before) => json(&CloseEvent {
+            ledger,
+            before,
+            time_zone,
+            days,
+        }),
+    }
 }
 
-fn ledger_event(
-    at: Position,
-    name: &'static str,
-    ledger: String,
-    object: &impl Serialize,
-) -> Event {
-    Event {
-        at,
-        name,
-        subject: ledger,
-        data: to_raw_value(object).expect("our own types are JSON").into(),
-        change: None,
-        author: None,
-    }
+fn json(value: &impl Serialize) -> Box<RawValue> {
+    to_raw_value(value).expect("our own types are JSON")
 }

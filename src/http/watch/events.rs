@@ -32,11 +32,12 @@ use crate::core::{
     choose_media,
 };
 use crate::kv::form::{ESCAPED, KeyForm};
+use crate::ledger::fact_body::{CLOSE, TIME_ZONE};
 use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 use crate::streams::Holder;
-use crate::watch::batches::{CLOSE, TIME_ZONE, key_event};
+use crate::watch::batches::key_event;
 use crate::watch::hub::Event;
 use crate::watch::subscriber::{Form, PORTION_BYTES, PROGRESS, Portion, Size, Subscriber, Topic};
 
@@ -50,7 +51,8 @@ const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 pub fn routes() -> Routes {
     let keys = "Events `put` have the record of the key, and events `delete` its `key`.";
     let ledger = "The events are `ledger`, `account`, `transfer`, `hold`, `capture`, `void`, `refund`, `expired`, `account_changed` and \
-        `transfer_changed`. Each has its object as it is when the node reads the event. `since` may also be a time.";
+        `transfer_changed`. Each has `time`, `author` and `changes`, which never change, and in `data` its object as it is when the \
+        node reads the event. `since` may also be a time.";
     Routes::default()
         .route(
             "GET /v1/kv-watch",
@@ -107,7 +109,8 @@ pub fn routes() -> Routes {
             .reads_header(
                 "Prefer",
                 "With `closes`, each close has the event `close`, and the time zone that an existing ledger gets has the event `time_zone`. \
-                 Their `days` give the dates of the earlier transfers without an own one.",
+                 Their `days` give the dates of the earlier transfers without an own one. With `changes`, the data of a server-sent \
+                 event is the whole event, as in a page.",
                 schema::text(),
             )
             .query("ledger", "Only changes of this ledger.", schema::id())
@@ -151,6 +154,7 @@ async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         Wishes {
             author: None,
             has_closes: false,
+            has_whole_events: false,
             form,
         },
     )
@@ -163,6 +167,7 @@ async fn feed(app: &Shared, call: &ClientRequest) -> Result {
     let wishes = Wishes {
         author: params.get("author").map(Into::into),
         has_closes: call.prefers("closes"),
+        has_whole_events: call.prefers("changes"),
         form: KeyForm::Text,
     };
     let topic = Topic::Ledger(app.ledger_changes.register(ledger));
@@ -176,6 +181,8 @@ struct Wishes {
     author: Option<Arc<str>>,
     /// A client must ask for closes, because a released program can fail at an unknown event.
     has_closes: bool,
+    /// A server-sent event has only one field for data, in which a released program expects the object.
+    has_whole_events: bool,
     form: KeyForm,
 }
 
@@ -268,7 +275,7 @@ async fn follow(
             batch,
             AsJson {
                 wishes: wishes.clone(),
-                message: |events, last| (events, last),
+                message: |events, last, _| (events, last),
             },
         )
         .await?;
@@ -282,7 +289,7 @@ async fn follow(
         };
         return Ok(Response::json(&page).read(&permit.up_to(index)));
     }
-    let first = event_text(&events, last);
+    let first = event_text(&events, last, &wishes);
     let lot = app
         .watches
         .take(Holder::of_watch(call))
@@ -320,7 +327,7 @@ pub fn endless(
 struct AsJson<T> {
     wishes: Wishes,
     /// Makes a message of the events and the log index that they complete.
-    message: fn(Vec<EventBody>, u64) -> T,
+    message: fn(Vec<EventBody>, u64, &Wishes) -> T,
 }
 
 impl<T: Send + 'static> Form for AsJson<T> {
@@ -331,6 +338,7 @@ impl<T: Send + 'static> Form for AsJson<T> {
             author,
             has_closes,
             form,
+            ..
         } = &self.wishes;
         if [CLOSE, TIME_ZONE].contains(&event.name) {
             return *has_closes;
@@ -347,7 +355,7 @@ impl<T: Send + 'static> Form for AsJson<T> {
     fn render(&self, portion: Portion<'_>) -> T {
         let changes = portion.changes.into_iter();
         let bodies = changes.map(|(event, previous)| event_body(event, previous, self.wishes.form));
-        (self.message)(bodies.collect(), portion.end.index)
+        (self.message)(bodies.collect(), portion.end.index, &self.wishes)
     }
 }
 
@@ -358,7 +366,9 @@ async fn next_piece(subscriber: &mut Subscriber, wishes: &Wishes) -> Result<Byte
         if subscriber.skip_to_changes() {
             let form = AsJson {
                 wishes: wishes.clone(),
-                message: |events, last| (!events.is_empty()).then(|| event_text(&events, last)),
+                message: |events, last, wishes| {
+                    (!events.is_empty()).then(|| event_text(&events, last, wishes))
+                },
             };
             let batch = subscriber.read().await?;
             if let Some(text) = subscriber.take(batch, form).await? {
@@ -370,16 +380,16 @@ async fn next_piece(subscriber: &mut Subscriber, wishes: &Wishes) -> Result<Byte
     }
     subscriber.check_leader().await?;
     subscriber.skip_to_changes();
-    Ok(event_text(&[], subscriber.index()))
+    Ok(event_text(&[], subscriber.index(), wishes))
 }
 
 /// Returns `events` as text. The event `progress` follows, which tells the client that it has all changes up to the log `index`.
-fn event_text(events: &[EventBody], index: u64) -> Bytes {
+fn event_text(events: &[EventBody], index: u64, wishes: &Wishes) -> Bytes {
     let mut text = String::new();
-    for EventBody {
-        id, event, data, ..
-    } in events
-    {
+    for body in events {
+        let whole = wishes.has_whole_events.then(|| to_raw_value(body));
+        let whole = whole.transpose().expect("our own types are JSON");
+        let (id, event, data) = (&body.id, &body.event, whole.as_ref().unwrap_or(&body.data));
         let _ = write!(text, "id: {id}\nevent: {event}\ndata: {data}\n\n");
     }
     let _ = write!(
@@ -398,12 +408,15 @@ fn event_body(event: &Event, previous: Option<KeyRow>, form: KeyForm) -> EventBo
         (Some(change), previous) => key_data(change, previous, form),
         (None, _) => event.data.get().cloned().unwrap_or_default(),
     };
+    let fact = event.fact.as_deref();
     EventBody {
         id: event.at.to_string(),
         event: event.name.into(),
         data,
-        time: None,
-        author: None,
+        time: fact.map(|fact| fact.time.clone()),
+        author: fact.and_then(|fact| fact.author.clone()),
+        changes: fact.map(|fact| fact.changes.clone()),
+        unknown: fact.map(|fact| fact.unknown.clone()).unwrap_or_default(),
     }
 }
 

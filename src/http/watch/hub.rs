@@ -38,6 +38,17 @@ pub struct Event {
     pub change: Option<Box<ByteKeyChange>>,
     /// The author of the transfer that the event is about.
     pub author: Option<String>,
+    /// The part of an event of the ledger that never changes.
+    pub fact: Option<Box<EventFact>>,
+}
+
+/// The fields of [`quorate_client::api::history::Fact`] that an event lacks otherwise. The changes are encoded once for all clients.
+#[derive(Clone, Debug)]
+pub struct EventFact {
+    pub time: String,
+    pub author: Option<String>,
+    pub changes: Box<RawValue>,
+    pub unknown: Vec<String>,
 }
 
 impl Event {
@@ -56,7 +67,11 @@ impl Event {
                     + change.key.len()
                     + change.new.as_ref().map_or(0, |row| row.value.len())
             }
-            None => self.data.get().map_or(0, |data| data.get().len()),
+            None => {
+                let fact = self.fact.as_ref();
+                self.data.get().map_or(0, |data| data.get().len())
+                    + fact.map_or(0, |fact| FIXED_BYTES + fact.changes.get().len())
+            }
         }
     }
 }

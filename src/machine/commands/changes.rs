@@ -49,7 +49,7 @@
 use std::collections::BTreeMap;
 use std::iter::once;
 
-use super::change_index::{self, IndexedChange};
+use super::change_index::{self, IndexedChange, Subject};
 use super::credit::{self, CreditLimitRecord};
 use super::holds::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
@@ -183,7 +183,8 @@ pub fn parse_changed_pair_key(key: &[u8]) -> Option<Position> {
 
 /// Returns the key of the auxiliary row with the hash of the metadata that the account got when it
 /// was created.
-fn original_key(account: AccountNumber) -> Vec<u8> {
+#[doc(hidden)]
+pub fn original_metadata_key(account: AccountNumber) -> Vec<u8> {
     [b"o", &account.to_be_bytes()[..]].concat()
 }
 
@@ -197,7 +198,7 @@ pub(super) fn is_original<S: Store>(
     account: AccountNumber,
     metadata: &str,
 ) -> Result<bool, Fault> {
-    let original = store.row(&original_key(account))?;
+    let original = store.row(&original_metadata_key(account))?;
     Ok(original == (!metadata.is_empty()).then(|| hash(metadata)))
 }
 
@@ -298,13 +299,15 @@ impl<'a> Change<'a> {
         }
         // The metadata can still be refused, so the credit limit comes last.
         let reply = self.change_targets(store)?;
-        if reply == Reply::Changed && credit::limit(store, number, &account)? != Some(credit_limit)
-        {
-            store.append(&Record::CreditLimit(CreditLimitRecord {
+        let old = credit::limit(store, number, &account)?;
+        if reply == Reply::Changed && old != Some(credit_limit) {
+            let record = Record::CreditLimit(CreditLimitRecord {
                 account: number,
                 credit_limit,
                 is_new: false,
-            }))?;
+            });
+            let old = old.map(|limit| limit.to_le_bytes().to_vec());
+            change_index::replace(store, Subject::Account(number), &record, old)?;
         }
         Ok(reply)
     }
@@ -576,7 +579,7 @@ impl<'a> ChangeRecord<'a> {
                 rows.push((mark_key(HAS_METADATA, number), metadata));
                 rows.push((mark_key(CLOSED, number), is_closed.then(Vec::new)));
                 if is_new {
-                    rows.push((original_key(number), Some(hash(self.new))));
+                    rows.push((original_metadata_key(number), Some(hash(self.new))));
                 }
             }
             Changed::Transfer { at, debit } => {

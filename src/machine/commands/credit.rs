@@ -68,10 +68,12 @@ pub(super) fn original_limit<S: Store>(
     store: &mut S,
     number: AccountNumber,
 ) -> Result<Option<u128>, Fault> {
-    parse_amount(store.row(&original_key(number))?)
+    parse_amount(store.row(&original_limit_key(number))?)
 }
 
-fn original_key(account: AccountNumber) -> Vec<u8> {
+/// Returns the key of the auxiliary row with the credit limit that the account got when it was created.
+#[doc(hidden)]
+pub fn original_limit_key(account: AccountNumber) -> Vec<u8> {
     [b"O", &account.to_be_bytes()[..]].concat()
 }
 
@@ -101,7 +103,7 @@ impl CreditLimitRecord {
         let value = || Some(self.credit_limit.to_le_bytes().to_vec());
         let mut rows = vec![(mark_key(HAS_CREDIT_LIMIT, self.account), value())];
         if self.is_new {
-            rows.push((original_key(self.account), value()));
+            rows.push((original_limit_key(self.account), value()));
         }
         rows
     }

@@ -17,6 +17,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::change_index::{self, Subject};
 use super::holds::{parse_position, position_bytes};
 use super::kinds::Dispute;
 use super::notes::{ByPosition, Label, Note, Statement};
@@ -137,8 +138,10 @@ fn state_with<S: Store>(store: &mut S, at: Position, left: u128) -> Result<Optio
 
 fn set_state<S: Store>(store: &mut S, at: Position, state: Option<Dispute>) -> Result<(), Fault> {
     let (key, value) = (ByPosition::Disputes.key(at), to_postcard(&state));
-    if store.row(&key)?.as_ref() != Some(&value) {
-        store.append(&Record::LedgerRow(&key, Some(&value)))?;
+    let old = store.row(&key)?;
+    if old.as_ref() != Some(&value) {
+        let record = Record::LedgerRow(&key, Some(&value));
+        change_index::replace(store, Subject::Transfer(at), &record, old)?;
     }
     Ok(())
 }

@@ -10,6 +10,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::change_index::{self, Subject};
 use crate::bytes::to_postcard;
 use crate::id::AccountNumber;
 use crate::store::{FROZEN, mark_key, parse_row};
@@ -55,8 +56,10 @@ impl FreezeCommand {
             mark_key(FROZEN, number),
             self.freeze.as_ref().map(to_postcard),
         );
-        if store.row(&key)? != value {
-            store.append(&Record::LedgerRow(&key, value.as_deref()))?;
+        let old = store.row(&key)?;
+        if old != value {
+            let record = Record::LedgerRow(&key, value.as_deref());
+            change_index::replace(store, Subject::Account(number), &record, old)?;
         }
         Ok(Reply::Changed)
     }

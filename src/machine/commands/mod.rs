@@ -73,7 +73,7 @@ pub use accounts::*;
 pub use backups::{BackupCommand, BackupKeyId, BackupPolicy};
 pub use changes::*;
 pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
-pub use credit::CreditLimitRecord;
+pub use credit::{CreditLimitRecord, original_limit_key};
 pub use freezes::{Freeze, FreezeCommand};
 pub use holds::*;
 pub use key_range::{KeyRange, leading_text};
@@ -399,6 +399,31 @@ impl<'a> Command<'a> {
             | Command::CreateLedger(_)
             | Command::CreateAccount(_)
             | Command::Transfers(_) => entry::RULES,
+        }
+    }
+
+    /// Returns true if the command is about ledgers, accounts or transfers.
+    pub(crate) fn is_of_ledger(&self) -> bool {
+        match self {
+            Command::CreateLedger(_)
+            | Command::CreateLedgerInZone { .. }
+            | Command::CreateAccount(_)
+            | Command::CreateAccountWithCredit { .. }
+            | Command::Transfers(_)
+            | Command::Postings(_)
+            | Command::Change(_)
+            | Command::Freeze(_)
+            | Command::Close(_)
+            | Command::Dispute(_) => true,
+            Command::Keyed(once) => once.command.is_of_ledger(),
+            Command::KvPut(_)
+            | Command::KvDelete(_)
+            | Command::Keys(_)
+            | Command::KeysFrom(_)
+            | Command::SkipRevisions { .. }
+            | Command::Window(_)
+            | Command::Cut { .. }
+            | Command::Backups(_) => false,
         }
     }
 

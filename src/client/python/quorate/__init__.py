@@ -12,6 +12,7 @@ from ._client import AsyncClient
 from ._errors import Error, Refused, Unauthorized, Unavailable, Unknown
 from ._escaped import escape_key, unescape_key
 from ._filters import AccountFilter, Moment, Period, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter
+from ._history import Fact, ObjectChange
 from ._io import BlockingIo
 from ._key_transactions import Comparison, KeyTransaction, Operation, OperationResult
 from ._lock import Lock, LockLost
@@ -29,6 +30,7 @@ __all__ = [
     "AccountFilter", "Moment", "Period", "StatementFilter", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
     "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "StatementLine", "Sums", "TrialBalance", "Turnover",
     "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "SkippedPosting", "Transaction", "Transfer",
+    "Fact", "ObjectChange",
     "Change", "Comparison", "Entry", "KeyHistory", "KeyTransaction", "Lease", "Listing", "Operation", "OperationResult",
 ]
 

@@ -109,6 +109,8 @@ class Client:
     transactions = each(AsyncClient.transactions)
     transaction_page = call(AsyncClient.transaction_page)
     steps = each(AsyncClient.steps)
+    account_history = each(AsyncClient.account_history)
+    payment_history = each(AsyncClient.payment_history)
     statement = each(AsyncClient.statement)
     feed = each(AsyncClient.feed)
     get = call(AsyncClient.get)

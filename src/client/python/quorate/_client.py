@@ -12,6 +12,7 @@ from ._errors import Error, Refused, Unknown
 from ._filters import (
     AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list,
 )
+from ._history import Fact, history_list, split_event, to_fact
 from ._key_transactions import Comparison, KeyTransaction, Operation, comparison_row, operation_row, to_key_transaction
 from ._lock import Lock, locked
 from ._postings import amounts_of, in_minor_units, is_about_amount, lacks_wins, posting_row
@@ -322,6 +323,18 @@ class AsyncClient:
             for row in page["data"]:
                 yield await self._transfer(row)
 
+    async def account_history(self, id: str, *, newest_first: bool = False, limit: int | None = None) -> AsyncGenerator[Fact, None]:
+        """Lists the creation of an account, and each change of its credit limit, its freeze, its metadata and whether it is closed."""
+        async for page in self._caller.pages(history_list("accounts", id, newest_first), limit):
+            for row in page["data"]:
+                yield to_fact(row)
+
+    async def payment_history(self, id: str, *, newest_first: bool = False, limit: int | None = None) -> AsyncGenerator[Fact, None]:
+        """Lists the steps of a payment as they were posted, the expiries of its holds, and each change of metadata or of a dispute."""
+        async for page in self._caller.pages(history_list("transfers", id, newest_first), limit):
+            for row in page["data"]:
+                yield to_fact(row)
+
     async def statement(self, account: str, **period: Unpack[StatementFilter]) -> AsyncGenerator[StatementLine, None]:
         """Lists the opening balance, each transfer and the closing balance."""
         async for page in self._caller.pages(Source(f"/v1/accounts/{segment(account)}/statement", to_query(period, StatementFilter))):
@@ -339,10 +352,11 @@ class AsyncClient:
 
         `closes` adds the events of the kinds `close` and `time_zone`, which can change the dates of earlier transfers.
         """
-        headers = {"prefer": "closes"} if closes else {}
-        async for id, kind, data in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since), headers):
+        headers = {"prefer": "changes,closes" if closes else "changes"}
+        async for id, kind, sent in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since), headers):
             if kind != "progress":
-                yield Event(id, kind, await self._transfer(data) if data.get("id") and "amount" in data else None, data)
+                data, fact = split_event(sent)
+                yield Event(id, kind, await self._transfer(data) if data.get("id") and "amount" in data else None, data, fact)
 
     async def get(self, key: str, *, at_index: str | None = None) -> Entry | None:
         """Reads a key as it is now, or after the log entry `at_index`. Returns None if it does not exist."""

@@ -11,6 +11,7 @@ from typing import Any, Generic, Literal, Mapping, Sequence, TypeVar
 
 from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, to_decimal, to_optional_decimal
 from ._call import Json
+from ._history import Fact
 from ._times import Duration, to_timedelta
 
 T = TypeVar("T")
@@ -282,12 +283,14 @@ class StatementLine:
 
 @dataclass(frozen=True)
 class Event:
-    """A change of the ledger. `data` is the object as the API has it, with amounts in minor units."""
+    """A change of the ledger. `transfer` and `data` show the object as it is when the node reads the event, `data` in minor units."""
 
     id: str
     kind: str
     transfer: Transfer | None
     data: Json
+    #: What was set, by whom and when. This never changes. None from a node of release 0.1.6 or older.
+    fact: Fact | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ import { type Caller, type Json, type Level, type Query, keyed, only, segment, s
 import { Refused, Unknown } from "./errors.js";
 import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 import { accountQuery, momentQuery, periodQuery, transactionList, transferList, turnoverQuery } from "./filters.js";
+import { type Fact, type HistoryOptions, historyList, splitEvent, toFact } from "./history.js";
 import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
 import { type Lock, locked } from "./lock.js";
 import { amountsOf, inMinorUnits, isAboutAmount, lacksWins, postingRow, toSkipped } from "./postings.js";
@@ -352,6 +353,16 @@ export class Client {
     for await (const row of this.#caller.rows({ path: `/v1/transfers/${segment(id)}/steps` })) yield this.#transfer(row);
   }
 
+  /** Lists the creation of an account, and each change of its credit limit, its freeze, its metadata and whether it is closed. */
+  async *accountHistory(id: string, { limit, ...options }: HistoryOptions = {}): AsyncGenerator<Fact, void> {
+    for await (const row of this.#caller.rows(historyList("accounts", id, options), limit)) yield toFact(row);
+  }
+
+  /** Lists the steps of a payment as they were posted, the expiries of its holds, and each change of metadata or of a dispute. */
+  async *paymentHistory(id: string, { limit, ...options }: HistoryOptions = {}): AsyncGenerator<Fact, void> {
+    for await (const row of this.#caller.rows(historyList("transfers", id, options), limit)) yield toFact(row);
+  }
+
   /** Lists the opening balance, each transfer and the closing balance. */
   async *statement(account: string, period: StatementFilter = {}): AsyncGenerator<StatementLine, void> {
     const rows = this.#caller.rows({ path: `/v1/accounts/${segment(account)}/statement`, query: periodQuery(period) });
@@ -367,9 +378,11 @@ export class Client {
   async *feed(options: Following<Time> & { ledger?: string; author?: string; closes?: boolean } = {}): AsyncGenerator<Event, void> {
     const { ledger, author, since, closes, signal, ...rest } = options;
     only(rest);
-    const headers = closes ? { prefer: "closes" } : undefined;
-    for await (const { id, kind, data } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal, headers)) {
-      if (kind !== "progress") yield { id, kind, transfer: data.id && data.amount ? await this.#transfer(data) : null, data };
+    const headers = { prefer: closes ? "changes,closes" : "changes" };
+    for await (const { id, kind, data: sent } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal, headers)) {
+      if (kind === "progress") continue;
+      const { data, fact } = splitEvent(sent);
+      yield { id, kind, transfer: data.id && data.amount ? await this.#transfer(data) : null, data, fact };
     }
   }
 

@@ -13,6 +13,7 @@ export type { Client } from "./client.js";
 export { QuorateError, Refused, Unauthorized, Unavailable, Unknown } from "./errors.js";
 export { escapeKey, unescapeKey } from "./escaped.js";
 export type { AccountFilter, Moment, Period, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
+export type { Fact, FieldValues, HistoryOptions, ObjectChange } from "./history.js";
 export type { Comparison, KeyTransaction, Operation, OperationResult } from "./key-transactions.js";
 export { type Lock, LockLost } from "./lock.js";
 export type {

@@ -4,6 +4,7 @@ import {
   type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Split, placesOf, toDecimal, toOptionalDecimal,
 } from "./amounts.js";
 import type { Json } from "./call.js";
+import type { Fact } from "./history.js";
 import { type Duration, parseSeconds } from "./times.js";
 
 /** Names and values that the caller chooses. */
@@ -237,12 +238,14 @@ export interface StatementLine {
   metadata?: Metadata;
 }
 
-/** A change of the ledger. `data` is the object as the API has it, with amounts in minor units. */
+/** A change of the ledger. `transfer` and `data` show the object as it is when the node reads the event, `data` in minor units. */
 export interface Event {
   id: string;
   kind: string;
   transfer: Transfer | null;
   data: Json;
+  /** What was set, by whom and when. This never changes. Null from a node of release 0.1.6 or older. */
+  fact?: Fact | null;
 }
 
 /** A key with its value. `text` is the value, read as UTF-8. Every write gives the key a new `tag`. */

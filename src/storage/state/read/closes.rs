@@ -218,7 +218,11 @@ fn unknown_zone(name: &str) -> Fault {
 
 impl Core {
     /// Returns the time zone that a ledger got on its own, or else with its first close.
-    fn ledger_zone(&self, live: &Live, ledger: LedgerNumber) -> Result<Option<LedgerZone>, Fault> {
+    pub(super) fn ledger_zone(
+        &self,
+        live: &Live,
+        ledger: LedgerNumber,
+    ) -> Result<Option<LedgerZone>, Fault> {
         if let Some(row) = self.auxiliary_row(live, &zone_key(ledger))? {
             return parse_row(&row).map(Some);
         }

@@ -24,6 +24,7 @@
 //! | `sources.rs`, `search.rs` | its candidates from an index, and from the journal |
 //! | `inheritance.rs`, `calendars.rs` | inherited metadata, and the dates of transfers |
 //! | `provenance.rs` | the authors of records |
+//! | `facts.rs`, `history.rs` | what a record has set, and the records of one account or payment |
 //! | `steps.rs` | the steps of payments, and refunded amounts |
 //! | `keys.rs` | single keys and leases |
 //! | `key_ranges.rs` | scans and counts of keys, now and in the past |
@@ -41,7 +42,9 @@ mod calendars;
 pub mod changes;
 pub mod closes;
 mod disputes;
+pub mod facts;
 mod first_changes;
+pub mod history;
 pub mod holds;
 pub mod inheritance;
 pub mod key_history;

@@ -26,7 +26,7 @@ impl View {
         let Some((time_ns, last)) = self.core.last_record(at)? else {
             return Ok(None);
         };
-        let author = self.core.author_in(last.as_deref(), at)?;
+        let author = author_in(self.core.decode_last(last.as_deref())?, at);
         Ok(Some(Provenance { time_ns, author }))
     }
 }
@@ -35,17 +35,37 @@ impl Reading<'_> {
     /// Returns the author of each of `rows`. This needs no period file.
     pub fn authors(&self, rows: &[TransferRow]) -> Result<Vec<Option<String>>, Fault> {
         let positions = Vec::from_iter(rows.iter().map(|row| row.position));
-        let mut authors = Vec::with_capacity(positions.len());
-        for of_entry in positions.chunk_by(|a, b| a.index == b.index) {
-            let last = match self.core.last_record(of_entry[0])? {
-                Some((_, last)) => last,
-                None => self.core.archived_authors(of_entry[0])?,
-            };
-            for at in of_entry {
-                authors.push(self.core.author_in(last.as_deref(), *at)?);
-            }
+        self.core.with_last_records(&positions, author_in)
+    }
+
+    /// Returns the author of each record at `positions`, if its entry has a list of authors that archiving keeps.
+    pub(super) fn lasting_authors(
+        &self,
+        positions: &[Position],
+    ) -> Result<Vec<Known<Option<String>>>, Fault> {
+        self.core
+            .with_last_records(positions, |last, at| match last {
+                Some(Record::LedgerAuthors(_)) => Known::Is(author_in(last, at)),
+                _ => Known::Unknown,
+            })
+    }
+}
+
+/// A value that an earlier cluster version may not have recorded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Known<T> {
+    Is(T),
+    Unknown,
+}
+
+/// Returns the author of the record at `at`, whose entry ends with the record `last`.
+fn author_in(last: Option<Record<'_>>, at: Position) -> Option<String> {
+    match last? {
+        Record::Authors(authors) | Record::LedgerAuthors(authors) => {
+            authors.of(at.record).map(str::to_owned)
         }
-        Ok(authors)
+        _ => None,
     }
 }
 
@@ -53,17 +73,27 @@ impl Reading<'_> {
 type EntryEnd = (u64, Option<Vec<u8>>);
 
 impl Core {
-    /// Returns the author of the record at `at`, whose entry ends with the record `last`.
-    fn author_in(&self, last: Option<&[u8]>, at: Position) -> Result<Option<String>, Fault> {
+    /// Calls `read` for each of `positions` with the last record of its entry. Of an archived entry, it gets only the authors.
+    fn with_last_records<T>(
+        &self,
+        positions: &[Position],
+        read: impl Fn(Option<Record<'_>>, Position) -> T,
+    ) -> Result<Vec<T>, Fault> {
+        let (mut results, mut stubs) = (Vec::with_capacity(positions.len()), None);
+        for of_entry in positions.chunk_by(|a, b| a.index == b.index) {
+            let last = match self.last_record(of_entry[0])? {
+                Some((_, last)) => last,
+                None => self.archived_authors(of_entry[0], &mut stubs)?,
+            };
+            let last = self.decode_last(last.as_deref())?;
+            results.extend(of_entry.iter().map(|at| read(last, *at)));
+        }
+        Ok(results)
+    }
+
+    fn decode_last<'a>(&self, last: Option<&'a [u8]>) -> Result<Option<Record<'a>>, Fault> {
         let record = last.map(Record::decode).transpose();
-        Ok(
-            match record.map_err(|what| self.db.damaged(Table::Journal, what))? {
-                Some(Record::Authors(authors) | Record::LedgerAuthors(authors)) => {
-                    authors.of(at.record).map(str::to_owned)
-                }
-                _ => None,
-            },
-        )
+        record.map_err(|what| self.db.damaged(Table::Journal, what))
     }
 
     /// Returns the end of the entry with the record `at`, unless it is archived.
@@ -99,23 +129,33 @@ impl Core {
         }
     }
 
-    /// Returns the record with the authors of the archived entry that has a transfer at `at`.
-    fn archived_authors(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
-        let find = |row: Option<StubRow>| {
-            row?.items
-                .into_iter()
-                .find_map(|(other, _, stub)| match stub {
-                    Stub::Authors(record) if other.index == at.index => Some(record),
-                    _ => None,
-                })
+    /// Returns the record with the authors of the archived entry that has a record at `at`. `known` is the stub row of the
+    /// previous call, because many small entries share one.
+    fn archived_authors(
+        &self,
+        at: Position,
+        known: &mut Option<StubRow>,
+    ) -> Result<Option<Vec<u8>>, Fault> {
+        let find = |row: &StubRow| {
+            row.items.iter().find_map(|(other, _, stub)| match stub {
+                Stub::Authors(record) if other.index == at.index => Some(record.clone()),
+                _ => None,
+            })
+        };
+        let has_end = |row: &StubRow| {
+            let ends = row.items.first().zip(row.items.last());
+            ends.is_some_and(|(first, last)| (first.0.index..last.0.index).contains(&at.index))
         };
         // The record is in the first stub row that goes beyond its entry, or ends the row before.
-        if let Some(record) = find(self.stub_row(after(at.index))?) {
-            return Ok(Some(record));
+        if !known.as_ref().is_some_and(has_end) {
+            *known = self.stub_row(after(at.index))?;
+        }
+        if let Some(row) = known.as_ref().filter(|row| has_end(row)) {
+            return Ok(find(row));
         }
         let mut rows = StubRows::new(&self.db, [at, after(at.index)], |from| {
             Range::from(from).reversed()
         });
-        Ok(find(rows.next()?))
+        Ok(rows.next()?.as_ref().and_then(find))
     }
 }

@@ -5,3 +5,9 @@ do $$ begin
       using hint = 'Once all nodes are upgraded, copy them again: see "Dates" in docs/changes.md.';
   end if;
 end $$;
+do $$ begin
+  if exists (select from quorate_events where fact is null) then
+    raise warning 'some events have no author and no changes, because an older program has copied them'
+      using hint = 'Once all nodes are upgraded, run the feed once with --since 0. It completes these rows.';
+  end if;
+end $$;
