@@ -3,7 +3,7 @@
 import itertools
 import re
 
-from harness import Tab, ask, button, fill_in, refuse, wait_until
+from harness import SCRIPT, Tab, ask, button, fill_in, refuse, wait_until
 from ledger import add_seller, export, move, open_wallet, pay
 from playwright.sync_api import Browser, Route, expect
 
@@ -70,6 +70,34 @@ def test_lost_dispute(browser: Browser) -> None:
     tab.open("ledger?ledger=lost&tab=payments")
     page.get_by_label("Chargebacks").select_option("any")
     expect(page.locator("#payment-list .badge:first-child")).to_have_text(["Dispute lost"])
+    tab.end()
+
+
+def test_history(browser: Browser) -> None:
+    """An account and a payment list their changes with the values before and after, and metadata stays text."""
+    open_wallet("past")
+    pay("past:order", move("past", "wallet", "shop", "9.00", kind="hold"))
+    pay("past:paid", {"kind": "capture", "of": "past:order", "amount": "4.00"})
+    ask("PATCH", "/v1/transfers/past:paid", {"metadata": {"note": SCRIPT}})
+    ask("POST", "/v1/accounts", {"id": "past:card", "ledger": "past", "credit_limit": "0"})
+    for limit in ["77777.00", "100.00"]:
+        ask("PATCH", "/v1/accounts/past:card", {"credit_limit": limit})
+    tab = Tab(browser)
+    page = tab.page
+    values = page.locator("#changed .values")
+    tab.open("ledger?account=past:card")
+    page.get_by_role("link", name="History").click()
+    expect(values.first).to_have_text(re.compile(r"Credit limit 77\D777.00 → 100.00"))
+    button(page, "Close account").click()
+    expect(values.first).to_have_text("Closed no → yes")
+    tab.shoot("account-history")
+    tab.open("ledger?transfer=past:order")
+    page.get_by_text("Who changed what").click()
+    capture = "past:paid Amount 4.00past:order Status held → capturedpast:order Held 9.00 → 0.00"
+    expect(values).to_have_text([f"past:paid note none → {SCRIPT}", capture, "past:order Amount 9.00"])
+    page.set_viewport_size({"width": 375, "height": 700})
+    assert page.evaluate("document.documentElement.scrollWidth") <= 375
+    tab.shoot("payment-history")
     tab.end()
 
 

@@ -62,6 +62,7 @@ const FILES: &[File] = files! {
     "ledger/balances.js" SCRIPT,
     "ledger/elements.js" SCRIPT,
     "ledger/forms.js" SCRIPT,
+    "ledger/history.js" SCRIPT,
     "ledger/home.js" SCRIPT,
     "ledger/month.js" SCRIPT,
     "ledger/page.js" SCRIPT,

@@ -4,6 +4,7 @@ import { html } from '../vendor/preact.js';
 import { Act, Empty, Loading, Pending, Refresh, Tabs, address, useData } from '../parts.js';
 import { Export, Marks, Metadata, Tile, Trail, dayAfter } from './elements.js';
 import { CreditLimit, EditMetadata, Freeze, NewTransfer } from './forms.js';
+import { History } from './history.js';
 import { PaymentList } from './payments.js';
 import { get, getPayments, ledgerOfAccount, patch } from './requests.js';
 import { Statement, periodOf } from './statement.js';
@@ -56,8 +57,10 @@ export function Account({ shown, turn, done, refresh }) {
   const id = shown.account;
   const path = `/v1/accounts/${encodeURIComponent(id)}`;
   const showsHolds = shown.tab === 'holds';
-  // Holds belong to the present, and a statement by date has its own closing balance.
-  const until = showsHolds || shown.by ? undefined : shown.until;
+  const showsHistory = shown.tab === 'history';
+  const showsStatement = !showsHolds && !showsHistory;
+  // Only a statement has a period, and one by date has its own closing balance.
+  const until = !showsStatement || shown.by ? undefined : shown.until;
   const load = async () => (showsHolds ? getWithHolds(path) : { account: await get(path, { at: dayAfter(until) }), until });
   const state = useData(load, [showsHolds, until, turn]);
   const holds = state.data?.holds;
@@ -83,10 +86,11 @@ export function Account({ shown, turn, done, refresh }) {
     ${account && html`<div class="pairs"><${Metadata} pairs=${account.metadata} />
         <${EditMetadata} targets=${[{ path, pairs: account.metadata }]} done=${done} /></div>
       <${Funds} ...${state.data} ledger=${ledger} hasPeriod=${Boolean(shown.until)} />
-      <${Tabs} label="Parts of the account" tabs=${[tab(undefined, 'Statement'), tab('holds', 'Open holds')]}>
-        ${!showsHolds && html`<${Export} name=${id} path=${`${path}/statement`} values=${periodOf(shown)} />`}<//>
+      <${Tabs} label="Parts of the account" tabs=${[tab(undefined, 'Statement'), tab('holds', 'Open holds'), tab('history', 'History')]}>
+        ${showsStatement && html`<${Export} name=${id} path=${`${path}/statement`} values=${periodOf(shown)} />`}<//>
       <section class="card">
         ${showsHolds && (holds ? html`<${Holds} ...${holds} done=${done} />` : !state.failure && html`<${Loading} />`)}
-        ${!showsHolds && html`<${Statement} ...${{ account, balance, ledger, shown, turn }} />`}
+        ${showsHistory && html`<${History} ...${{ path, turn }} />`}
+        ${showsStatement && html`<${Statement} ...${{ account, balance, ledger, shown, turn }} />`}
       </section>`}`;
 }

@@ -6,6 +6,7 @@ import {
   Badges, Export, Forced, Gap, Metadata, Route, Trail, accountLink, dated, link, moment, postingLabel, total, transferLink, withAsset,
 } from './elements.js';
 import { EditMetadata } from './forms.js';
+import { PaymentHistory } from './history.js';
 import {
   datesOf, distinct, hasMoved, isFeeReturn, isPaid, isRefund, mergedMetadata, netOf, postingId, principal, transactionId, withoutParts,
 } from './postings.js';
@@ -152,5 +153,6 @@ export function Payment({ shown, turn, done, refresh }) {
           <div class="actions"><${Export} name=${id} path=${path} /></div>`}</div>
         <${Timeline} id=${id} steps=${steps} hasAllSteps=${hasAllSteps} done=${done} />
         <${Pending} of=${list} />${list.more}<${Gap} page=${list.first} /></section>
-      <div><${Facts} postings=${postings} />${hasAllSteps && html`<${Net} steps=${steps} />`}</div></div>`;
+      <div><${Facts} postings=${postings} />${hasAllSteps && html`<${Net} steps=${steps} />`}</div></div>
+    ${hasSteps && html`<${PaymentHistory} path=${transferPath(shown.transfer)} turn=${turn} />`}`;
 }

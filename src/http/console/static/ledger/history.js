@@ -1,0 +1,69 @@
+// Who has changed what in an account or a payment.
+
+import { html, useState } from '../vendor/preact.js';
+import { Empty, Pending, money, useList } from '../parts.js';
+import { moment } from './elements.js';
+import { LIMIT, get } from './requests.js';
+
+const EVENTS = {
+  account: 'Created', account_changed: 'Changed', transfer_changed: 'Changed', expired: 'Expired',
+  transfer: 'Transfer', hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund',
+};
+const LABELS = {
+  amount: 'Amount', credit_limit: 'Credit limit', closed: 'Closed', frozen: 'Frozen', status: 'Status', remaining: 'Held', dispute: 'Dispute',
+};
+const AMOUNTS = ['amount', 'credit_limit', 'remaining'];
+/** The other fields of a new object never change, or always begin with the same value. */
+const OF_NEW = ['amount', 'credit_limit', 'dispute'];
+
+const quiet = (text) => html`<span class="quiet">${text}</span>`;
+
+function textOf(name, value, scale) {
+  if (value === undefined) return undefined;
+  if (AMOUNTS.includes(name)) return money(value, scale);
+  if (name === 'closed') return value ? 'yes' : 'no';
+  return value;
+}
+
+/** Returns the label and both texts of each value that `change` has set. */
+function differences({ before, after, scale }, unknown) {
+  const names = (before ? Object.keys(LABELS) : OF_NEW).filter((name) => name in after);
+  const fields = names.map((name) => ({
+    label: LABELS[name],
+    old: unknown.includes(`before.${name}`) ? quiet('unknown') : textOf(name, before?.[name], scale),
+    now: textOf(name, after[name], scale),
+  }));
+  const [old, now] = [before, after].map((values) => new Map(Object.entries(values?.metadata ?? {})));
+  const pairs = [...new Set([...old.keys(), ...now.keys()])].filter((name) => old.get(name) !== now.get(name))
+    .map((name) => ({ label: html`<span class="pair">${name}</span>`, old: old.get(name), now: now.get(name) }));
+  return [...fields, ...pairs];
+}
+
+function Event({ fact: { time, kind, author, changes, unknown = [], archived }, namesObjects }) {
+  const lines = (change) => differences(change, unknown).map(({ label, old, now }) => html`<div>
+    ${namesObjects && html`<small>${change.id}</small> `}${label}${' '}
+    ${change.before && html`${old ?? quiet('none')} → `}<b>${now ?? quiet('none')}</b></div>`);
+  return html`<tr><td class="time quiet">${moment(time)}</td>
+    <td>${author ?? (unknown.includes('author') && quiet('unknown'))}</td>
+    <td>${EVENTS[kind] ?? kind}</td>
+    <td class="values">${changes.map(lines)}${archived && quiet(`The values are in the missing file ${archived.file}.`)}</td></tr>`;
+}
+
+/** `path` is that of the account or the transfer. The newest event comes first. */
+export function History({ path, turn, namesObjects }) {
+  const list = useList((cursor) => get(`${path}/history`, { sort: '-time', limit: LIMIT, cursor }), [path, turn]);
+  if (list.failure?.code === 'not_found') return html`<${Empty} title="No history">This node needs an upgrade to show it.<//>`;
+  if (!list.rows) return html`<${Pending} of=${list} />`;
+  const since = list.first.complete_from;
+  return html`<${Pending} of=${list} /><table id="changed" class="flow">
+      <thead><tr><th>Time (UTC)</th><th>Author</th><th>Event</th><th>Values</th></tr></thead>
+      <tbody>${list.rows.map((fact) => html`<${Event} key=${fact.id} ...${{ fact, namesObjects }} />`)}</tbody></table>${list.more}
+    ${since && html`<p class="quiet">Changes from before ${moment(since)} UTC can be missing.</p>`}`;
+}
+
+/** Few visitors of a payment need its history, so it is read only on request. */
+export function PaymentHistory({ path, turn }) {
+  const [isOpen, setOpen] = useState(false);
+  return html`<details class="card" onToggle=${(event) => setOpen(event.target.open)}><summary>Who changed what</summary>
+    ${isOpen && html`<${History} namesObjects ...${{ path, turn }} />`}</details>`;
+}
