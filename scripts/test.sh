@@ -115,6 +115,8 @@ area_steps() {
     'tests/journals/journals.sh'
   program_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
     'tests/postgres/postgres.sh'
+  program_step webhooks 1 '' "the relay of the guide on webhooks, through failures and a kill" \
+    'tests/clients/webhook.sh'
   program_step closed-month 1 '' "a closed month keeps its figures in the API, in spreadsheets, in journals and in SQL" \
     'tests/postgres/closed-month.sh'
   program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
@@ -271,6 +273,7 @@ area fuzzer 'fault-lints fuzz-examples fuzzing' 'tests/fuzz'
 area 'load generators' 'generator etcd-clients' 'benches/compare'
 area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md docs/undo.md docs/bookkeeping.md docs/reference/clients.md
   docs/reference/changes.md'
+area webhooks 'webhooks' 'docs/webhooks.md tests/clients/webhook.* src/client/python'
 area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
   docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md
   docs/bookkeeping.md docs/changes.md docs/console.md docs/journals.md'
