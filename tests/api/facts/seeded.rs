@@ -153,6 +153,48 @@ impl Dealer {
     }
 }
 
+/// Returns one request for each kind of change. Which random steps succeed depends on the moments at which holds expire.
+fn each_kind_of_change() -> Vec<(&'static str, String, Value)> {
+    let payment = pay("a0x", "a1x", "100");
+    let hold = with(payment.clone(), json!({ "kind": "hold" }));
+    let refund = |of: &str, fields: Value| with(step("refund", of), fields);
+    let withdrawal = json!({ "reversal": true, "force": true, "chargeback": false });
+    let chargeback = json!({ "chargeback": true, "amount": "10" });
+    let part = json!({ "amount": "10", "keep": true });
+    let postings = [
+        ("x1", hold.clone()),
+        ("x2", with(step("capture", "x1"), part)),
+        ("x3", with(step("capture", "x1"), json!({ "amount": "20" }))),
+        ("x4", hold.clone()),
+        ("x5", step("void", "x4")),
+        ("x6", with(hold, json!({ "expires_in": "1ms" }))),
+        ("x7", payment),
+        ("x8", refund("x7", chargeback.clone())),
+        ("x9", refund("x8", json!({ "dispute": "won" }))),
+        ("x10", refund("x7", chargeback.clone())),
+        ("x11", refund("x10", withdrawal)),
+        ("x12", refund("x7", chargeback)),
+    ];
+    let mut requests = Vec::new();
+    for id in ["a0x", "a1x"] {
+        let account = json!({ "id": id, "ledger": "usd", "credit_limit": "9000" });
+        requests.push(("POST", "accounts", account));
+    }
+    for (id, posting) in postings {
+        requests.push(("POST", "transfers", with(posting, json!({ "id": id }))));
+    }
+    let change = json!({ "credit_limit": "1", "closed": true, "metadata": { "a": "1" } });
+    requests.extend([
+        ("PUT", "transfers/x12/dispute", json!({ "dispute": "lost" })),
+        ("PATCH", "transfers/x7", json!({ "metadata": { "a": "1" } })),
+        ("PUT", "accounts/a0x/freeze", json!({ "frozen": "both" })),
+        ("PUT", "accounts/a0x/freeze", json!({ "frozen": "none" })),
+        ("PATCH", "accounts/a0x", change),
+    ]);
+    let owned = |(method, path, body): (_, &str, _)| (method, path.to_owned(), body);
+    requests.into_iter().map(owned).collect()
+}
+
 struct Run {
     nodes: Nodes,
     tokens: Vec<String>,
@@ -236,6 +278,9 @@ impl Run {
             if number % READ_EVERY == 0 {
                 self.read_books().await;
             }
+        }
+        for request in each_kind_of_change() {
+            self.send(1, request).await;
         }
         let have_expired = || async {
             let held = self.get(1, "transfers?status=held&limit=1000").await;
@@ -388,7 +433,7 @@ impl Feed {
     }
 }
 
-/// A run proves nothing about the changes that it never makes. How holds and disputes end depends on the moments of the expiries.
+/// A run proves nothing about the changes that it never makes.
 fn assert_variety(facts: &[Value]) {
     let mut seen = BTreeSet::new();
     for change in facts.iter().flat_map(|fact| rows(&fact["changes"])) {
@@ -401,7 +446,8 @@ fn assert_variety(facts: &[Value]) {
         }
     }
     let wanted = "ledger.time_zone ledger.closed_before account.credit_limit account.closed account.metadata account.frozen=none \
-        transfer.metadata transfer.remaining transfer.status transfer.dispute";
+        transfer.metadata transfer.status=captured transfer.status=voided transfer.status=expired transfer.dispute=won \
+        transfer.dispute=lost transfer.dispute=withdrawn";
     let missing = Vec::from_iter(wanted.split(' ').filter(|name| !seen.contains(*name)));
     assert!(missing.is_empty(), "the run has no {missing:?}");
 }
