@@ -39,6 +39,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tower::Service;
 
 use crate::config::join::HostList;
+use crate::config::urls::warn_of_uncovered;
 use crate::config::{Config, Layout, NodeConfig, Stop};
 use hosts::Hosts;
 use join::Join;
@@ -250,14 +251,13 @@ impl Node {
         if let Some(limit) = profile.memory.filter(|limit| limit.is_too_small()) {
             tracing::warn!("this node {limit}");
         }
-        let (backup, config) = (config.backup, config.base);
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
         // recovery may take long.
-        let client_listener = bind(config.listen, "--listen").await?;
-        let peer_listener = bind(config.peer_listen, "--peer-listen").await?;
+        let client_listener = bind(config.base.listen, "--listen").await?;
+        let peer_listener = bind(config.base.peer_listen, "--peer-listen").await?;
         let (client_addr, peer_addr) = (client_listener.local_addr()?, peer_listener.local_addr()?);
-        let member = config.member(client_addr, peer_addr)?;
-        let etcd_listener = match config.etcd_listen {
+        let member = config.base.member(client_addr, peer_addr)?;
+        let etcd_listener = match config.base.etcd_listen {
             Some(address) => Some(bind(address, "--etcd-listen").await?),
             None => None,
         };
@@ -265,6 +265,10 @@ impl Node {
             .as_ref()
             .map(TcpListener::local_addr)
             .transpose()?;
+        let etcd_url =
+            etcd_addr.map(|address| config.etcd_url(&member.client_url, address, tls.as_ref()));
+        warn_of_uncovered(&member.client_url, etcd_url.as_deref(), tls.as_ref());
+        let (backup, config) = (config.backup, config.base);
         let hosts = config.host_list()?;
         let listed = hosts.iter().flat_map(HostList::hosts);
         let urls = listed
@@ -336,7 +340,7 @@ impl Node {
             request_log: config.request_log,
             access,
             urls,
-            etcd_url: etcd_addr.map(|address| etcd_url(&member.client_url, address)),
+            etcd_url,
             tls,
             joining,
             laboratory,
@@ -538,18 +542,6 @@ async fn serve_clients(
     tokio::select! {
         () = listener::serve(listener, answer, limits, encryption, Some(refuse), phase) => {}
         never = measuring.measure_lag() => match never {},
-    }
-}
-
-/// Returns the URL of the listener for clients of etcd at `address`. If it listens everywhere, it has the host of `client_url`.
-fn etcd_url(client_url: &str, address: SocketAddr) -> String {
-    let url = client_url.parse::<http::Uri>().unwrap_or_default();
-    let scheme = url.scheme_str().unwrap_or("http");
-    match url.host() {
-        Some(host) if address.ip().is_unspecified() => {
-            format!("{scheme}://{host}:{}", address.port())
-        }
-        _ => format!("{scheme}://{address}"),
     }
 }
 

@@ -13,6 +13,7 @@ pub mod settings;
 pub mod sources;
 #[cfg(test)]
 mod tests;
+pub(crate) mod urls;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{PathBuf, absolute};
@@ -39,6 +40,8 @@ pub struct NodeConfig {
     /// Separate files for the listener for clients of etcd. A client certificate of this authority
     /// names its user by the common name. If the paths are empty, the listener uses [`Config::tls`].
     pub etcd_tls: TlsFiles,
+    /// URL of the listener for clients of etcd in the list of members. If absent, it is derived from the client URL or the listener.
+    pub advertise_etcd_url: Option<String>,
     /// Continuous backups.
     pub backup: BackupOptions,
     /// Name of the group of machines that can fail together with this one. Empty if there is none.
@@ -58,6 +61,7 @@ impl From<Config> for NodeConfig {
         NodeConfig {
             base,
             etcd_tls: TlsFiles::default(),
+            advertise_etcd_url: None,
             backup: BackupOptions::default(),
             zone: String::new(),
             leader_priority: 0,
@@ -74,6 +78,7 @@ impl NodeConfig {
     /// If the settings are unsafe or contradict each other.
     pub fn check(&self) -> anyhow::Result<()> {
         self.check_etcd_tls()?;
+        self.check_etcd_url()?;
         if let Some(Location::Directory(target)) = &self.backup.target
             && let (Ok(target), Ok(data)) = (absolute(target), absolute(&self.base.data_dir))
             && target.starts_with(data)

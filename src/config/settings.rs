@@ -199,6 +199,8 @@ settings! {
         "Address of the listener for clients of etcd, with gRPC and JSON"
     NODE: advertise_client_url, Text("URL"), base.advertise_client_url, unset "derived from listen";
         "Base URL of the client listener for other machines"
+    NODE: advertise_etcd_url, Text("URL"), advertise_etcd_url, unset "derived from advertise_client_url and etcd_listen";
+        "URL of the listener for clients of etcd in the list of members, to which some clients switch"
     NODE: advertise_peer, Text("HOST:PORT"), base.advertise_peer, unset "same as peer_listen";
         "Address of the peer listener for other nodes"
     NODE: zone, Text("NAME"), zone, unset "no zone";
@@ -416,6 +418,7 @@ fn sample(name: &str) -> &'static str {
         "peer_listen" | "advertise_peer" => "\"127.0.0.1:7101\"",
         "etcd_listen" => "\"127.0.0.1:2379\"",
         "advertise_client_url" => "\"https://127.0.0.1:7001\"",
+        "advertise_etcd_url" => "\"https://127.0.0.1:2379\"",
         "zone" => "\"eu-west-1a\"",
         "memory_max" => "\"2GiB\"",
         "history_dirs" => "\"/mnt/archive/quorate\"",

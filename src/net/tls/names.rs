@@ -3,7 +3,9 @@
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
+use tokio_rustls::rustls::client::verify_server_name;
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::server::ParsedCertificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{ASN1Time, FromDer, X509Certificate};
 
@@ -60,6 +62,17 @@ pub(super) fn user_by_common_name(certificate: &CertificateDer<'_>) -> Option<Ow
     // A follower sends the name to the leader in a header, which would lose blanks at its end.
     let is_unambiguous = names.next().is_none() && name.bytes().all(|b| b.is_ascii_graphic());
     (is_unambiguous && name != ADMIN).then(|| Owner::User(name.to_owned()))
+}
+
+/// Returns whether `certificate` is valid for `host`, a name or an IP address.
+pub(super) fn covers(certificate: &CertificateDer<'_>, host: &str) -> bool {
+    match (
+        ParsedCertificate::try_from(certificate),
+        ServerName::try_from(host),
+    ) {
+        (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
+        _ => false,
+    }
 }
 
 /// Returns whether `certificate` contains the public key `key`.

@@ -101,6 +101,8 @@ impl Loaded {
 #[derive(Clone)]
 struct Acceptor {
     config: Arc<ServerConfig>,
+    /// The certificate that the listener shows.
+    certificate: CertificateDer<'static>,
     /// The authorities that the listener trusts.
     roots: Arc<RootCertStore>,
     /// Finds the owner in a certificate of these authorities.
@@ -215,6 +217,12 @@ impl NodeTls {
     /// Returns whether the node also uses connections without TLS.
     pub fn accepts_plain(&self) -> bool {
         self.accepts_plain
+    }
+
+    /// Returns whether the certificate of the listener `side` is valid for `host`, a name or an IP address.
+    #[doc(hidden)]
+    pub fn covers(&self, side: Side, host: &str) -> bool {
+        names::covers(&self.current.read().acceptor(side).certificate, host)
     }
 
     /// Returns the time until clients and other nodes stop accepting this node, because its certificate or that of the authority
@@ -377,6 +385,7 @@ fn parse(
     node.check_node(node_id)?;
     let of_node = |config| Acceptor {
         config: Arc::new(config),
+        certificate: node.certificate(),
         roots: node.roots.clone(),
         owner: names::owner,
     };
@@ -398,6 +407,7 @@ fn parse(
             }
             Acceptor {
                 config: Arc::new(etcd.for_clients(ETCD_PROTOCOLS)?),
+                certificate: etcd.certificate(),
                 roots: etcd.roots,
                 owner: names::user_by_common_name,
             }

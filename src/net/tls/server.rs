@@ -43,6 +43,11 @@ impl<'a> Credentials<'a> {
         })
     }
 
+    /// Returns the certificate without the intermediate ones.
+    pub(super) fn certificate(&self) -> CertificateDer<'static> {
+        self.chain[0].clone()
+    }
+
     /// Checks that the certificate is that of node `node_id`.
     pub(super) fn check_node(&self, node_id: u64) -> Result<(), String> {
         let why = match names::owner(&self.chain[0]) {
