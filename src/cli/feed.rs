@@ -20,7 +20,7 @@ use tokio::process::ChildStdin;
 use super::Global;
 use super::format::{Format, decode, show};
 use super::history::{Difference, differences};
-use super::output::{Failure, Result, is_lost, note, print, remark};
+use super::output::{Failure, Result, is_lost, note, print, print_for_people, remark};
 use super::program::{Occurrence, Supervisor, die_of};
 
 /// Time that the command of a watch gets to end after a signal.
@@ -145,7 +145,7 @@ fn line(global: &Global, event: &Event) {
             };
             cells.extend(author.map(|author| format!("by {}", json!(author))));
             cells.extend(replaced_values(event));
-            print(&format!("{}\n", cells.join("  ")));
+            print_for_people(&format!("{}\n", cells.join("  ")));
         }
         format => show(format, &json!(event)),
     }

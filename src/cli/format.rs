@@ -12,7 +12,7 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use super::output::{Result, print, remark};
+use super::output::{Result, print, print_for_people, remark, visible};
 
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -43,7 +43,7 @@ pub fn show(format: Format, value: &Value) {
 /// Prints `text` if the format is a table, and `value` otherwise.
 pub fn tell(format: Format, text: &str, value: &Value) {
     match format {
-        Format::Table => print(text),
+        Format::Table => print_for_people(text),
         _ => show(format, value),
     }
 }
@@ -105,7 +105,7 @@ pub fn print_record<T: DeserializeOwned>(
     if format == Format::Table
         && let Ok(record) = decode(answer)
     {
-        print(&text(&record));
+        print_for_people(&text(&record));
     } else {
         print_body(format, answer);
     }
@@ -312,18 +312,6 @@ fn cell(value: &Value) -> String {
         Value::String(text) => text.clone(),
         other => other.to_string(),
     }
-}
-
-/// Escapes the characters with which a user's text could control the terminal, add a line, or reverse
-/// the text after it.
-fn visible(text: &str) -> impl Iterator<Item = char> {
-    text.chars().flat_map(|c| {
-        if c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
-            c.escape_default().collect()
-        } else {
-            vec![c]
-        }
-    })
 }
 
 /// Returns `text` on one line, with control characters escaped. Text longer than [`CELL_MAX`] is shortened.

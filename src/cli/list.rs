@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use super::Global;
 use super::format::{Cells, Column, Csv, Format, Table, WithJson, decode, footer};
-use super::output::{Failure, Result, is_lost, note, print, print_bytes, remark};
+use super::output::{Failure, Result, is_lost, note, print, remark};
 
 /// Maximum number of rows that one request asks for.
 const PAGE_MAX: u64 = 1000;
@@ -218,10 +218,15 @@ pub async fn print_spreadsheet(global: &Global, ask: &Ask) -> Result<u64> {
     let file = global.patiently(&client, client.download(&ask)).await;
     let mut file = file.map_err(|error| Failure::of(error, &client))?;
     let incomplete = |error| Failure::from(error).after_a_part();
+    // A piece can end inside a character, so only whole lines are printed. The file ends with one.
+    let mut unprinted = Vec::new();
     while !is_lost()
         && let Some(piece) = file.next().await.map_err(incomplete)?
     {
-        print_bytes(&piece);
+        unprinted.extend_from_slice(&piece);
+        if let Some(end) = unprinted.iter().rposition(|byte| *byte == b'\n') {
+            print(&String::from_utf8_lossy(unprinted.drain(..=end).as_slice()));
+        }
     }
     Ok(file.index.unwrap_or(0))
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, IsTerminal as _, Write};
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use quorate_client::api::problem::RepeatedRefusal;
@@ -206,13 +206,13 @@ fn exit(problem: &Problem) -> Exit {
 
 /// Prints an error message to standard error.
 pub fn complain(message: &str) {
-    // If standard error fails, there is no other place for a message.
-    let _ = writeln!(io::stderr().lock(), "quorate: {message}");
+    note(&format!("quorate: {message}"));
 }
 
 /// Prints a line to standard error. The line is a note, not an error message.
 pub fn note(line: &str) {
-    let _ = writeln!(io::stderr().lock(), "{line}");
+    // If standard error fails, there is no other place for a message.
+    let _ = writeln!(io::stderr().lock(), "{}", visible_lines(line));
 }
 
 /// Prints the warning of a node, unless an earlier request of this command has got the same one.
@@ -239,9 +239,41 @@ pub fn remark(message: &str) {
 }
 
 /// Prints text to standard output. A closed pipe is not a failure. Any other error is reported when the command ends;
-/// see [`ended`].
+/// see [`ended`]. A file or a pipe gets the exact text, and a terminal gets it as [`print_for_people`] writes it.
 pub fn print(text: &str) {
-    print_bytes(text.as_bytes());
+    static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
+    if *IS_TERMINAL {
+        print_for_people(text);
+    } else {
+        print_bytes(text.as_bytes());
+    }
+}
+
+/// Prints text that no program parses. Its control characters are escaped even in a pipe, which may end at a terminal.
+pub fn print_for_people(text: &str) {
+    print_bytes(visible_lines(text).as_bytes());
+}
+
+/// Escapes the characters with which a user's text could control the terminal, add a line, or reverse
+/// the text after it.
+pub fn visible(text: &str) -> impl Iterator<Item = char> {
+    text.chars().flat_map(|c| {
+        let is_unsafe =
+            c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        let escaped = is_unsafe.then(|| c.escape_default()).into_iter().flatten();
+        escaped.chain((!is_unsafe).then_some(c))
+    })
+}
+
+/// Does the same as [`visible`], but keeps the line ends.
+fn visible_lines(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        let content = line.lines().next().unwrap_or_default();
+        shown.extend(visible(content));
+        shown += &line[content.len()..];
+    }
+    shown
 }
 
 /// Prints bytes to standard output.

@@ -7,7 +7,7 @@ use quorate_client::transactions::postings_of;
 use super::layout::{self, ShownTransfer};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, cells_of, decode, print_body, tabulate};
-use crate::cli::output::{note, print};
+use crate::cli::output::{note, print, print_for_people};
 use crate::cli::unit::UnitCache;
 
 /// Prepares a transfer for printing. Only a table needs its unit.
@@ -37,7 +37,7 @@ pub async fn print_transfer(
     if global.output == Format::Table
         && let Ok(body) = decode(answer)
     {
-        print(&text(&shown(global, units, body).await));
+        print_for_people(&text(&shown(global, units, body).await));
     } else {
         print_body(global.output, answer);
     }
@@ -47,7 +47,7 @@ pub async fn print_transfer(
 pub async fn print_transaction(global: &Global, units: &mut UnitCache, answer: &Answer) {
     match (global.output, decode::<TransactionBody>(answer)) {
         (Format::Table, Ok(transaction)) => {
-            print(&layout::transaction(&transaction));
+            print_for_people(&layout::transaction(&transaction));
             print_below(global, units, layout::POSTINGS, transaction.postings).await;
         }
         (Format::Csv, Ok(transaction)) => {

@@ -16,7 +16,7 @@ use super::plan::{Plan, Reason, Target};
 use super::post::Outcome;
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, Table, optional, show};
-use crate::cli::output::{Exit, Failure, Result, note, print};
+use crate::cli::output::{Exit, Failure, Result, note, print, print_for_people};
 use crate::cli::unit::{Unit, UnitCache};
 
 /// Whether the command posts its plans.
@@ -235,7 +235,7 @@ impl<'a> Report<'a> {
                 // A table would shorten the id and the reason.
                 let cells = [line.id, line.display, line.code, line.detail];
                 let cells = Vec::from_iter(cells.into_iter().flatten());
-                print(&format!("not reversed: {}\n", cells.join("  ")));
+                print_for_people(&format!("not reversed: {}\n", cells.join("  ")));
             } else {
                 self.print_for_programs(&line);
             }

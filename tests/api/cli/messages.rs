@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::TcpListener;
 
@@ -288,5 +289,35 @@ fn status_shows_a_lost_majority_and_other_clusters() {
         );
         nodes.end().await;
         other.end().await;
+    });
+}
+
+#[test]
+fn no_output_for_people_has_the_control_characters_of_a_user() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let text = "\u{9b}2J\u{202e}txet";
+        let transfer = json!({
+            "id": "t", "debit_account": "bank", "credit_account": "users:alice", "amount": "1", "metadata": { "date": text },
+        });
+        assert_eq!(nodes.post(1, "/v1/transfers", &transfer).await.status, 201);
+        for line in [
+            "account statement bank --by date",
+            "transfer show t",
+            "transaction show t",
+            &format!("kv get {text}"),
+        ] {
+            let ran = quorate(&url, &Vec::from_iter(line.split(' '))).await;
+            let printed = ran.out + &ran.err;
+            assert!(
+                !printed.contains(['\u{9b}', '\u{202e}']),
+                "{line}: {printed:?}"
+            );
+            assert!(printed.contains("2J"), "{line}: {printed:?}");
+        }
+        // Programs get the exact text.
+        let ran = quorate(&url, &["transfer", "show", "t", "--output", "json"]).await;
+        assert_eq!(ran.json()["metadata"]["date"], text);
+        nodes.end().await;
     });
 }
