@@ -265,6 +265,13 @@ impl Caller {
         }
     }
 
+    /// Returns the prefixes to which the `access` of the caller to `scope` is limited. Returns `None` if it has no such limit.
+    pub fn prefixes(&self, scope: Scope, access: Access) -> Option<Vec<String>> {
+        let grants = self.grants.as_ref()?.iter();
+        let fitting = grants.filter(|grant| grant.allows_some(scope, access));
+        fitting.map(|grant| grant.prefix.clone()).collect()
+    }
+
     /// Checks that the caller has `access` to all accounts or keys that begin with `start`.
     ///
     /// # Errors

@@ -256,6 +256,8 @@ fn a_token_adds_up_only_its_prefix() {
         let (nodes, admin) = closed().await;
         let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
         ask(&nodes, 1, Some(&admin), "POST", "/v1/ledgers", ledger).await;
+        let account = json!({ "id": "s:a", "ledger": "usd" });
+        ask(&nodes, 1, Some(&admin), "POST", "/v1/accounts", account).await;
         let token = create(&nodes, Some(&admin), "shop", &["ledger:read:s:"]).await;
         for (prefix, status) in [("s:", 200), ("s:eu:", 200), ("s", 403), ("", 403)] {
             let target = format!("{SUMS}?prefix={prefix}");

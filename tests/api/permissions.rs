@@ -599,3 +599,56 @@ fn a_web_page_cannot_use_an_open_node_through_its_own_name() {
         nodes.end().await;
     });
 }
+
+#[test]
+fn a_prefix_learns_nothing_of_foreign_postings_and_ledgers() {
+    run(async {
+        let (nodes, admin) = closed().await;
+        let post = async |token: &str, target: &str, body| {
+            ask(&nodes, 1, Some(token), "POST", target, body).await
+        };
+        for (ledger, accounts) in [
+            ("usd", &["ann", "ben", "fees", "shop:1"][..]),
+            ("gold", &[]),
+        ] {
+            let body = json!({ "id": ledger, "asset": "XAU", "scale": 2 });
+            assert_eq!(post(&admin, "/v1/ledgers", body).await.status, 201);
+            for id in accounts {
+                let body = json!({ "id": id, "ledger": ledger });
+                assert_eq!(post(&admin, "/v1/accounts", body).await.status, 201);
+            }
+        }
+        let fee = json!({ "account": "fees", "amount": "1.00" });
+        let payment = json!({ "debit_account": "ann", "credit_account": "ben", "amount": "5.00", "fee": fee });
+        let paid = json!({ "id": "paid", "postings": [payment] });
+        assert_eq!(post(&admin, "/v1/transactions", paid).await.status, 201);
+        let shop = create(&nodes, Some(&admin), "shop", &["ledger:write:shop:"]).await;
+
+        let mut details = Vec::new();
+        for of in ["paid", "paid/1", "paid/2"] {
+            for keep_fee in [false, true] {
+                let refund = json!({ "id": "r", "kind": "refund", "of": of, "keep_fee": keep_fee });
+                let refused = post(&shop, "/v1/transfers", refund).await;
+                assert_eq!(refused.status, 403, "{refused:?}");
+                details.push(refused.json()["detail"].to_string().replace(of, ""));
+            }
+        }
+        details.dedup();
+        assert_eq!(details.len(), 1, "{details:?}");
+
+        for (report, status) in [
+            ("gold/sums?prefix=shop:", 403),
+            ("gold/turnover?prefix=shop:", 403),
+            ("absent/sums?prefix=shop:", 403),
+            // In its own ledger, the token also gets empty sums.
+            ("usd/sums?prefix=shop:none", 200),
+            ("usd/sums?prefix=shop:&at_index=1", 200),
+            ("usd/turnover?prefix=shop:", 200),
+        ] {
+            let target = format!("/v1/ledgers/{report}");
+            let answer = ask(&nodes, 1, Some(&shop), "GET", &target, Value::Null).await;
+            assert_eq!(answer.status, status, "{report}: {answer:?}");
+        }
+        nodes.end().await;
+    });
+}

@@ -7,13 +7,13 @@ use quorate_client::api::schema;
 use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody, net_credit};
 use quorate_interchange::record;
 use quorate_machine::{Balance, decimal, id};
-use quorate_storage::state::{At, LedgerRow, TrialBalance};
+use quorate_storage::state::{AccountQuery, At, LedgerRow, Reading, TrialBalance};
 
 use crate::access::{Access, READ_ALL_LEDGERS, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Params, Place, READ_PARAMS, ReadTerms, Response, Result, Rules,
-    Shown,
+    ApiError, ClientRequest, Code, Params, Permitted, Place, READ_PARAMS, ReadTerms, Response,
+    Result, Rules, Shown,
 };
 use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::{self, CUTOFF, Cutoff, in_time};
@@ -149,6 +149,7 @@ pub async fn add_up(
 ) -> Result<(Summed, Shown)> {
     let (permit, past) = past::permit(app, terms, cutoff.moment, None).await?;
     app.take_turn(call).await?;
+    check_ledger_seen(call, permit.for_attempt(), id).await?;
     let wanted = id.to_owned();
     let read = permit.single(move |view| {
         let At { index, value } = view.ledger(&wanted)?;
@@ -177,6 +178,36 @@ pub async fn add_up(
     let (summed, shown) = read.await?;
     let absent = || ApiError::absent(Code::LedgerNotFound, id, &shown);
     Ok((summed.ok_or_else(absent)??, shown))
+}
+
+/// Checks that the client may read an account of the ledger `id`. Even empty sums show that a ledger exists, and its asset.
+async fn check_ledger_seen(call: &ClientRequest, permit: Permitted, id: &str) -> Result<()> {
+    let Some(prefixes) = call.caller.prefixes(Scope::Ledger, Access::Read) else {
+        return Ok(());
+    };
+    let ledger = id.to_owned();
+    let has_account = move |reading: &Reading<'_>| {
+        for prefix in &prefixes {
+            let query = AccountQuery {
+                ledger: Some(ledger.clone()),
+                prefix: prefix.clone(),
+                ..AccountQuery::default()
+            };
+            if !reading.accounts(&query, None, 1)?.rows.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    };
+    // The present state decides, because the sums may be those of a time before the first account.
+    let (is_seen, _) = permit
+        .single(move |view| view.read(None, has_account))
+        .await?;
+    let hidden = || {
+        let detail = format!("the token permits no account of a ledger {id:?}");
+        ApiError::new(Code::Forbidden, detail)
+    };
+    is_seen.then_some(()).ok_or_else(hidden)
 }
 
 /// The sums for a prefix and its groups, while accounts are being added.

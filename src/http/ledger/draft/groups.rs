@@ -34,12 +34,11 @@ impl<'a> Draft<'a> {
         let (id, name) = split_name(&of);
         let is_selection = found.len() > 1 || name.is_some();
         let mut targets = select(found, name);
-        // A wrong guess and a right one get the same answer, or it would show who has been paid.
+        // This check comes before the filters below, which would show what kind a foreign posting is. A wrong guess of a name
+        // and a right one get the same answer, or it would show who has been paid.
         let is_foreign = |row: &Recorded| check_writable(call, row).is_err();
-        if name.is_some()
-            && found.iter().any(is_foreign)
-            && targets.first().is_none_or(|first| is_foreign(first.row))
-        {
+        let mut meant = targets.iter().take(name.map_or(usize::MAX, |_| 1));
+        if found.iter().any(is_foreign) && meant.all(|target| is_foreign(target.row)) {
             return Err(ApiError::new(
                 Code::Forbidden,
                 format!("the token does not permit writes to both accounts of {of}"),
