@@ -10,7 +10,10 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use hyper::{Response, StatusCode};
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::header::HeaderValue;
+use hyper::{Method, Request, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
 use tokio::time::timeout_at;
@@ -19,6 +22,7 @@ use super::answer::{Answer, Error, OF_A_NODE, Read, Unavailable, Unknown, Writte
 use super::attempt::{Attempt, Fate, Step, judge, refuses_deadline};
 use super::balancer::Contact;
 use super::cluster::view_ask;
+use super::end_mark::{END_MARK, EndMark};
 use super::pool::{Content, Deadlines, Lost, SendError, url};
 use super::request::{Ask, Place, Repeat};
 use super::session::Current;
@@ -119,10 +123,7 @@ impl Client {
         let request = ask
             .request(until - Instant::now())
             .map_err(|error| SendError::NotSent(error.to_string()))?;
-        let response = self
-            .pool
-            .deliver(address, request, until.into(), |_| false)
-            .await?;
+        let response = self.deliver(address, request, until.into(), false).await?;
         self.session.saw_response(&response);
         self.whom.met(contact(&response));
         Ok(Answer::new(response, address, 1))
@@ -217,10 +218,7 @@ impl Client {
                 self.pool.forget(address);
             }
             let token = self.pool.token().map(TokenSource::last);
-            let sent = self.pool.deliver(address, request, deadlines, |response| {
-                streams && response.status().is_success()
-            });
-            let response = match sent.await {
+            let response = match self.deliver(address, request, deadlines, streams).await {
                 Ok(response) => response,
                 Err(lost) => return Ok(Err(lost)),
             };
@@ -242,6 +240,36 @@ impl Client {
             self.session.saw_response(&response);
             return Ok(Ok(response));
         }
+    }
+
+    /// Sends `request` once. The response to a read counts as lost if its body is cut. If `streams` is set, a success is
+    /// returned as soon as it begins, and its reader must check the [`EndMark`].
+    async fn deliver(
+        &self,
+        address: &str,
+        mut request: Request<Full<Bytes>>,
+        deadlines: Deadlines,
+        streams: bool,
+    ) -> Result<Response<Content>, Lost> {
+        if request.method() == Method::GET {
+            let headers = request.headers_mut();
+            headers.insert(END_MARK, HeaderValue::from_static("1"));
+        }
+        let sent = self.pool.deliver(address, request, deadlines, |response| {
+            streams && response.status().is_success()
+        });
+        let (mut head, mut body) = sent.await?.into_parts();
+        if let Content::Whole(bytes) = &mut body {
+            *bytes = EndMark::take(&mut head.headers)
+                .strip(bytes)
+                .map_err(|cut| {
+                    SendError::NoAnswer(format!(
+                        "the answer of {} is incomplete: {cut}",
+                        url(address)
+                    ))
+                })?;
+        }
+        Ok(Response::from_parts(head, body))
     }
 
     /// Records the result of an attempt for the node at `address`. Returns how long this call must wait before it sends

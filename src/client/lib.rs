@@ -79,6 +79,8 @@ pub mod books;
 mod call;
 mod change;
 pub mod cluster;
+#[doc(hidden)]
+pub mod end_mark;
 pub mod events;
 pub mod history;
 mod kinds;

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::Incoming;
+use hyper::header::CONTENT_LENGTH;
 use tokio::time::timeout;
 
 use super::Client;
 use super::answer::{Error, Unavailable, parsed};
+use super::end_mark::EndMark;
 use super::pool::{Content, url};
 use super::request::{Ask, LEVEL};
 
@@ -16,6 +18,7 @@ use super::request::{Ask, LEVEL};
 #[derive(Debug)]
 pub struct Download {
     body: Incoming,
+    end_mark: EndMark,
     patience: Duration,
     /// `host:port` of the node that sends the backup.
     pub asked: String,
@@ -39,17 +42,20 @@ impl Client {
     /// Sends a request for a backup or another file.
     #[doc(hidden)]
     pub async fn download(&self, ask: &Ask) -> Result<Download, Error> {
-        let (response, asked, _) = self.call(ask, true).await?;
+        let (mut response, asked, _) = self.call(ask, true).await?;
         let index = parsed(response.headers(), "quorate-index");
+        let end_mark = EndMark::take(response.headers_mut());
+        let len = parsed(response.headers(), CONTENT_LENGTH);
         let Content::Stream(body) = response.into_body() else {
             return Err(Error::Protocol("it is not a file".to_owned()));
         };
         Ok(Download {
             asked,
             index,
-            len: body.size_hint().exact(),
+            len,
             patience: self.options.timeout,
             body,
+            end_mark,
         })
     }
 }
@@ -63,18 +69,22 @@ impl Download {
     /// Returns the next piece, or `None` after the last one.
     ///
     /// # Errors
-    /// If the connection breaks, or if no data arrives within the timeout of the client. The pieces received so far
+    /// If the body is cut, or if no data arrives within the timeout of the client. The pieces received so far
     /// cannot be used.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         loop {
             let frame = timeout(self.patience, self.body.frame()).await;
             let frame = frame.map_err(|_| self.broken("the node sends nothing more"))?;
             let Some(frame) = frame else {
-                return Ok(None);
+                let ended = self.end_mark.end();
+                return ended
+                    .map(|()| None)
+                    .map_err(|cut| self.broken(&cut.to_string()));
             };
             let frame = frame.map_err(|error| self.broken(&error.to_string()))?;
-            if let Ok(bytes) = frame.into_data() {
-                return Ok(Some(bytes));
+            let content = self.end_mark.pass(&frame.into_data().unwrap_or_default());
+            if !content.is_empty() {
+                return Ok(Some(content));
             }
         }
     }

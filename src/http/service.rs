@@ -5,6 +5,7 @@
 mod admission;
 mod audit;
 mod calls;
+mod end_mark;
 mod finish;
 mod forward;
 mod gate;
@@ -160,9 +161,10 @@ impl ClientService {
         let (mut head, body) = request.into_parts();
         let is_old = head.version < Version::HTTP_11;
         let request_id = request_id(&head.headers);
+        let lacks_chunks = is_old || values(&head.headers, LENGTH_HEADER).next().is_some();
         // The request is boxed, because futures that contain it would copy it several times.
         let mut call = Box::new(ClientRequest {
-            needs_length: is_old || values(&head.headers, LENGTH_HEADER).next().is_some(),
+            needs_length: lacks_chunks && !end_mark::is_wanted(&head.headers),
             certificate: head.extensions.remove::<Owner>(),
             route: self.router.find(&head.method, head.uri.path()),
             ..ClientRequest::new(

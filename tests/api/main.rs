@@ -21,6 +21,7 @@ mod closes;
 mod cluster;
 mod dates;
 mod disputes;
+mod downloads;
 mod etcd;
 mod etcd_monitoring;
 mod events;

@@ -9,7 +9,7 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::http::{Request, header};
+use axum::http::Request;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http_body_util::Full;
@@ -112,7 +112,7 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         .await?;
     let (index, len) = (backup.index(), backup.size());
     tracing::info!(index, bytes = len, "sending a backup");
-    let answer = Response::stream(TAR, body(backup)).header(header::CONTENT_LENGTH, len.into());
+    let answer = Response::stream(TAR, body(backup)).of_length(len);
     Ok(answer.read(&permit.up_to(index)))
 }
 

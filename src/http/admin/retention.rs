@@ -4,7 +4,6 @@
 use std::io::{self, Read as _};
 
 use axum::body::Body;
-use axum::http::header;
 use bytes::Bytes;
 use futures_util::stream;
 use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody, ages, sizes};
@@ -229,5 +228,5 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         tokio::task::spawn_blocking(read).await?
     });
     let answer = Response::stream(BYTES, Body::from_stream(pieces));
-    Ok(answer.header(header::CONTENT_LENGTH, period.bytes.into()))
+    Ok(answer.of_length(period.bytes))
 }

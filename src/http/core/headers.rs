@@ -56,7 +56,8 @@ pub const FORWARDED_HEADER: &str = "quorate-forwarded";
 /// `node ID`. Only nodes can set it.
 pub const SENDER_HEADER: &str = "quorate-sender";
 
-/// Header that a node sets to `1` when it forwards a request of an HTTP/1.0 client. The answer must then have a `Content-Length`.
+/// Header that demands an answer with a `Content-Length`. A proxy sets it if it cannot pass on a missing last chunk, and a node when
+/// it forwards a request of an HTTP/1.0 client.
 pub const LENGTH_HEADER: &str = "quorate-length";
 
 /// Valid values of the parameter `consistency`, including aliases.

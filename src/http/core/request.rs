@@ -82,8 +82,8 @@ pub struct ClientRequest {
     pub route: Option<Matched>,
     /// True if the request is in the protocol of etcd.
     pub is_of_etcd: bool,
-    /// True if the answer must have a `Content-Length`. HTTP/1.0 has no chunked bodies, so without this header, such a client
-    /// could not detect that a body is incomplete.
+    /// True if the answer must have a `Content-Length`. That is the only sign of an incomplete body for a client that gets
+    /// neither chunks nor an end mark.
     pub needs_length: bool,
     /// True if the replicated state has an answer that is stored under the idempotency key with its quotes. Nodes of the first
     /// release stored keys in this form.

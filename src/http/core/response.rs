@@ -1,9 +1,12 @@
 //! The answers that request handlers return: a body, and headers such as the log index and the consistency level of the data.
 
+use std::io;
+
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response as HttpResponse};
 use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use hyper::body::Body as _;
 use quorate_client::answer::parsed;
 use quorate_client::api::answer::{Created, Existence, Indexed};
@@ -66,6 +69,27 @@ impl Response {
         let mut answer = Response::bytes(content_type, Bytes::new());
         *answer.response.body_mut() = body;
         answer
+    }
+
+    /// Announces that the streamed body has `len` bytes. A body of another length fails before its last byte, so that it cannot
+    /// pass for a whole one.
+    pub fn of_length(mut self, len: u64) -> Response {
+        let pieces = std::mem::take(self.response.body_mut()).into_data_stream();
+        let pieces = pieces.try_filter(|piece| std::future::ready(!piece.is_empty()));
+        let wrong = || axum::Error::new(io::Error::other("the body lacks its announced length"));
+        let checked =
+            stream::try_unfold((pieces.fuse(), len), move |(mut pieces, left)| async move {
+                let Some(piece) = pieces.try_next().await? else {
+                    return if left == 0 { Ok(None) } else { Err(wrong()) };
+                };
+                let left = left.checked_sub(piece.len() as u64).ok_or_else(wrong)?;
+                if left == 0 && pieces.try_next().await?.is_some() {
+                    return Err(wrong());
+                }
+                Ok(Some((piece, (pieces, left))))
+            });
+        *self.response.body_mut() = Body::from_stream(checked);
+        self.header(header::CONTENT_LENGTH, len.into())
     }
 
     /// Replaces the status of the answer, which is 200 by default.
@@ -183,5 +207,25 @@ impl IntoResponse for Response {
     fn into_response(mut self) -> HttpResponse {
         self.headers.add_to(self.response.headers_mut());
         self.response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn a_body_of_another_length_fails_before_its_last_byte() {
+        for len in 1..=6 {
+            let pieces = stream::iter(["ab", "", "cd", ""].map(Ok::<_, io::Error>));
+            let answer = Response::stream("text/csv", Body::from_stream(pieces)).of_length(len);
+            let body = answer.response.into_body().into_data_stream();
+            let sent: Vec<_> = body.collect().now_or_never().unwrap();
+            let sent_len: usize = sent.iter().flatten().map(Bytes::len).sum();
+            assert_eq!(sent.iter().all(|piece| piece.is_ok()), len == 4, "{len}");
+            assert_eq!(sent_len as u64 >= len, len == 4, "{len}");
+        }
     }
 }

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::{HeaderName, HeaderValue, header};
-use futures_util::{StreamExt, stream};
+use axum::http::{HeaderName, HeaderValue};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_interchange::record;
 use quorate_machine::Fault;
 use quorate_machine::calendar::rfc3339;
@@ -187,7 +187,7 @@ impl List {
     async fn length(mut self, layout: &Arc<Layout>) -> Result<usize> {
         if self.has_more && self.scan.query().status == Some(Status::Held) {
             let detail = format!(
-                "HTTP/1.0 allows at most {ROWS} open holds in one answer: use HTTP/1.1, or read them in pages as JSON"
+                "with HTTP/1.0 or Quorate-Length, an answer has at most {ROWS} open holds: read them in pages as JSON, or send Quorate-End-Mark"
             );
             return Err(ApiError::invalid(Place::parameter("status"), detail));
         }
@@ -213,12 +213,11 @@ impl List {
                 .part(move |reading, _| Ok(rest.check_files(reading)?))
                 .await?;
         }
-        let mut left = if needs_length {
-            self.clone().length(&layout).await?
+        let length = if needs_length {
+            Some(first.len() + self.clone().length(&layout).await?)
         } else {
-            usize::MAX
+            None
         };
-        let length = needs_length.then(|| first.len() + left);
         let complete_from = self.scan.complete_ns().map(rfc3339);
         let content_type = match layout.media {
             CSV => CSV_WITH_HEADER,
@@ -231,19 +230,14 @@ impl List {
             Ok(Some((list.next_text(&layout).await?.0, (list, layout))))
         });
         // If an error occurs, the body ends without its last chunk, so that the client notices the error.
-        let rest = rest.map(move |text| {
-            let text = text.map_err(|_| io::Error::other("a read failed"))?;
-            let longer = || io::Error::other("the metadata of a transfer has changed");
-            left = left.checked_sub(text.len()).ok_or_else(longer)?;
-            Ok::<_, io::Error>(text)
-        });
+        let rest = rest.map_err(|_| io::Error::other("a read failed"));
         let body = Body::from_stream(stream::iter([Ok(first)]).chain(rest));
         let answer = with_start(
             Response::stream(content_type, body).read(&shown),
             complete_from,
         );
         Ok(match length {
-            Some(length) => answer.header(header::CONTENT_LENGTH, length.into()),
+            Some(length) => answer.of_length(length as u64),
             None => answer,
         })
     }

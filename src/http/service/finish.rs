@@ -11,7 +11,7 @@ use crate::core::{
     Response, Result, SERVED_BY, SERVER_TIMING, SESSION, session_token,
 };
 use crate::listener::Phase;
-use crate::service::{ClientService, site};
+use crate::service::{ClientService, end_mark, site};
 use crate::{etcd, gateway};
 
 const ROLE: HeaderName = HeaderName::from_static("quorate-role");
@@ -77,6 +77,7 @@ impl ClientService {
             headers.set(header::CONNECTION, HeaderValue::from_static("close"));
         }
         headers.add_to(response.headers_mut());
+        end_mark::append(call, &mut response);
         if let Some(origin) = call.headers.get(header::ORIGIN) {
             site::permit_origin(origin, &self.app.raft, response.headers_mut());
         }

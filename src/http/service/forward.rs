@@ -9,6 +9,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use quorate_client::answer::parsed;
+use quorate_client::end_mark::END_MARK;
 use quorate_client::{Content, SendError};
 use quorate_raft::{Delivery, Member};
 use serde_json::Value;
@@ -254,8 +255,12 @@ fn request(call: &ClientRequest, body: Bytes, deadline: Instant) -> Request<Full
     if let Some(tag) = headers.get(header::IF_MATCH).and_then(plain_tag) {
         headers.insert(header::IF_MATCH, tag);
     }
+    // This node appends the end mark itself, because the leader may be too old for that.
+    headers.remove(END_MARK);
     if call.needs_length {
         headers.insert(LENGTH_HEADER, HeaderValue::from_static("1"));
+    } else {
+        headers.remove(LENGTH_HEADER);
     }
     request
 }

@@ -58,7 +58,8 @@ export async function ask(url, method, path, { headers = {}, body, patience = PA
     });
     bytes = new Uint8Array(await response.arrayBuffer());
   } catch (error) {
-    const detail = error.name === 'TimeoutError' ? `no answer within ${patience / 1000} s` : 'no connection';
+    const broken = response ? 'the answer is incomplete' : 'no connection';
+    const detail = error.name === 'TimeoutError' ? `no answer within ${patience / 1000} s` : broken;
     throw new Failure(method, 0, { detail });
   }
   const took = performance.now() - began;
@@ -73,7 +74,25 @@ export async function ask(url, method, path, { headers = {}, body, patience = PA
 export async function json(url, method, path, value, options = {}) {
   const body = value === undefined ? undefined : JSON.stringify(value);
   const headers = body ? { 'Content-Type': 'application/json', ...options.headers } : options.headers;
-  return JSON.parse((await ask(url, method, path, { ...options, headers, body })).text);
+  const { text } = await ask(url, method, path, { ...options, headers, body });
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new Failure(method, 0, { detail: 'the answer is incomplete' });
+  }
+}
+
+/**
+ * Reads a body that does not show its own end, as JSON does. A proxy can end a broken body like a whole one, so the node sends a mark after it.
+ * Returns the headers, and the body as bytes and as text.
+ */
+export async function readWhole(url, path, options = {}) {
+  const { headers, bytes: marked } = await ask(url, 'GET', path, { ...options, headers: { ...options.headers, 'Quorate-End-Mark': '1' } });
+  // A node of an older release sends no mark.
+  const mark = headers.get('Quorate-End-Mark') ?? '';
+  const bytes = marked.subarray(0, marked.length - mark.length);
+  if (new TextDecoder().decode(marked.subarray(bytes.length)) !== mark) throw new Failure('GET', 0, { detail: 'the answer is incomplete' });
+  return { headers, bytes, text: new TextDecoder().decode(bytes) };
 }
 
 /** Returns the description of an error. Every error answer of a node has one. */

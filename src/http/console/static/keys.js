@@ -1,7 +1,7 @@
 // The page "Keys": browse and edit the key-value store.
 
 import { html, useEffect, useState } from './vendor/preact.js';
-import { ask, json, keyPath } from './api.js';
+import { ask, json, keyPath, readWhole } from './api.js';
 import { Act, Action, Check, Dialog, Empty, Field, Pending, Problem, Refresh, Request, query, useData, useList } from './parts.js';
 import { here } from './watch.js';
 
@@ -71,15 +71,24 @@ function History({ path }) {
 /** Returns the text with this line end in all lines. */
 const withLineEnd = (text, end) => text.replace(/\r\n|\r|\n/g, end);
 
+/** Returns one character for each byte of a key, because the escaped form has several spellings of the same key. */
+function bytesOf(key, escaped) {
+  const bytes = String.fromCharCode(...new TextEncoder().encode(key));
+  return escaped ? bytes.replace(/\\(?:x(..)|\\)/g, (_, hex) => (hex ? String.fromCharCode(parseInt(hex, 16)) : '\\')) : bytes;
+}
+
 /** Shows a value and replaces it, unless another client has changed it in the meantime. */
 function Editor({ name, escaped, turn, done }) {
   const target = (values) => withQuery(keyPath(name), { escaped, ...values });
   const { data, failure } = useData(async () => {
-    const { headers, text, bytes } = await ask(here(), 'GET', target());
+    const { headers, text, bytes } = await readWhole(here(), target());
     // A text field forgets the line ends, so a value can be edited only if all of them are the same.
     const end = text.includes('\r\n') ? '\r\n' : '\n';
     const isText = new TextEncoder().encode(text).length === bytes.length && !text.includes('\uFFFD') && withLineEnd(text, end) === text;
-    const { lease: id } = await json(here(), 'GET', target(), undefined, { headers: { Accept: 'application/json' } });
+    const { key, lease: id } = await json(here(), 'GET', target(), undefined, { headers: { Accept: 'application/json' } });
+    if (bytesOf(key, escaped) !== bytesOf(name, escaped)) {
+      throw new Error(`the node has answered with the key "${key}" instead of "${name}": a proxy changes the paths of requests`);
+    }
     const lease = id && await json(here(), 'GET', `/v1/leases/${id}`).catch(() => ({ id }));
     return { lease, tag: headers.get('etag'), version: headers.get('kv-version'), text, end, isText, length: bytes.length };
   }, [turn]);

@@ -10,9 +10,9 @@ use quorate_storage::state::{AccountPage, AccountRow, BalanceReader, Reading};
 
 use super::{Report, account_body};
 use crate::app::blocking;
-use crate::core::{ApiError, ClientRequest, Download, Place, Response, Result, deadline};
+use crate::core::{ClientRequest, Download, Response, Result, deadline};
 use crate::ledger::past::in_time;
-use crate::ledger::spreadsheet::{CSV_WITH_HEADER, LAYOUT, MetadataColumns, SURVEYED_ROWS};
+use crate::ledger::spreadsheet::{CSV_WITH_HEADER, MetadataColumns, SURVEYED_ROWS};
 
 /// The columns before those of the metadata.
 const COLUMNS: [&str; 11] = [
@@ -35,7 +35,7 @@ const CHUNK: usize = 1000;
 /// Creates the answer with all accounts of `report`.
 pub(super) async fn answer(call: &ClientRequest, mut download: Download, report: Report) -> Result {
     let timeout = deadline(call).saturating_duration_since(call.received);
-    let report = Arc::new(report);
+    let (report, needs_length) = (Arc::new(report), call.needs_length);
     let begin = download.part(move |reading, shown| {
         let mut sheet = Sheet {
             balances: report.cutoff.select(reading.balances(shown.index())?),
@@ -43,18 +43,16 @@ pub(super) async fn answer(call: &ClientRequest, mut download: Download, report:
             report: report.clone(),
             timeout,
         };
-        sheet.check_files(reading)?;
-        Ok((sheet.lines(reading, None)?, sheet))
+        // Once the answer has begun, no error could name a missing period file.
+        let may_need_missing_file = report.past.is_some() && sheet.balances.lacks_files();
+        let length = (needs_length || may_need_missing_file).then(|| sheet.length(reading));
+        let length = length.transpose()?;
+        Ok((sheet.lines(reading, None)?, sheet, length))
     });
-    let ((first, sheet), shown) = begin.await?;
+    let ((first, sheet, length), shown) = begin.await?;
     let text = sheet.columns.header() + &first.rows.concat();
     if first.more.is_none() {
         return Ok(Response::bytes(CSV_WITH_HEADER, text.into()).read(&shown));
-    }
-    // Without chunks or a length, a client could not tell whether the list is complete.
-    if call.needs_length {
-        let detail = format!("a spreadsheet that reads more than {CHUNK} accounts needs HTTP/1.1");
-        return Err(ApiError::invalid(Place::parameter(LAYOUT), detail));
     }
     let rest = stream::try_unfold(
         (sheet, download, first.more),
@@ -72,7 +70,11 @@ pub(super) async fn answer(call: &ClientRequest, mut download: Download, report:
     // After an error, the body ends without its last chunk, so that the client notices it.
     let rest = rest.map_err(|_| std::io::Error::other("a read failed"));
     let body = Body::from_stream(stream::iter([Ok(text)]).chain(rest));
-    Ok(Response::stream(CSV_WITH_HEADER, body).read(&shown))
+    let answer = Response::stream(CSV_WITH_HEADER, body).read(&shown);
+    Ok(match length {
+        Some(length) if needs_length => answer.of_length(length as u64),
+        _ => answer,
+    })
 }
 
 /// The columns that follow [`COLUMNS`].
@@ -119,17 +121,19 @@ struct Sheet {
 }
 
 impl Sheet {
-    /// Fails if the list needs a missing period file. Later, no error could name the file.
-    fn check_files(&mut self, reading: &Reading<'_>) -> Result<()> {
-        if self.report.past.is_none() || !self.balances.lacks_files() {
-            return Ok(());
-        }
+    /// Reads the whole list, and returns the number of its bytes.
+    fn length(&mut self, reading: &Reading<'_>) -> Result<usize> {
         let (mut after, proceed) = (None, in_time(Instant::now() + self.timeout));
-        while let Some(last) = self.lines(reading, after)?.more {
+        let mut length = self.columns.header().len();
+        loop {
+            let AccountPage { rows, more } = self.lines(reading, after)?;
+            length += rows.iter().map(String::len).sum::<usize>();
+            if more.is_none() {
+                return Ok(length);
+            }
             proceed()?;
-            after = Some(last);
+            after = more;
         }
-        Ok(())
     }
 
     /// Returns the lines of the next accounts.

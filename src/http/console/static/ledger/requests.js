@@ -1,7 +1,7 @@
 // The requests of the ledger pages.
 
 import { useState } from '../vendor/preact.js';
-import { ask, json, token } from '../api.js';
+import { json, readWhole, token } from '../api.js';
 import { query } from '../parts.js';
 import { signal } from '../signal.js';
 import { here, seen } from '../watch.js';
@@ -80,7 +80,7 @@ export async function get(path, values = {}, options = {}) {
 export async function download(name, path, values) {
   const target = `${path}?${query({ ...values, layout: 'spreadsheet' })}`;
   const options = { headers: { Accept: 'text/csv' }, patience: LONG_MS };
-  const { bytes } = await ask(here(), 'GET', target, options);
+  const { bytes } = await readWhole(here(), target, options);
   const url = URL.createObjectURL(new Blob([bytes], { type: 'text/csv' }));
   Object.assign(document.createElement('a'), { href: url, download: `${name}.csv` }).click();
   URL.revokeObjectURL(url);
