@@ -15,6 +15,7 @@ from datetime import timedelta
 from typing import Any, AsyncGenerator, Callable, Dict, Literal, Mapping, NamedTuple, Sequence
 from urllib.parse import quote, urlencode
 
+from ._end_mark import END_MARK, without_mark
 from ._endpoints import Endpoints
 from ._errors import Refused, Unavailable
 from ._events import EventParser
@@ -282,7 +283,7 @@ class Caller:
             pool.discard(connection)
             raise
         pool.give_back(connection)
-        return status, headers, body, None
+        return status, headers, without_mark(headers, body) if request.is_raw else body, None
 
     async def raw(
         self, method: str, path: str, query: Mapping[str, object], body: Json | bytes | None, headers: Mapping[str, str], is_repeatable: bool,
@@ -305,6 +306,8 @@ class Caller:
         # A path without read levels refuses the parameter, but ignores the header.
         if method == "GET":
             headers.setdefault("quorate-consistency", self.level)
+            # Unlike JSON, the body may not show its own end.
+            headers[END_MARK] = "1"
         return await self.call(method, path, query, body, headers, is_raw=True, is_repeatable=is_repeatable or method == "GET")
 
     async def page(self, source: Source, limit: float | None, cursor: str | None) -> Json:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable,
 
 from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, WholeNumbers, amount_text
 from ._call import Caller, Json, Level, Source, keyed, present, segment
+from ._end_mark import headers_of
 from ._errors import Error, Refused, Unknown
 from ._filters import (
     AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list,
@@ -64,7 +65,7 @@ class AsyncClient:
         """Sends any request of the HTTP API. A write that may have arrived is sent again only if it is `repeatable`."""
         content = body if body is None or isinstance(body, dict) else to_bytes(body)
         answer = await self._caller.raw(method, path, query, content, headers, repeatable)
-        return Response(answer.status, answer.headers.to_dict(), answer.body)
+        return Response(answer.status, headers_of(answer.body, answer.headers), answer.body)
 
     async def create_ledger(self, id: str, asset: str, scale: int, *, time_zone: Zone | None = None) -> None:
         """Creates a ledger whose amounts have `scale` decimal places, unless it exists with the same fields.

@@ -5,7 +5,7 @@ import { Refused } from "./errors.js";
 import { EventParser } from "./events.js";
 import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
 import type { Token } from "./token.js";
-import { Limit, type Reply, TIMER_MAX, type Transport } from "./transport.js";
+import { END_MARK, Limit, type Reply, TIMER_MAX, type Transport, withoutEndMark } from "./transport.js";
 import { Turns } from "./turns.js";
 
 /** An object of the HTTP API. */
@@ -223,6 +223,8 @@ export class Caller {
     if (headers.accept.includes("text/event-stream")) throw new TypeError("a raw request cannot follow a stream: use watch or feed");
     // A path without read levels refuses the parameter, but ignores the header.
     if (method === "GET") headers["quorate-consistency"] ??= this.level;
+    // Unlike JSON, the body may not show its own end.
+    if (method === "GET") headers[END_MARK] = "1";
     return this.#send(method, path, { ...ask, headers, isRaw: true, isRepeatable: ask.isRepeatable || method === "GET" });
   }
 
@@ -327,7 +329,7 @@ export class Caller {
         if (this.#endpoints.all.length === 1) limit.set(Math.min(time, deadline - performance.now()));
       });
       limit.clear();
-      return { reply, content, limit };
+      return request.isRaw ? { ...withoutEndMark(reply, content), limit } : { reply, content, limit };
     } catch (error) {
       limit.clear();
       signal?.throwIfAborted();

@@ -39,6 +39,22 @@ export function concatenate(pieces: Uint8Array[]): Uint8Array {
   return content;
 }
 
+/** In a request, this header asks the node for a mark after the body. In the answer, it has that mark. */
+export const END_MARK = "quorate-end-mark";
+
+/** Removes the mark from an answer that has one. Fails if the body lacks it, because a proxy can end a cut body like a whole one. */
+export function withoutEndMark(reply: Reply, body: Uint8Array): { reply: Reply; content: Uint8Array } {
+  const mark = reply.header(END_MARK);
+  if (!mark) return { reply, content: body };
+  const content = body.subarray(0, body.length - mark.length);
+  if (new TextDecoder().decode(body.subarray(content.length)) !== mark) throw new Error("the answer is incomplete");
+  const header = (name: string) => {
+    const value = name === END_MARK ? undefined : reply.header(name);
+    return value && name === "content-length" ? String(content.length) : value;
+  };
+  return { reply: { ...reply, header }, content };
+}
+
 /** A timer with a longer time would fire at once. */
 export const TIMER_MAX = 2 ** 31 - 1;
 
