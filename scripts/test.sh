@@ -101,6 +101,8 @@ area_steps() {
     'tests/backups/backups.sh'
   program_step browser 1 '' "the console in a browser" \
     'tests/browser/browser.sh'
+  program_step broken-links 1 '' "behind nginx and HAProxy, no lost response and no cut download falsifies an outcome" \
+    'tests/deployment/deployment.sh BrokenLinks'
   program_step etcd 1 '' "a real etcd gives the same responses, as JSON and to etcdctl" \
     'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
   program_step power-cuts 1 '' "nodes lose their power while clients post transfers, and the books must hold every acknowledged one" \
@@ -200,6 +202,8 @@ release_steps() {
     'tests/clients/clients.sh'
   program_step generated-others 1 '' "generated clients for Java and C# make payments" \
     'tests/generated/generated.sh java csharp'
+  optimized_step deployment 2 '' "the reference deployment through a killed node, a frozen node, a rolling restart and new certificates" \
+    'tests/deployment/deployment.sh Failures'
   takes 15 optimized_step locks 2 '' "a lock has one holder while leaders are killed, disks hang and clocks are wrong" \
     'tests/compat/locks.sh'
   takes 10 optimized_step patroni 2 '' "Patroni keeps one primary and all rows while leaders are killed" \
@@ -238,8 +242,8 @@ area durability 'slow-units damage disk-errors power-cuts full-disks simulation 
 area backups 'slow-units backups' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
 area HTTP 'slow-units description clusters closed-month guides' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
-area console 'browser' 'src/http/console'
-area clients 'slow-units clients clusters' 'src/client tests/openapi.json'
+area console 'browser broken-links' 'src/http/console'
+area clients 'slow-units clients clusters broken-links' 'src/client tests/openapi.json'
 area 'command line' 'slow-units clusters journals postgres closed-month undo playground guides' 'src/cli src/interchange'
 area packages 'packages kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
 area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/lint .ruff.toml'
@@ -259,6 +263,7 @@ area 'tests of zones' 'zones' 'tests/cluster/zones.*'
 area 'tests of upgrades' 'upgrades' 'tests/cluster/upgrade* tests/cluster/posting.sh tests/cluster/replace.sh'
 area 'tests of clients' 'clients grpc recipes long-clients long-waits proxies' 'tests/clients scripts/package/package-clients.sh'
 area 'tests of backups' 'backups recipes long-waits' 'tests/backups'
+area 'tests of the deployment' 'broken-links deployment' 'tests/deployment tests/clients/driver.* tests/clients/support.py docs/deployment.md docs/operations.md'
 area 'tests of the console' 'browser' 'tests/browser'
 area 'tests of commands' 'journals postgres closed-month undo recipes long-undo' 'tests/journals tests/postgres tests/undo'
 area 'tests of limits' 'limits all-limits' 'tests/limits'

@@ -1,6 +1,7 @@
 //! The signs by which a client knows that a body is whole. tests/deployment cuts downloads behind real proxies.
 
-use serde_json::{Value, json};
+use futures_util::future::join_all;
+use serde_json::json;
 
 use crate::nodes::{Nodes, run};
 
@@ -21,16 +22,21 @@ async fn filled() -> Nodes {
     let nodes = Nodes::formed(2).await;
     let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
     nodes.post(1, "/v1/ledgers", &ledger).await;
-    let account = |n| json!({ "id": format!("a{n}"), "ledger": "usd" });
-    let transfer = |n| json!({ "id": format!("t{n}"), "debit_account": "a0", "credit_account": "a1", "amount": 1 });
-    for (list, row) in [
-        ("accounts", account as fn(u32) -> Value),
-        ("transfers", transfer),
-    ] {
-        let batch = json!({ list: Vec::from_iter((0..1100).map(row)) });
-        let posted = nodes.post(1, &format!("/v1/{list}/batch"), &batch).await;
-        assert_eq!(posted.status, 200, "{posted:?}");
+    let accounts =
+        Vec::from_iter((0..1100).map(|n| json!({ "id": format!("a{n}"), "ledger": "usd" })));
+    for some in accounts.chunks(50) {
+        join_all(
+            some.iter()
+                .map(|account| nodes.post(1, "/v1/accounts", account)),
+        )
+        .await;
     }
+    let transfer = |n| json!({ "id": format!("t{n}"), "debit_account": "a0", "credit_account": "a1099", "amount": 1 });
+    let batch = json!({ "transfers": Vec::from_iter((0..1100).map(transfer)) });
+    assert_eq!(
+        nodes.post(1, "/v1/transfers/batch", &batch).await.status,
+        200
+    );
     for (key, value) in [("/v1/kv/text", "a value"), ("/v1/kv/empty", "")] {
         assert_eq!(nodes.ask(1, "PUT", key, &[], value).await.status, 201);
     }

@@ -14,10 +14,10 @@ source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 
 TARGET=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
-need chromium
+need chromium nginx-light
 chromium=$(find_chromium)
 need_python_tools
-prepare_nodes 200
+prepare_nodes 210
 tolerate_load_with_elections
 
 log=$(mktemp)

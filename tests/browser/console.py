@@ -4,23 +4,21 @@ shows. tests/browser/browser.sh starts the cluster and this program.
 usage: console.py CHROMIUM URL FOLDER    (URL of node 1; screenshots are written to the folder)
 """
 
-import base64
 import contextlib
 import gzip
-import http.server
 import itertools
 import os
 import pathlib
 import re
 import signal
 import sys
-import threading
-import urllib.error
+import tempfile
 import urllib.parse
 import urllib.request
 
 import ledger
 import payments
+import proxies
 from harness import CHROMIUM, FOLDER, SCRIPT, URL, Tab, ask, button, refuse, wait_until
 from playwright.sync_api import expect, sync_playwright
 from testbed import PATIENCE
@@ -53,43 +51,16 @@ def url_of(node):
 
 
 @contextlib.contextmanager
-def proxy(path, login):
-    """Serves node 1 below `path` to clients that send the name and the password in `login`. Yields the URL."""
-    expected = "Basic " + base64.b64encode(login.encode()).decode()
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def forward(self):
-            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            if self.headers.get("Authorization") != expected:
-                return self.answer(401, {"WWW-Authenticate": 'Basic realm="proxy"'}, b"<h1>401</h1>")
-            if not self.path.startswith(path + "/"):
-                return self.answer(404, {}, b"<h1>404</h1>")
-            headers = {name: value for name, value in self.headers.items() if name.lower() not in ("host", "connection")}
-            request = urllib.request.Request(URL + self.path.removeprefix(path), body or None, headers, method=self.command)
-            try:
-                with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
-                    self.answer(answer.status, answer.headers, answer.read())
-            except urllib.error.HTTPError as error:
-                self.answer(error.code, error.headers, error.read())
-
-        do_GET = do_POST = do_PUT = do_DELETE = forward
-
-        def answer(self, status, headers, body):
-            self.send_response(status)
-            for name, value in headers.items():
-                if name.lower() not in ("connection", "content-length", "date", "transfer-encoding"):
-                    self.send_header(name, value)
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
-
-        def log_message(self, *_):
-            pass
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"http://127.0.0.1:{server.server_port}{path}"
-        server.shutdown()
+def proxy(login):
+    """Runs the nginx of the manual for node 1, which has no TLS here. Clients must send the name and the password in `login`. Yields the URL."""
+    with tempfile.TemporaryDirectory(prefix="quorate-browser.") as name:
+        folder = pathlib.Path(name)
+        (folder / "passwords").write_text("{username}:{{PLAIN}}{password}\n".format(**login))
+        protected = f"location /quorate/ {{ auth_basic console; auth_basic_user_file {folder}/passwords;"
+        changes = {"https://quorate": "http://quorate", "location /quorate/ {": protected}
+        with proxies.Proxy("nginx", folder / "nginx", [URL.removeprefix("http://")] * 3, folder / "nginx/ca.pem", changes) as nginx:
+            nginx.wait_until_ready()
+            yield nginx.url + proxies.PATH
 
 
 def test_size(_):
@@ -271,8 +242,8 @@ def test_lines(browser):
 def test_proxy(browser):
     """The console works behind a proxy that requires a password and serves the node under a path."""
     login = {"username": "erika", "password": "secret"}
-    with proxy("/quorate", "erika:secret") as url:
-        tab = Tab(browser, http_credentials=login)
+    with proxy(login) as url:
+        tab = Tab(browser, http_credentials=login, ignore_https_errors=True)
         page = tab.page
         tab.open("overview", url)
         expect(page.locator("#leader")).to_contain_text("Node")

@@ -37,7 +37,7 @@ class Tab:
             self.faults.append(f"console: {message.text}")
 
     def see(self, request):
-        if not request.url.startswith(("http://127.0.0.1:", "data:")):
+        if not request.url.startswith(("http://127.0.0.1:", "https://127.0.0.1:", "data:")):
             self.faults.append(f"a request to another site: {request.url}")
 
     def open(self, page, url=URL):

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Sends common requests without Quorate's own client: with the standard libraries of Python and Node.js, directly to
-# three nodes and through nginx with its default settings for upstreams. Then loses responses behind the nginx of the manual, which must
-# not repeat their writes. Installs nginx, Python and Node.js from the packages of the system if they are missing.
+# three nodes and through nginx with its default settings for upstreams. Installs nginx, Python and Node.js from the packages of the system
+# if they are missing.
 #
 #   tests/clients/clients.sh
 #
@@ -14,7 +14,7 @@ watch_itself 30 "$@"
 
 need nginx-light python3 nodejs
 PATH=$PATH:/usr/sbin
-prepare_nodes 210
+prepare_nodes 200
 tolerate_load
 PROXY_PORT=$((PORT + 50))
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-clients.XXXXXX")
@@ -75,5 +75,3 @@ for language in python3:py node:mjs; do
   "$program" "$file" "$program-proxy" "$(url "$PROXY_PORT")" || die "$program: a request through nginx failed"
   say "$program: all requests through nginx did what the tour says"
 done
-
-python3 "$ROOT/tests/clients/nginx.py" "${nodes[0]}"

@@ -1,7 +1,8 @@
 """The reference deployment of docs/deployment.md on the loopback interface, for tests and benchmarks.
 
-Three nodes with TLS, tokens and continuous backups run behind nginx or HAProxy, and Prometheus reads them. All files come from the manual.
-The calling script needs `need_deployment` of tests/lib/testbed.sh, and `prepare_nodes` with 200 ports and 8 more for each deployment.
+Three nodes with TLS, tokens, continuous backups and a memory limit run behind nginx or HAProxy, and Prometheus reads them. All files come
+from the manual. The calling script needs `need_deployment` of tests/lib/testbed.sh, and `prepare_nodes` with 200 ports and 8 more for each
+deployment.
 
     with Deployment("haproxy", program=old_binary, settings={"snapshot_log_bytes": "64MiB"}) as deployment:
         deployment.ask("POST", "/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})

@@ -80,10 +80,10 @@ class Proxy:
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
 
-    def wait_until_ready(self, headers: Mapping[str, str] | None = None) -> None:
+    def wait_until_ready(self) -> None:
         def is_ready() -> bool:
             assert self.process.poll() is None, f"{self.kind} has ended:\n{self.log.read_text()}"
-            return testbed.send(self.url, "GET", "/readyz", headers=headers or {}, ca=self.ca)[0] == 200
+            return testbed.send(self.url, "GET", "/readyz", ca=self.ca)[0] == 200
 
         testbed.wait_for(f"a response through {self.kind}", is_ready)
 

@@ -187,7 +187,7 @@ impl List {
     async fn length(mut self, layout: &Arc<Layout>) -> Result<usize> {
         if self.has_more && self.scan.query().status == Some(Status::Held) {
             let detail = format!(
-                "with HTTP/1.0 or Quorate-Length, an answer has at most {ROWS} open holds: read them in pages as JSON, or send Quorate-End-Mark"
+                "HTTP/1.0 and Quorate-Length allow at most {ROWS} open holds in one answer: use HTTP/1.1 without that header, or read them in pages as JSON"
             );
             return Err(ApiError::invalid(Place::parameter("status"), detail));
         }

@@ -1,4 +1,4 @@
-//! Refusals of nodes, of proxies and during the handshake of encrypted connections. Each is certain, names its cause, and has
+//! Refusals of nodes, and during the handshake of encrypted connections. Each is certain, names its cause, and has
 //! the right exit code.
 
 use std::path::Path;
@@ -8,10 +8,8 @@ use quorate_net::tls::TlsFiles;
 use quorate_net::tls::issue::Authority;
 use quorate_test_support::skip;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
 
-use super::{BRIEF, Ran, file, prepared, quorate};
+use super::{Ran, file, prepared, quorate};
 use crate::nodes::{Nodes, run};
 
 #[track_caller]
@@ -121,61 +119,6 @@ fn a_refused_certificate_is_named_and_nothing_was_applied() {
         }
         let status = nodes.get(1, "/v1/kv/a").await.status;
         assert_eq!(status, 404, "it was applied");
-        nodes.end().await;
-    });
-}
-
-/// The URL of a proxy that answers every request with `status` as soon as it has read the head, as nginx does.
-async fn proxy(status: u16) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(async move {
-        while let Ok((mut stream, _)) = listener.accept().await {
-            tokio::spawn(async move {
-                let mut seen = Vec::new();
-                while !seen.windows(4).any(|end| end == b"\r\n\r\n") {
-                    if stream.read_buf(&mut seen).await.unwrap_or(0) == 0 {
-                        return;
-                    }
-                }
-                let answer = format!(
-                    "HTTP/1.1 {status} x\r\nconnection: close\r\ncontent-length: 11\r\n\r\n<h1>No</h1>"
-                );
-                let _ = stream.write_all(answer.as_bytes()).await;
-                let _ = stream.shutdown().await;
-                let _ = stream.read_to_end(&mut seen).await;
-            });
-        }
-    });
-    url
-}
-
-#[test]
-fn a_clear_refusal_of_a_proxy_means_not_applied() {
-    run(async {
-        let put = ["kv", "put", "a", "1"];
-        for (status, code, advice) in [
-            (400, 2, "HTTP 400"),
-            (401, 8, "login"),
-            (403, 8, "login"),
-            (413, 2, "--batch"),
-        ] {
-            let url = proxy(status).await;
-            let ran = quorate(&url, &put).await;
-            let status = format!("HTTP {status}");
-            assert_refused(&ran, code, &["not a node of Quorate", &status, advice]);
-        }
-        let ran = quorate(
-            &proxy(502).await,
-            &[&put[..], &["--timeout", BRIEF]].concat(),
-        )
-        .await;
-        assert_eq!(ran.code, 7, "{ran:?}");
-        // The other endpoint does not go through the proxy.
-        let (nodes, url) = prepared().await;
-        let both = format!("{},{url}", proxy(413).await);
-        let ran = quorate(&both, &put).await;
-        assert_eq!((ran.code, &*ran.err), (0, ""), "{ran:?}");
         nodes.end().await;
     });
 }
