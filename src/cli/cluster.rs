@@ -13,7 +13,7 @@ use clap::{Arg, Args, Command, Subcommand};
 use quorate_client::api::status::{
     ClusterBody, Effect, FormationBody, MemberRole, MembersChangedBody,
 };
-use quorate_client::api::tokens::{self, NewToken, Tokens};
+use quorate_client::api::tokens::{self, Identity, NewToken, Permission, Tokens};
 use quorate_client::cluster::{
     self, Formed, NewMember, Terms, add_ask, add_replica_ask, demote_ask, init_ask, move_ask,
     move_member_ask, promote_ask, remove_ask, replace_ask, upgrade_ask, view_ask,
@@ -29,7 +29,8 @@ use super::Global;
 use super::arguments::check_once;
 use super::audit::{OfflineChange, audited};
 use super::format::{
-    Column, Csv, Format, decode, optional, print_body, print_record, seconds, show, tabulate,
+    Column, Csv, Format, decode, optional, print_body, print_record, record_lines, seconds, show,
+    tabulate,
 };
 use super::output::{Failure, Result, note, print};
 use super::status::{View, best_view, wait_leader};
@@ -514,10 +515,12 @@ pub enum Token {
     /// Create a token and print it. It cannot be shown again.
     #[command(after_help = "Examples:
   quorate token create shop --scope ledger:write:shop: --scope keys:read --valid-for 720h
+  quorate token create staff:4711 --scope ledger:refund --valid-for 90d
   (umask 077; quorate token create prometheus --scope metrics >quorate.token)
 
 Scopes:
   ledger:read, ledger:write     ledgers, accounts and transfers
+  ledger:refund                 refunds and voids that give a payer the money back, and reads
   ledger:force                  forced transfers and refunds, together with ledger:write
   ledger:freeze                 freezes of accounts; without a prefix, also the close of a ledger
   keys:read, keys:write         the key-value store
@@ -526,9 +529,9 @@ Scopes:
   metrics                       metrics of the nodes
   admin                         everything, including tokens
 
-write includes read. Text after a second colon limits a ledger or keys scope to accounts or keys with this prefix.")]
+write includes refund and read. Text after a second colon limits a ledger or keys scope to accounts or keys with this prefix.")]
     Create {
-        /// Name of the token, which the audit log shows.
+        /// Name of the token, which becomes the author of its changes.
         name: String,
         /// A scope; can be repeated.
         #[arg(long = "scope", required = true, value_name = "SCOPE")]
@@ -540,6 +543,9 @@ write includes read. Text after a second colon limits a ledger or keys scope to 
     /// List the tokens, without their secrets.
     #[command(after_help = "Example:\n  quorate token list")]
     List,
+    /// Show the name, the expiry and the permissions of the token in use.
+    #[command(after_help = "Example:\n  quorate token whoami --token-file shop.token")]
+    Whoami,
     /// Replace the secret of a token and print the new one.
     #[command(
         after_help = "Example:\n  (umask 077; quorate token rotate shop --overlap 24h >shop.token)"
@@ -572,6 +578,11 @@ impl Token {
                 valid_for,
             } => print_secret(global, &create_ask(&name, &scopes, valid_for.as_deref())).await,
             Token::List => list_tokens(global).await,
+            Token::Whoami => {
+                let answer = global.ask(&Ask::get("/v1/whoami")).await?;
+                print_record(global.output, &answer, identity_lines);
+                Ok(())
+            }
             Token::Rotate {
                 name,
                 overlap,
@@ -600,6 +611,31 @@ async fn print_secret(global: &Global, ask: &Ask) -> Result {
     print_record(global.output, &answer, secret_line);
     warn_if_public();
     Ok(())
+}
+
+fn identity_lines(identity: &Identity) -> String {
+    let scopes = identity
+        .permissions
+        .iter()
+        .map(|Permission { scope, prefix }| {
+            if prefix.is_empty() {
+                scope.clone()
+            } else {
+                format!("{scope}:{prefix}")
+            }
+        });
+    let nobody = "none: this node requires no token";
+    record_lines(&[
+        (
+            "name",
+            identity.name.as_deref().unwrap_or(nobody).to_owned(),
+        ),
+        (
+            "expires",
+            optional(identity.expires_at.as_deref().map(seconds)),
+        ),
+        ("permits", Vec::from_iter(scopes).join(" ")),
+    ])
 }
 
 fn secret_line(token: &NewToken) -> String {

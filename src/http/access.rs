@@ -4,12 +4,12 @@
 //! The access list is stored as JSON under [`ACCESS_KEY`](quorate_machine::commands::ACCESS_KEY). It contains only hashes of the tokens.
 //! A release ignores fields and scopes that it does not know, so such a scope permits nothing.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_machine::{
     AccountRef, ChangeOf, Command, KeyCommand, KeyRequest, KvDelete, KvPut, NewTransfer, Op,
-    leading_text,
+    leading_text, since,
 };
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +22,9 @@ pub enum Need {
     AnyToken,
     /// The caller needs this access to the accounts or keys in its request. The endpoint checks each of them.
     Some(Scope, Access),
+    /// The endpoint posts transfers. The caller needs to be able to write to their accounts, or to refund between them. The endpoint
+    /// checks each posting.
+    Post,
     /// The caller needs all of this access, without a limit to certain accounts or keys.
     Whole(&'static [(Scope, Access)]),
     /// The endpoint forms the cluster. The caller needs to be able to change it, unless there is no token yet.
@@ -48,20 +51,30 @@ impl Need {
     /// Returns the access that the caller needs without a limit to certain accounts or keys.
     fn whole(self) -> &'static [(Scope, Access)] {
         match self {
-            Need::Nothing | Need::AnyToken | Need::Some(..) => &[],
+            Need::Nothing | Need::AnyToken | Need::Some(..) | Need::Post => &[],
             Need::Whole(all) => all,
             Need::Init => &[(Scope::Cluster, Access::Write)],
             Need::Tokens => &[(Scope::Admin, Access::Write)],
         }
     }
 
-    /// Returns the names of the scopes that a token needs for the endpoint, or `None` if it needs no token. A scope that includes
-    /// the named one is enough, too.
+    /// Returns the access that the caller needs for at least some accounts or keys.
+    pub fn partial(self) -> Option<(Scope, Access)> {
+        match self {
+            Need::Some(scope, access) => Some((scope, access)),
+            Need::Post => Some((Scope::Refund, Access::Write)),
+            Need::Nothing | Need::AnyToken | Need::Whole(_) | Need::Init | Need::Tokens => None,
+        }
+    }
+
+    /// Returns the names of the scopes that a token needs for all requests to the endpoint, or `None` if it needs no token. A scope
+    /// that includes the named one is enough, too.
     pub fn scopes(self) -> Option<Vec<&'static str>> {
         let named = |&(scope, access): &(Scope, Access)| scope_name(scope, access);
         match self {
             Need::Nothing => None,
             Need::Some(scope, access) => Some(vec![scope_name(scope, access)]),
+            Need::Post => WRITE_LEDGER.scopes(),
             _ => Some(self.whole().iter().map(named).collect()),
         }
     }
@@ -72,6 +85,9 @@ impl Need {
 pub enum Scope {
     /// Ledgers, accounts and transfers.
     Ledger,
+    /// Refunds and voids that give a payer the money back: see `ledger/draft/permission.rs`. Writes of [`Scope::Ledger`] include
+    /// this scope, and it includes reads of the same accounts.
+    Refund,
     /// Postings that ignore limits, freezes and closed accounts. They also need writes of [`Scope::Ledger`].
     Force,
     /// Freezes of accounts, and closes of ledgers. This scope includes reads of the same accounts.
@@ -98,9 +114,10 @@ pub enum Access {
 }
 
 /// The texts of all scopes, with their meaning.
-const SCOPES: [(&str, Scope, Access); 11] = [
+const SCOPES: [(&str, Scope, Access); 12] = [
     ("admin", Scope::Admin, Access::Write),
     ("ledger:write", Scope::Ledger, Access::Write),
+    ("ledger:refund", Scope::Refund, Access::Write),
     ("ledger:read", Scope::Ledger, Access::Read),
     ("ledger:force", Scope::Force, Access::Write),
     ("ledger:freeze", Scope::Freeze, Access::Write),
@@ -151,7 +168,7 @@ impl Grant {
                 Some(prefix)
                     if matches!(
                         scope,
-                        Scope::Ledger | Scope::Force | Scope::Freeze | Scope::Keys
+                        Scope::Ledger | Scope::Refund | Scope::Force | Scope::Freeze | Scope::Keys
                     ) =>
                 {
                     // An empty prefix would permit everything, which is hardly the intention.
@@ -176,12 +193,18 @@ impl Grant {
         ))
     }
 
+    /// Returns the first cluster version whose nodes all know this scope, unless every node with tokens does.
+    pub fn since(&self) -> Option<u8> {
+        (self.scope == Scope::Refund).then_some(since::REFUND_SCOPE)
+    }
+
     /// Returns whether this scope permits `access` to `scope`, at least for some accounts or keys.
     pub fn allows_some(&self, scope: Scope, access: Access) -> bool {
         match self.scope {
             Scope::Admin => true,
             Scope::Backup if matches!(scope, Scope::Ledger | Scope::Keys) => access == Access::Read,
-            Scope::Freeze if scope == Scope::Ledger => access == Access::Read,
+            Scope::Freeze | Scope::Refund if scope == Scope::Ledger => access == Access::Read,
+            Scope::Ledger if scope == Scope::Refund => self.access == Access::Write,
             own => own == scope && self.access >= access,
         }
     }
@@ -245,6 +268,28 @@ impl Caller {
         self.grants.as_ref().and(self.name())
     }
 
+    /// Returns whether the caller needs no scope for anything.
+    pub fn is_unlimited(&self) -> bool {
+        self.grants.is_none()
+    }
+
+    /// Returns the name of each scope that the caller has, also as a part of another one, with each of its prefixes. The prefix
+    /// of the whole scope is empty.
+    pub fn permissions(&self) -> Vec<(&'static str, &str)> {
+        let mut all = Vec::new();
+        for (name, scope, access) in SCOPES {
+            if self.check_start(scope, access, "").is_ok() {
+                all.push((name, ""));
+                continue;
+            }
+            let grants = self.grants.as_deref().unwrap_or_default().iter();
+            let fitting = grants.filter(|grant| grant.allows_some(scope, access));
+            let prefixes = BTreeSet::from_iter(fitting.filter_map(|grant| grant.prefix.as_deref()));
+            all.extend(prefixes.into_iter().map(|prefix| (name, prefix)));
+        }
+        all
+    }
+
     /// Checks that the caller may use an endpoint that needs `need`. If the endpoint checks each account or key by itself, it is
     /// enough that the caller may use some of them.
     ///
@@ -254,7 +299,7 @@ impl Caller {
         let Some(grants) = &self.grants else {
             return Ok(());
         };
-        let Need::Some(scope, access) = need else {
+        let Some((scope, access)) = need.partial() else {
             let mut whole = need.whole().iter();
             return whole.try_for_each(|&(scope, access)| self.check_start(scope, access, ""));
         };
@@ -289,7 +334,8 @@ impl Caller {
         }
     }
 
-    /// Checks that the caller may execute `command`. Every write passes this check, whichever endpoint it comes from.
+    /// Checks that the caller may execute `command`. Every write passes this check, whichever endpoint it comes from. Only
+    /// `ledger/draft/permission.rs` checks postings by itself, because it knows the transfers that they refer to.
     ///
     /// # Errors
     /// If the caller may not execute it. The text names the missing scope.
@@ -311,12 +357,9 @@ impl Caller {
             }
             Command::Transfers(transfers) => transfers
                 .iter()
-                .try_for_each(|transfer| self.check_accounts(Scope::Ledger, transfer)),
+                .try_for_each(|transfer| self.check_posting(transfer, false)),
             Command::Postings(postings) => postings.iter().try_for_each(|posting| {
-                if posting.terms.label.is_forced {
-                    self.check_accounts(Scope::Force, &posting.transfer)?;
-                }
-                self.check_accounts(Scope::Ledger, &posting.transfer)
+                self.check_posting(&posting.transfer, posting.terms.label.is_forced)
             }),
             Command::Freeze(freeze) => {
                 self.check_start(Scope::Freeze, Access::Write, &freeze.account)
@@ -340,8 +383,16 @@ impl Caller {
         }
     }
 
+    /// Checks that the caller may post a transfer of any kind between the accounts of `transfer`.
+    pub fn check_posting(&self, transfer: &NewTransfer<'_>, is_forced: bool) -> Result<(), String> {
+        if is_forced {
+            self.check_accounts(Scope::Force, transfer)?;
+        }
+        self.check_accounts(Scope::Ledger, transfer)
+    }
+
     /// Checks that the caller has `scope` for both accounts of a transfer.
-    fn check_accounts(&self, scope: Scope, transfer: &NewTransfer<'_>) -> Result<(), String> {
+    pub fn check_accounts(&self, scope: Scope, transfer: &NewTransfer<'_>) -> Result<(), String> {
         [transfer.debit, transfer.credit]
             .iter()
             .try_for_each(|account| match account {
@@ -369,11 +420,24 @@ impl Caller {
     }
 
     fn lacks(&self, scope: Scope, access: Access, start: &str) -> String {
-        let (name, scope) = (self.name().unwrap_or_default(), scope_name(scope, access));
         match start {
-            "" => format!("{name:?} does not have the scope {scope}"),
-            _ => format!("{name:?} does not have the scope {scope} for {start:?}"),
+            "" => self.lacks_for(scope, access, None),
+            _ => self.lacks_for(scope, access, Some(&format!("{start:?}"))),
         }
+    }
+
+    /// Says that the caller has no `access` to `scope`. `place` describes the accounts or keys in question.
+    pub fn lacks_for(&self, scope: Scope, access: Access, place: Option<&str>) -> String {
+        let name = self.name().unwrap_or_default();
+        let place = place.map_or_else(String::new, |place| format!(" for {place}"));
+        // Either scope would do for a refund, and the node may not have read the request yet.
+        if scope == Scope::Refund {
+            return format!(
+                "{name:?} does not have the scope ledger:write{place}, nor ledger:refund, which is enough for refunds and voids"
+            );
+        }
+        let scope = scope_name(scope, access);
+        format!("{name:?} does not have the scope {scope}{place}")
     }
 }
 

@@ -1,6 +1,8 @@
 //! The list of all endpoints for clients.
 
-use crate::admin::{backup, backup_policy, cluster, faults, pages, replication, retention, tokens};
+use crate::admin::{
+    backup, backup_policy, cluster, faults, identity, pages, replication, retention, tokens,
+};
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
 use crate::ledger::{
@@ -36,6 +38,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(cluster::routes())
         .merge(replication::routes())
         .merge(tokens::routes())
+        .merge(identity::routes())
         .merge(backup::routes())
         .merge(backup_policy::routes())
         .merge(retention::routes())

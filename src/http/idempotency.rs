@@ -267,7 +267,19 @@ pub fn write<'c>(
     terms: &Terms<'_>,
     command: Command<'_>,
 ) -> impl Future<Output = Result<Written>> + Send + use<'c> {
-    if let Err(detail) = call.caller.check_command(&command) {
+    let permission = call.caller.check_command(&command);
+    write_if(permission, app, call, terms, command)
+}
+
+/// Does what [`write`] does, for a caller that has checked the `permission` for the command by itself.
+pub fn write_if<'c>(
+    permission: Result<(), String>,
+    app: &Served,
+    call: &'c ClientRequest,
+    terms: &Terms<'_>,
+    command: Command<'_>,
+) -> impl Future<Output = Result<Written>> + Send + use<'c> {
+    if let Err(detail) = permission {
         let refused = ApiError::new(Code::Forbidden, detail);
         return Either::Left(ready(Err(refused)));
     }

@@ -135,11 +135,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         async move {
             let result = match ticket {
                 Ok(ticket) => batcher::answer(ticket, deadline).await,
-                Err(WriteError::UpgradePending(_)) => {
-                    let asked = timeout_at(deadline.into(), node.members.upgrade_pending()).await;
-                    let silent = "the members have not answered yet";
-                    Err(asked.unwrap_or_else(|_| WriteError::UpgradePending(silent.to_owned())))
-                }
+                Err(WriteError::UpgradePending(_)) => Err(node.upgrade_pending(deadline).await),
                 Err(error) => Err(error),
             };
             node.health.counters.wrote(&result);
@@ -205,6 +201,19 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     #[doc(hidden)]
     pub fn cluster_version(&self) -> u8 {
         self.node.state.level()
+    }
+
+    /// Checks that the cluster has reached `version`, for a write whose command does not show that it needs this version.
+    #[doc(hidden)]
+    pub async fn require_cluster_version(
+        &self,
+        version: u8,
+        deadline: Instant,
+    ) -> Result<(), WriteError> {
+        if self.cluster_version() < version {
+            return Err(self.node.upgrade_pending(deadline).await);
+        }
+        Ok(())
     }
 
     /// The released name of [`RaftHandle::cluster_version`].
@@ -606,6 +615,13 @@ impl<S: StateStore + Clone> Node<S> {
             true => Err(WriteError::UpgradePending(String::new())),
             false => Ok(()),
         }
+    }
+
+    /// Returns the reason why the cluster has not reached the cluster version of this node.
+    async fn upgrade_pending(&self, deadline: Instant) -> WriteError {
+        let asked = timeout_at(deadline.into(), self.members.upgrade_pending()).await;
+        let silent = "the members have not answered yet";
+        asked.unwrap_or_else(|_| WriteError::UpgradePending(silent.to_owned()))
     }
 
     /// Checks that this node is the leader. A node that is not the leader can thereby refuse a command before encoding it.

@@ -52,6 +52,7 @@ mod postings;
 mod problems;
 mod reasons;
 mod recipes;
+mod refund_scope;
 mod reposting;
 mod revision;
 mod search;

@@ -78,6 +78,7 @@ fn each_request_needs_the_permission_in_the_manual() {
         let scopes = [
             "admin",
             "ledger:write",
+            "ledger:refund",
             "ledger:read",
             "keys:write",
             "keys:read",

@@ -246,3 +246,49 @@ fn a_search_keeps_its_meaning_with_any_number_of_matches() {
         market.nodes.end().await;
     });
 }
+
+#[test]
+fn a_list_has_the_steps_of_each_payment_once() {
+    run(async {
+        let mut market = Market::open().await;
+        let hold = with(pay("ann", "s:books", "300.00"), json!({ "kind": "hold" }));
+        let fee = json!({ "fee": { "account": "fees", "share": "10%" } });
+        market.post("long", std::slice::from_ref(&hold)).await;
+        let part = |number| json!({ "id": format!("part{number}"), "kind": "capture", "of": "long", "amount": "1", "keep": true });
+        let parts = json!({ "transfers": Vec::from_iter((0..200).map(part)) });
+        market.must("POST", "transfers/batch", parts).await;
+        market.post("h", &[hold]).await;
+        market.post("plain", &[pay("ann", "bob", "1.00")]).await;
+        market.post("c", &[with(step("capture", "h"), fee)]).await;
+        market.post("r", &[step("refund", "c")]).await;
+        let page = async |market: &Market, limit: usize| {
+            let path = format!("transactions?sort=-created_at&limit={limit}");
+            let answer = market.ask_with(("prefer", "steps"), "GET", &path, "").await;
+            let line = |row: &Value| {
+                let steps = row["steps"].as_array().into_iter().flatten();
+                let ids = [row]
+                    .into_iter()
+                    .chain(steps)
+                    .map(|row| row["id"].as_str().unwrap());
+                Vec::from_iter(ids).join(" ")
+            };
+            Vec::from_iter(answer.json()["data"].as_array().unwrap().iter().map(line))
+        };
+        assert_eq!(
+            page(&market, 5).await,
+            ["r h c c/2 r r/2", "c", "plain", "h", "part199"]
+        );
+        // Each part costs a search through 200 steps.
+        assert_eq!(page(&market, 1000).await.len(), 4 + 25);
+        let plain = market.get("transactions?sort=-created_at&limit=1").await;
+        assert_eq!(plain["data"][0].get("steps"), None);
+        market.act_as("fees", &["ledger:read:fees"]).await;
+        assert_eq!(page(&market, 5).await, ["r c/2 r/2", "c"]);
+        market.archive().await;
+        market.post("late", &[step("refund", "plain")]).await;
+        market.delete_period_files().await;
+        market.restart().await;
+        assert_eq!(page(&market, 1).await, ["late"]);
+        market.nodes.end().await;
+    });
+}

@@ -229,6 +229,8 @@ class Retries:
         token.write_text(run(*admin, "token", "create", "shop", "--scope", "ledger:write:shop:"))
         self.assertEqual(self.connect(url, ca=ca, token_file=str(token)).transfer("t", *accounts[:2], "1")["amount"], "1.00")
         self.assertEqual(fields(self.connect(url, ca=ca, token_file=str(token)).transfers(accounts[0]), "amount"), [("2.00",), ("1.00",)])
+        with self.fails("Unauthorized", "does not have the scope ledger:write"):
+            self.connect(url, ca=ca, token_file=str(token)).transfer("foreign", "other", "bank", "1")
         self.assertEqual(client.get_transfer("t")["author"], "shop")
         self.assertEqual(fields(client.transfers(author="shop"), "id", "author"), [("t", "shop")])
         feed = client.feed(author="shop", since="0")

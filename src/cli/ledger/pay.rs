@@ -456,9 +456,10 @@ impl Cashier<'_> {
             (Some(Wanted::Exact(number)), None) => {
                 self.numbers.push(("--amount", number.clone()));
                 let mut unit = None;
-                if let Number::Decimal(text) = number {
-                    // After this read, a mistyped account ends the command before it uses up the id.
-                    let account = self.read("accounts", &between.debit).await?;
+                // After this read, a mistyped account ends the command before it uses up the id.
+                if let Number::Decimal(text) = number
+                    && let Some(account) = self.read("accounts", &between.debit).await?
+                {
                     let known = unit.insert(self.units.learn(&account));
                     self.decimal = Some((text.clone(), UnitSource::Known(known.clone())));
                 }
@@ -541,7 +542,10 @@ impl Cashier<'_> {
     async fn certain_unit(&mut self, of: &str) -> Result<Option<Unit>> {
         let is_numbered = of.contains('/') && id::names_transfer(of);
         let id = if is_numbered { of } else { transaction_of(of) };
-        let mut candidates: Vec<TransferBody> = vec![self.read("transfers", id).await?];
+        let Some(first) = self.read::<TransferBody>("transfers", id).await? else {
+            return Ok(None);
+        };
+        let mut candidates = vec![first];
         if !is_numbered && candidates[0].linked {
             let client = self.global.client()?;
             let ask = Ask::read(path("transactions", id, ""), Level::Leader);
@@ -566,10 +570,15 @@ impl Cashier<'_> {
             .transpose()
     }
 
-    async fn read<T: DeserializeOwned>(&self, resource: &str, id: &str) -> Result<T> {
+    /// Returns `None` if the token may not read the object. The node then refuses the payment too, and names the scope that it needs.
+    async fn read<T: DeserializeOwned>(&self, resource: &str, id: &str) -> Result<Option<T>> {
+        let client = self.global.client()?;
         let ask = Ask::read(path(resource, id, ""), Level::Leader);
-        let answer = self.global.ask(&ask).await;
-        decode(&answer.map_err(|why| why.within("nothing was posted"))?)
+        match self.global.try_ask(&client, &ask).await {
+            Ok(answer) => decode(&answer).map(Some),
+            Err(error) if error.code() == Some("forbidden") => Ok(None),
+            Err(error) => Err(Failure::of(error, &client).within("nothing was posted")),
+        }
     }
 
     async fn post(mut self, mut posting: NewPosting, labels: Labels) -> Result {

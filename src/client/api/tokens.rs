@@ -39,3 +39,29 @@ pub struct NewToken {
     /// The secret for the header `Authorization: Bearer SECRET`. The cluster stores only its hash, so no later answer contains it.
     pub secret: String,
 }
+
+/// The sender of a request.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[doc(hidden)]
+pub struct Identity {
+    /// Name of the token or of the user, which becomes the author of its changes. Absent if the node requires no tokens.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
+    /// Time from which the token is not valid. Absent if it never expires.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::time, required = false)]
+    pub expires_at: Option<String>,
+    /// The scopes of the sender, and those that they include.
+    pub permissions: Vec<Permission>,
+}
+
+/// A scope for the accounts or keys with one prefix.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[doc(hidden)]
+pub struct Permission {
+    /// Name of the scope, such as `ledger:read`.
+    pub scope: String,
+    /// The beginning of the accounts or keys. It is empty if the scope has no limit.
+    pub prefix: String,
+}

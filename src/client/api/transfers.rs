@@ -245,6 +245,10 @@ pub struct TransactionBody {
     /// In the response to a write: the postings that `of` stood for, but that got no step. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<SkippedPosting>,
+    /// In a list with `Prefer: steps`: all steps of the payment, the oldest first. Only the first transaction of a payment in a page
+    /// has them. Absent if `postings` are the only steps, if there are more than 200, or if a period file is missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<TransferBody>,
     /// The log time of the transaction.
     #[schema(schema_with = schema::time)]
     pub created_at: String,

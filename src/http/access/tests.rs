@@ -13,6 +13,8 @@ fn a_scope_includes_weaker_access() {
                 || text.strip_suffix("write") == name.strip_suffix("read")
                     && text.ends_with("write")
                 || (text, name) == ("ledger:freeze", "ledger:read")
+                || (text, name) == ("ledger:write", "ledger:refund")
+                || (text, name) == ("ledger:refund", "ledger:read")
                 || text == "backup" && ["ledger:read", "keys:read"].contains(&name);
             assert_eq!(allows(text, scope, access, ""), expected, "{text} {name}");
         }
@@ -66,6 +68,20 @@ fn a_transfer_needs_both_accounts() {
     }
     let and_fees = caller(&["ledger:write:shop:", "ledger:write:fees"]);
     assert_eq!(and_fees.check_command(&both("shop:3", "fees")), Ok(()));
+}
+
+#[test]
+fn no_command_is_permitted_by_the_scope_for_refunds_alone() {
+    let of = quorate_machine::Position {
+        index: 1,
+        record: 0,
+    };
+    let refund = NewTransfer {
+        step: quorate_machine::Step::Refund { of },
+        ..testing::transfer("r1", AccountRef::Id("shop"), AccountRef::Id("ann"), 5)
+    };
+    let refused = caller(&["ledger:refund"]).check_command(&Command::Transfers(vec![refund]));
+    assert!(refused.is_err());
 }
 
 #[test]

@@ -5,6 +5,7 @@ pub mod backup_policy;
 pub mod cluster;
 pub mod faults;
 mod health;
+pub mod identity;
 pub mod pages;
 pub mod replication;
 pub mod retention;

@@ -37,8 +37,8 @@ pub fn routes() -> Routes {
     let about = |id, summary, description: &str| Operation::new(id, "tokens", summary, description);
     let scopes: Vec<_> = scope_names().map(|name| format!("`{name}`")).collect();
     let create_about = format!(
-        "The answer contains the secret, which is not shown again. The scopes are {}. `write` includes `read`. A scope for ledgers \
-         or keys can be limited to accounts or keys with a prefix: `ledger:write:shop:` permits only transfers between accounts \
+        "The answer contains the secret, which is not shown again. The scopes are {}. `write` includes `refund` and `read`. A scope for \
+         ledgers or keys can be limited to accounts or keys with a prefix: `ledger:write:shop:` permits only transfers between accounts \
          that begin with `shop:`.",
         scopes.join(", ")
     );
@@ -159,6 +159,10 @@ async fn all(app: &Shared, call: &ClientRequest) -> Result {
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = call.body_deadline()?;
     let draft = read_object(&call.body, new_token)?;
+    let grants = draft.scopes.iter().flat_map(|text| Grant::parse(text));
+    if let Some(version) = grants.filter_map(|grant| grant.since()).max() {
+        app.raft.require_cluster_version(version, deadline).await?;
+    }
     let (secret, stored) = new_secret();
     let (about, index) = change(app, call, deadline, |list, now| {
         if list.tokens.contains_key(&*draft.name) {

@@ -27,7 +27,7 @@ fn table() -> String {
             let caller = Caller::with_grants("x".into(), Arc::new([grant]));
             caller.check(need).is_ok()
         }));
-        cells.push(matches!(need, Need::Some(..)));
+        cells.push(need.partial().is_some());
         let cells: String = cells
             .iter()
             .map(|yes| if *yes { " yes |" } else { "  |" })

@@ -15,17 +15,18 @@ use quorate_storage::state::View;
 use serde_json::json;
 use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder, Object, ObjectBuilder};
 
-use crate::access::{Access, Scope, WRITE_LEDGER};
+use crate::access::{Access, Need, Scope};
 use crate::app::{Shared, blocking};
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Limits, Place, Problem, Problems, Repeat, Response,
     Result, Rules, ValidationErrors, too_many,
 };
-use crate::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::idempotency::{Terms, WRITE_PARAMS};
 use crate::input::fields::{self, Fields};
 use crate::input::json::{Pairs, Value, read_list};
+use crate::ledger::draft::permission::write_postings;
 use crate::ledger::draft::warnings::{skipped_in, warning};
-use crate::ledger::draft::{Draft, command, drop_skipped, find_units, place_in_request};
+use crate::ledger::draft::{Draft, drop_skipped, find_units, place_in_request};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::scales;
@@ -77,7 +78,7 @@ pub fn routes(limits: &Limits) -> Routes {
         fields::describe(|fields| describe_transactions(fields, max)),
         example,
     );
-    let rules = || Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Batch, 3);
+    let rules = || Rules::write(Need::Post, Repeat::ById).large(BodyLimit::Batch, 3);
     Routes::default()
         .route(TRANSFERS, rules(), create, with_results(of_transfers))
         .route(
@@ -137,7 +138,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     )
     .await?;
 
-    let pending = write(app, call, &terms, command(&drafts));
+    let pending = write_postings(app, call, &terms, &drafts);
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
@@ -314,7 +315,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
 
     transactions::copy_metadata(call, &mut drafts)?;
     let turn = transactions::turn_for_added(app, &drafts, terms.deadline).await?;
-    let pending = write(app, call, &terms, command(&drafts));
+    let pending = write_postings(app, call, &terms, &drafts);
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));

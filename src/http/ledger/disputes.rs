@@ -16,7 +16,7 @@ use crate::input::json::read_object;
 use crate::ledger::claims::recall;
 use crate::ledger::facts::{Facts, Recorded};
 use crate::ledger::transactions::transaction_body;
-use crate::ledger::transfer_row::{Details, check_accounts_writable};
+use crate::ledger::transfer_row::{Details, check_both_accounts};
 use crate::ledger::transfers::TRANSFERS;
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -100,7 +100,7 @@ async fn lose(app: &Shared, call: &ClientRequest) -> Result {
 /// The end of a dispute needs the same scopes as its beginning.
 fn check_access(call: &ClientRequest, posting: &Recorded) -> Result<()> {
     let accounts = [&*posting.debit_account, &*posting.credit_account];
-    check_accounts_writable(call, &posting.id, accounts)?;
+    check_both_accounts(call, Scope::Ledger, &posting.id, accounts)?;
     if !posting.is_chargeback {
         return Ok(());
     }

@@ -3,6 +3,7 @@
 mod amounts;
 pub mod codes;
 mod groups;
+pub mod permission;
 mod reasons;
 mod version4;
 pub mod version6;
@@ -35,7 +36,7 @@ use crate::ledger::describe_differences;
 use crate::ledger::facts::Recorded;
 use crate::ledger::metadata::{original_metadata, read_metadata, shown};
 use crate::ledger::parts::{self, Part};
-use crate::ledger::transfer_row::check_accounts_writable;
+use crate::ledger::transfer_row::check_both_accounts;
 
 /// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
 #[derive(Clone, Debug, Default)]
@@ -652,8 +653,9 @@ impl Draft<'_> {
     /// Does what [`Draft::expand`] does if `of` names this `hold`.
     pub fn refer_to_hold(&mut self, call: &ClientRequest, hold: SimpleHold) -> Result<()> {
         let [debit, credit] = hold.accounts;
-        check_accounts_writable(
+        check_both_accounts(
             call,
+            self.least_scope(),
             self.of.as_deref().unwrap_or_default(),
             [&debit, &credit],
         )?;

@@ -1,5 +1,5 @@
 //! Turns the transfers of a request into those of its command. Every endpoint that posts takes these steps. They get no
-//! other knowledge of the state than its [`Facts`].
+//! other knowledge of the state than its [`Facts`], except to refuse a token.
 
 use std::collections::HashMap;
 use std::time::Instant;
@@ -12,6 +12,7 @@ use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
 use crate::ledger::claims::recall;
 use crate::ledger::draft::codes::keep_older_codes;
+use crate::ledger::draft::permission::{check_kept_fees, check_unresolved};
 use crate::ledger::draft::version6::as_version6;
 use crate::ledger::draft::{
     Draft, as_version4, mark_shared, payments_in_question, renumber, resolve_amounts,
@@ -43,7 +44,9 @@ pub async fn prepare(
     Box::pin(async {
         let (facts, sent) = (Facts::new(app, deadline), std::mem::take(drafts));
         let all = find_earlier(facts, call, chains, &pointer, sent).await?;
+        check_unresolved(&call.caller, &all)?;
         let mut all = resolve_amounts(facts, call, &pointer, all).await?;
+        check_kept_fees(app, &call.caller, &all, deadline).await?;
         if let Some(upgrade) = facts.before(since::DISPUTES) {
             as_version6(upgrade, &mut all).await?;
         }

@@ -54,7 +54,7 @@ pub async fn of_transfers(
 ) -> Result<Vec<u8>> {
     // An error must not reveal the scale or the existence of another client's account.
     for account in transfers.iter().flatten() {
-        call.check_access(Scope::Ledger, Access::Write, account)?;
+        call.check_access(Scope::Ledger, Access::Read, account)?;
     }
     let transfers: &Arc<[AccountPair]> = &transfers.into();
     let find = || async move {

@@ -1,6 +1,9 @@
 //! The list of transactions, which shows a payment with its fee and its splits as one element.
 
+use std::collections::BTreeSet;
+
 use quorate_client::api::answer::SearchPage;
+use quorate_client::api::schema;
 use quorate_client::api::transfers::TransactionBody;
 use quorate_machine::{Fault, Position, id};
 use quorate_storage::state::{Listed, Reading, TransferRow, TransferScan};
@@ -18,6 +21,10 @@ use crate::routes::Routes;
 
 /// A page ends with the transaction in which it reaches this number of postings.
 const POSTINGS_MAX: usize = 1000;
+/// A payment with more steps is listed without them.
+const STEPS_MAX: usize = 200;
+/// A page also ends with the transaction at which it has looked through this number of steps.
+const STEPS_OF_PAGE_MAX: usize = 5000;
 
 pub fn routes() -> Routes {
     let description = "Lists each transaction or single transfer of which a posting meets all filters, with the postings that the token \
@@ -28,6 +35,11 @@ pub fn routes() -> Routes {
         "transfers",
         "List payments with their postings",
         description,
+    )
+    .reads_header(
+        "Prefer",
+        "With `steps`, the first transaction of each payment in the page has `steps`.",
+        schema::text(),
     );
     Routes::default().route(
         "GET /v1/transactions",
@@ -41,17 +53,22 @@ pub fn routes() -> Routes {
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
     choose_media(&call.headers, &[JSON])?;
     let asked = select(call, Listed::Transactions, &["account", "ledger"], None)?;
-    let caller = call.caller.clone();
+    let (caller, has_steps) = (call.caller.clone(), call.prefers("steps"));
     let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
-        let found = read_page(reading, scan, limit, &caller)?;
+        let steps = has_steps.then(StepSearch::default);
+        let found = read_page(reading, scan, limit, &caller, steps)?;
         // Postings are completed together, because they share entries.
         let mut bodies = Details::ALL
             .of_list(scan)
-            .bodies(reading, found.postings)?
+            .bodies(reading, found.rows)?
             .into_iter();
-        let transaction = |(id, count)| TransactionBody {
-            id,
-            ..transaction_body(bodies.by_ref().take(count).collect(), reading.index())
+        let transaction = |element: Element| {
+            let postings = bodies.by_ref().take(element.postings).collect();
+            TransactionBody {
+                id: element.id,
+                steps: bodies.by_ref().take(element.steps).collect(),
+                ..transaction_body(postings, reading.index())
+            }
         };
         Ok((
             found.transactions.into_iter().map(transaction).collect(),
@@ -63,11 +80,55 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
 
 #[derive(Default)]
 struct Found {
-    /// The id of each transaction, and how many of `postings` it has.
-    transactions: Vec<(String, usize)>,
-    postings: Vec<TransferRow>,
+    transactions: Vec<Element>,
+    /// For each transaction its postings, and then its steps.
+    rows: Vec<TransferRow>,
     /// The position after which the next page begins.
     more: Option<Position>,
+}
+
+/// A transaction, and how many of the rows of the page belong to it.
+struct Element {
+    id: String,
+    postings: usize,
+    steps: usize,
+}
+
+/// Finds the steps of the payments in one page.
+#[derive(Default)]
+struct StepSearch {
+    found: BTreeSet<Position>,
+    /// Number of steps that were looked through, also in vain.
+    cost: usize,
+}
+
+impl StepSearch {
+    /// Returns the steps of the payment with these `postings`, or nothing if the page has no use for them or cannot have them.
+    fn next(
+        &mut self,
+        reading: &Reading<'_>,
+        postings: &[TransferRow],
+    ) -> Result<Vec<TransferRow>, Fault> {
+        let is_new =
+            |first: &&TransferRow| first.refusal == 0 && !self.found.contains(&first.position);
+        let Some(first) = postings.first().filter(is_new) else {
+            return Ok(Vec::new());
+        };
+        let steps = match reading.steps(&[first.position], reading.index(), STEPS_MAX) {
+            Err(fault) if fault.archived.is_some() => None,
+            steps => steps?,
+        };
+        let Some(steps) = steps else {
+            self.cost += STEPS_MAX;
+            return Ok(Vec::new());
+        };
+        self.cost += steps.positions.len();
+        if steps.positions.len() <= postings.len() {
+            return Ok(Vec::new());
+        }
+        self.found.extend(&steps.positions);
+        reading.transfers_at(&steps.positions)
+    }
 }
 
 /// Returns up to `limit` further transactions.
@@ -76,6 +137,7 @@ fn read_page(
     scan: &mut TransferScan,
     limit: usize,
     caller: &Caller,
+    mut search: Option<StepSearch>,
 ) -> Result<Found, Fault> {
     let (mut page, mut count) = (Found::default(), 0);
     let order = scan.query().order;
@@ -89,11 +151,7 @@ fn read_page(
         let is_short = matches.rows.len() < wanted;
         for row in matches.rows {
             let id = row.id.split('/').next().unwrap_or_default().to_owned();
-            if page
-                .transactions
-                .last()
-                .is_some_and(|(last, _)| *last == id)
-            {
+            if page.transactions.last().is_some_and(|last| last.id == id) {
                 continue;
             }
             let mut rows = if row.linked || id::is_posting(&row.id) {
@@ -103,10 +161,21 @@ fn read_page(
             };
             count += rows.len();
             page.more = order.last(rows.iter().map(|row| row.position));
+            let mut steps = match &mut search {
+                Some(search) => search.next(reading, &rows)?,
+                None => Vec::new(),
+            };
             rows.retain(|row| is_seen(caller, row));
-            page.transactions.push((id, rows.len()));
-            page.postings.append(&mut rows);
-            if count >= POSTINGS_MAX {
+            steps.retain(|row| is_seen(caller, row));
+            page.transactions.push(Element {
+                id,
+                postings: rows.len(),
+                steps: steps.len(),
+            });
+            page.rows.append(&mut rows);
+            page.rows.append(&mut steps);
+            let cost = search.as_ref().map_or(0, |search| search.cost);
+            if count >= POSTINGS_MAX || cost >= STEPS_OF_PAGE_MAX {
                 return Ok(page);
             }
         }

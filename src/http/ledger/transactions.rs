@@ -17,19 +17,18 @@ use quorate_storage::state::At;
 use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
 
-use crate::access::{READ_LEDGER, WRITE_LEDGER};
+use crate::access::{Need, READ_LEDGER};
 use crate::app::Shared;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Response, Result, Rules,
     ValidationErrors, created_status, location,
 };
-use crate::idempotency::{Terms, write};
+use crate::idempotency::Terms;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::draft::permission::write_postings;
 use crate::ledger::draft::warnings::{skipped_in, warning};
-use crate::ledger::draft::{
-    Draft, command, drop_skipped, link, place_in_request, repeated, show_as_made,
-};
+use crate::ledger::draft::{Draft, drop_skipped, link, place_in_request, repeated, show_as_made};
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::references::postings;
@@ -53,7 +52,7 @@ pub fn routes() -> Routes {
     Routes::default()
         .route(
             "POST /v1/transactions",
-            Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Batch, 3),
+            Rules::write(Need::Post, Repeat::ById).large(BodyLimit::Batch, 3),
             create,
             Operation::new(
                 "createTransaction",
@@ -148,6 +147,7 @@ pub fn transaction_body(postings: Vec<TransferBody>, index: u64) -> TransactionB
         created_index: first.created_index,
         postings,
         skipped: Vec::new(),
+        steps: Vec::new(),
         index,
     }
 }
@@ -180,7 +180,7 @@ pub async fn post(
     copy_metadata(call, &mut chain)?;
     let url = format!("{TRANSACTIONS}{}", chain[0].id);
     let turn = turn_for_added(app, &chain, terms.deadline).await?;
-    let pending = write(app, call, terms, command(&chain));
+    let pending = write_postings(app, call, terms, &chain);
     let written = pending.await.map_err(|error| error.check(|| url.clone()))?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));

@@ -193,23 +193,37 @@ fn refusal_name(number: u16) -> Option<&'static str> {
 
 /// Checks that the client may write to both accounts of an existing transfer.
 pub fn check_writable(call: &ClientRequest, row: &TransferRow) -> Result<()> {
-    check_accounts_writable(call, &row.id, [&row.debit_account, &row.credit_account])
+    let accounts = [&*row.debit_account, &*row.credit_account];
+    check_both_accounts(call, Scope::Ledger, &row.id, accounts)
 }
 
-/// Does the same as [`check_writable`] for the transfer `id` between these `accounts`.
-pub fn check_accounts_writable(call: &ClientRequest, id: &str, accounts: [&str; 2]) -> Result<()> {
-    let check = |account| call.check_access(Scope::Ledger, Access::Write, account);
-    // The error must not name an account of a hidden transfer.
-    accounts.into_iter().try_for_each(check).map_err(|_| {
-        let detail = format!("the token does not permit writes to both accounts of {id}");
-        ApiError::new(Code::Forbidden, detail)
-    })
+/// Checks that the client has writes of `scope` for both `accounts` of the transfer `id`.
+pub fn check_both_accounts(
+    call: &ClientRequest,
+    scope: Scope,
+    id: &str,
+    accounts: [&str; 2],
+) -> Result<()> {
+    let check = |account| call.check_access(scope, Access::Write, account);
+    let checked = accounts.into_iter().try_for_each(check);
+    checked.map_err(|_| lacks_both_accounts(call, scope, id))
+}
+
+/// Returns the error of [`check_both_accounts`]. It must not name an account, because the transfer can be hidden.
+pub fn lacks_both_accounts(call: &ClientRequest, scope: Scope, id: &str) -> ApiError {
+    let place = format!("both accounts of {id}");
+    let detail = call.caller.lacks_for(scope, Access::Write, Some(&place));
+    ApiError::new(Code::Forbidden, detail)
 }
 
 /// Checks that the client may see the transfer in `row`. Access to one of its accounts is enough.
 pub fn check_seen(caller: &Caller, row: &TransferRow) -> Result<()> {
     // The error must not name an account of a hidden transfer.
-    let hidden = || ApiError::new(Code::Forbidden, "the token permits neither account");
+    let hidden = || {
+        let place = Some("either account of the transfer");
+        let detail = caller.lacks_for(Scope::Ledger, Access::Read, place);
+        ApiError::new(Code::Forbidden, detail)
+    };
     is_seen(caller, row).then_some(()).ok_or_else(hidden)
 }
 

@@ -10,17 +10,18 @@ use quorate_machine::{Reply, TransferResult, id, reply};
 use quorate_storage::state::At;
 use serde_json::{Value, json};
 
-use crate::access::{READ_LEDGER, WRITE_LEDGER};
+use crate::access::{Need, READ_LEDGER};
 use crate::app::Shared;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Repeat, Response, Result, Rules, created_status,
     location,
 };
-use crate::idempotency::{Terms, write};
+use crate::idempotency::Terms;
 use crate::input::fields::describe;
 use crate::input::json::read_object;
+use crate::ledger::draft::permission::write_postings;
 use crate::ledger::draft::warnings::{skipped_in, warning};
-use crate::ledger::draft::{Draft, command, show_as_made};
+use crate::ledger::draft::{Draft, show_as_made};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions;
@@ -34,7 +35,7 @@ pub fn routes() -> Routes {
     Routes::default()
         .route(
             "POST /v1/transfers",
-            Rules::write(WRITE_LEDGER, Repeat::ById).large(BodyLimit::Plain, 3),
+            Rules::write(Need::Post, Repeat::ById).large(BodyLimit::Plain, 3),
             create,
             Operation::new(
                 "createTransfer",
@@ -43,7 +44,8 @@ pub fn routes() -> Routes {
                 "Debits one account and credits another, or changes nothing. A repeated request has no second effect. If the \
                  transfer is refused because of the ledger's state, such as insufficient funds, its id stays refused. If `of` names a \
                  transaction with several postings, the step is taken for all of them that have something left or for none. \
-                 The answer is then a transaction, and `skipped` names the others.",
+                 The answer is then a transaction, and `skipped` names the others. For a refund or a void, the scope `ledger:refund` \
+                 can be enough.",
             )
             .writes()
             .takes(describe(Draft::read), example("t1"))
@@ -102,7 +104,7 @@ async fn post(
     terms: &Terms<'_>,
     mut draft: Draft<'_>,
 ) -> Result {
-    let pending = write(app, call, terms, command(slice::from_ref(&draft)));
+    let pending = write_postings(app, call, terms, slice::from_ref(&draft));
     let written = pending
         .await
         .map_err(|error| error.check(|| format!("{TRANSFERS}{}", draft.id)))?;

@@ -10,6 +10,7 @@ use quorate_test_support::skip;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 
 use super::{Ran, file, prepared, quorate};
+use crate::market::{Market, pay};
 use crate::nodes::{Nodes, run};
 
 #[track_caller]
@@ -21,6 +22,33 @@ fn assert_refused(ran: &Ran, code: i32, parts: &[&str]) {
     for wrong in ["not known whether", "Is a node running there"] {
         assert!(!ran.err.contains(wrong), "{wrong}: {ran:?}");
     }
+}
+
+#[test]
+fn a_payment_outside_a_prefix_names_the_scope_for_writes() {
+    run(async {
+        let mut market = Market::open().await;
+        market.post("p", &[pay("ann", "bob", "9.00")]).await;
+        market.act_as("shop", &["ledger:write:s:"]).await;
+        let url = format!("http://{}", market.nodes.addresses[0]);
+        let (_dir, token) = file("token", market.token.clone());
+        let command = async |line: &str| {
+            let words = line.split(' ').chain(["--token-file", &token]);
+            quorate(&url, &Vec::from_iter(words)).await
+        };
+        for line in [
+            "transfer send --debit ann --credit s:books --amount 5.00",
+            "transfer hold --debit ann --credit bob --amount 5.00",
+            "transfer refund p --amount 5.00",
+        ] {
+            let ran = command(line).await;
+            assert_refused(&ran, 8, &["does not have the scope ledger:write for"]);
+        }
+        command("token whoami")
+            .await
+            .assert_shows("name shop permits ledger:write:s: ledger:refund:s: ledger:read:s:");
+        market.nodes.end().await;
+    });
 }
 
 #[test]

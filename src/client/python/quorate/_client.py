@@ -518,7 +518,12 @@ class AsyncClient:
         for posting in postings:
             if posting.of is None and posting.amount is not None:
                 # The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
-                self._whole_numbers.check(amounts_of(posting), (await self._unit(vars(posting), "leader")).scale)
+                try:
+                    self._whole_numbers.check(amounts_of(posting), (await self._unit(vars(posting), "leader")).scale)
+                except Refused as refusal:
+                    # The node refuses the write too, and then names the scope that the payment needs.
+                    if refusal.problem.get("status") != 403:
+                        raise
         posted = await self._send(path, id, postings, body)
         # Only the result tells in which asset a step has moved money.
         if amounts := [amount for posting in postings if posting.of is not None for amount in amounts_of(posting)]:

@@ -585,7 +585,12 @@ export class Client {
       if (posting.of === undefined && posting.amount !== undefined) {
         // The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
         const accounts = { debit_account: posting.debitAccount, credit_account: posting.creditAccount };
-        this.#wholeNumbers.check(amountsOf(posting), (this.#knownUnit(accounts) ?? (await this.#unit(accounts, "leader"))).scale);
+        try {
+          this.#wholeNumbers.check(amountsOf(posting), (this.#knownUnit(accounts) ?? (await this.#unit(accounts, "leader"))).scale);
+        } catch (error) {
+          // The node refuses the write too, and then names the scope that the payment needs.
+          if (!(error instanceof Refused && error.problem.status === 403)) throw error;
+        }
       }
     }
     const posted = await this.#send(path, id, postings, body);

@@ -10,9 +10,10 @@ use quorate_machine::postings::{Posting, PostingTerms, Tie};
 use quorate_machine::{Command, Position, Step, TransferResult};
 
 use super::Draft;
+use crate::access::Scope;
 use crate::core::{ApiError, ClientRequest, Code, Place, Result};
 use crate::ledger::facts::Recorded;
-use crate::ledger::transfer_row::check_accounts_writable;
+use crate::ledger::transfer_row::{check_both_accounts, lacks_both_accounts};
 
 /// Follows the number of a posting in a reference that includes its parts.
 const WITH_PARTS: &str = ".all";
@@ -34,15 +35,13 @@ impl<'a> Draft<'a> {
         let (id, name) = split_name(&of);
         let is_selection = found.len() > 1 || name.is_some();
         let mut targets = select(found, name);
+        let scope = self.least_scope();
         // This check comes before the filters below, which would show what kind a foreign posting is. A wrong guess of a name
         // and a right one get the same answer, or it would show who has been paid.
-        let is_foreign = |row: &Recorded| check_writable(call, row).is_err();
+        let is_foreign = |row: &Recorded| check_scope(call, scope, row).is_err();
         let mut meant = targets.iter().take(name.map_or(usize::MAX, |_| 1));
         if found.iter().any(is_foreign) && meant.all(|target| is_foreign(target.row)) {
-            return Err(ApiError::new(
-                Code::Forbidden,
-                format!("the token does not permit writes to both accounts of {of}"),
-            ));
+            return Err(lacks_both_accounts(call, scope, &of));
         }
         if targets.is_empty() {
             let detail = format!(
@@ -63,7 +62,7 @@ impl<'a> Draft<'a> {
         }
         targets
             .iter()
-            .try_for_each(|target| check_writable(call, target.row))?;
+            .try_for_each(|target| check_scope(call, scope, target.row))?;
         let payments = || targets.iter().filter(|target| !target.is_part);
         let count = payments().count();
         if count == 0 {
@@ -157,12 +156,18 @@ impl<'a> Draft<'a> {
         self.refer_to(target.row);
         if let Some(referred) = &mut self.referred {
             referred.posting = transaction.map(|_| as_skipped(target.row));
+            referred.is_lone_part = earlier.role.is_some() && !target.is_part;
         }
     }
 }
 
-fn check_writable(call: &ClientRequest, row: &Recorded) -> Result<()> {
-    check_accounts_writable(call, &row.id, [&row.debit_account, &row.credit_account])
+fn check_scope(call: &ClientRequest, scope: Scope, row: &Recorded) -> Result<()> {
+    check_both_accounts(
+        call,
+        scope,
+        &row.id,
+        [&row.debit_account, &row.credit_account],
+    )
 }
 
 fn as_skipped(row: &Recorded) -> SkippedPosting {

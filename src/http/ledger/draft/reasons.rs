@@ -25,6 +25,8 @@ pub(super) struct Referred {
     is_refused: bool,
     is_reversal: bool,
     pub(super) is_chargeback: bool,
+    /// Set if it is a fee or a split, and the step is not taken for its payment too.
+    pub(super) is_lone_part: bool,
     /// The id of a plain refund of its refund, with which the payer has paid again.
     pub(super) repaid_by: Option<String>,
     /// Set if an earlier member of the same chain refers to this transfer, too.

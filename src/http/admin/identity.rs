@@ -1,0 +1,55 @@
+//! The endpoint that tells a client who it is, and what it may do.
+
+use quorate_client::api::tokens::{Identity, Permission};
+use quorate_machine::ACCESS_KEY;
+use quorate_machine::calendar::rfc3339;
+
+use crate::access::{AccessList, Need};
+use crate::app::{Shared, blocking};
+use crate::core::{ClientRequest, Response, Result, Rules};
+use crate::openapi::Operation;
+use crate::routes::Routes;
+
+pub fn routes() -> Routes {
+    Routes::default().route(
+        "GET /v1/whoami",
+        Rules::read(Need::AnyToken),
+        show,
+        Operation::new(
+            "getIdentity",
+            "tokens",
+            "Get the name and the permissions of the sender",
+            "Each node answers from its own state. A node that requires no tokens names nobody, and lists all scopes.",
+        )
+        .answers::<Identity>(200, "The sender of this request."),
+    )
+}
+
+async fn show(app: &Shared, call: &ClientRequest) -> Result {
+    call.no_params()?;
+    let expires_ns = match call.caller.token() {
+        Some(name) => expiry(app, name.to_owned()).await?,
+        None => None,
+    };
+    let permissions = call.caller.permissions().into_iter();
+    let permissions = permissions.map(|(scope, prefix)| Permission {
+        scope: scope.to_owned(),
+        prefix: prefix.to_owned(),
+    });
+    Ok(Response::json(&Identity {
+        name: call.caller.name().map(str::to_owned),
+        expires_at: expires_ns.map(rfc3339),
+        permissions: permissions.collect(),
+    }))
+}
+
+/// Returns the time from which the token `name` is no longer valid. The access list can be long, so reading it needs a turn.
+async fn expiry(app: &Shared, name: String) -> Result<Option<u64>> {
+    let view = app.raft.view();
+    let read = blocking(move || {
+        let row = view.kv(ACCESS_KEY)?.value;
+        let list = row.and_then(|row| AccessList::read(&row.value));
+        Ok(list.and_then(|list| list.tokens.get(&name)?.expires_ns))
+    });
+    app.budget.run_if(true, read).await
+}
