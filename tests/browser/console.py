@@ -1,7 +1,7 @@
 """Opens every page of the console in headless Chromium, operates it against a running cluster of `quorate dev`, and checks what it
 shows. tests/browser/browser.sh starts the cluster and this program.
 
-usage: console.py CHROMIUM URL FOLDER    (URL of node 1; screenshots are written to the folder)
+usage: console.py CHROMIUM URL FOLDER [TEST...]    (URL of node 1; screenshots are written to the folder)
 """
 
 import contextlib
@@ -19,6 +19,7 @@ import urllib.request
 import ledger
 import payments
 import proxies
+import staff
 from harness import CHROMIUM, FOLDER, SCRIPT, URL, Tab, ask, button, refuse, wait_until
 from playwright.sync_api import expect, sync_playwright
 from testbed import PATIENCE
@@ -487,17 +488,18 @@ def test_token(browser):
     page.route("**/v1/**", guard)
     page.route("**/metrics", guard)
     tab.open("overview")
-    for token, heading in [("wrong", "Token"), (f"{secret[:9]}\u200b{secret[9:]}", "Cluster")]:
+    for token, heading in [("wrong", "Sign in"), (f"{secret[:9]}\u200b{secret[9:]}", "Cluster")]:
         page.get_by_label("Token").fill(token)
         page.get_by_role("button", name="Continue").click()
         expect(page.locator("h1")).to_have_text(heading)
-        if heading == "Token":
+        if heading == "Sign in":
             expect(page.get_by_role("alert")).to_contain_text("the token is unknown")
     expect(page.locator("#leader")).to_contain_text("Node")
     expect(page.locator("#spare")).to_have_text("–")
     expect(page.locator("#alarms")).to_have_text("The alarms of node 1, 2, 3 are unknown: the token lacks the scope metrics.")
-    page.get_by_role("button", name="Use another token").click()
-    expect(page.locator("h1")).to_have_text("Token")
+    page.locator("#user summary").click()
+    button(page, "Sign out").click()
+    expect(page.locator("h1")).to_have_text("Sign in")
     tab.end()
 
 
@@ -569,7 +571,9 @@ def main():
     # Chromium does not start as root with its own protection.
     protected = hasattr(os, "geteuid") and os.geteuid() != 0
     quiet = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
-    tests = [(name, test) for name, test in (vars(ledger) | vars(payments) | globals()).items() if name.startswith("test_")]
+    everything = vars(ledger) | vars(payments) | vars(staff) | globals()
+    names = [f"test_{name}" for name in sys.argv[4:]] or [name for name in everything if name.startswith("test_")]
+    tests = [(name, everything[name]) for name in names]
     expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=quiet, chromium_sandbox=protected)

@@ -146,7 +146,8 @@ def test_holds(browser):
     expect(page.locator("#funds")).to_have_text(re.compile("^Balance900.00.*Available500.00.*Held400.00"))
     tab.shoot("holds")
     page.locator(".news a").click()
-    expect(page.locator("#facts")).to_contain_text("Capture of")
+    expect(page.locator("h1")).to_have_text("1,000.00 USD Partly captured")
+    expect(page.locator("#actions > button")).to_have_text(["Capture", "Void", "Refund", "Chargeback", "Edit metadata"])
     fill_in(page, "Refund", {"amount": "600.01"})
     expect(page.get_by_role("alert")).to_contain_text("exceeds_remaining")
     fill_in(page, "Refund", {"amount": "150"})
@@ -282,9 +283,11 @@ def test_order(browser):
     page.get_by_label("Take a fee").check()
     fill_in(page, "Capture", {"share": "2.9", "fixed": "0.30", "fee_account": "order:bank"})
     expect(heading).to_have_text("100.00 USD Captured")
-    page.locator(".news a").click()
-    expect(heading).to_have_text("100.00 USD Posted")
     fill_in(page, "Refund", {"amount": "20"})
+    expect(heading).to_have_text("100.00 USD Partly refunded")
+    # Each step leads to the same page.
+    page.locator(".news a").click()
+    expect(page.locator("#timeline [aria-current] b:first-child")).to_have_text(["Refund", "Return of fee"])
     expect(heading).to_have_text("100.00 USD Partly refunded")
     expect(page.locator("#facts")).to_contain_text("Refunded20.00 USDRemaining80.00 USD")
     expect(page.locator("#timeline b:first-child")).to_have_text(["Hold", "Capture", "Fee", "Refund", "Return of fee"])
@@ -298,7 +301,7 @@ def test_order(browser):
     expect(button(page, "Refund")).to_have_count(0)
 
     tab.open("ledger?ledger=order&find=order=9")
-    expect(page.locator("#payment-list .badge")).to_have_text(["Refund", "Refund", "Refunded", "Captured"])
+    expect(page.locator("#payment-list .badge")).to_have_text(["Refunded"])
     assert len(export(page)) == 8
     wait_until(page, lambda: ask("GET", "/v1/transfers/order:late")["status"] == "expired")
     page.route("**/steps?*", lambda route: refuse(route, 410, "archived", "a period file is missing"))
@@ -396,9 +399,8 @@ def test_limited_reads(browser):
             refuse(route, 503, "no_leader", "no leader is known")
 
     page.route(re.compile("/v1/(ledgers|accounts|trans)"), guard)
+    page.route("**/v1/whoami", lambda route: route.fulfill(json={"permissions": [{"scope": "ledger:read", "prefix": "own:"}]}))
     tab.open("ledger")
-    page.get_by_label("Prefix of the token").fill("own:")
-    button(page, "Show accounts").click()
     expect(page.locator("#totals")).to_contain_text("3 accounts")
     expect(page.locator("#recent")).to_contain_text("own:deposit")
     page.get_by_role("link", name="own:wallet", exact=True).click()
@@ -471,8 +473,6 @@ def test_cart(browser):
     page.get_by_label("Take a fee").check()
     fill_in(page, "Capture", {"share": "10", "fee_account": "cart:bank"})
     expect(heading).to_have_text("100.00 USD Captured")
-    page.locator(".news a").click()
-    expect(heading).to_have_text("100.00 USD Posted")
     fill_in(page, "Refund", {"target": re.compile("^books ")})
     expect(heading).to_have_text("100.00 USD Partly refunded")
     expect(net).to_have_text(["-70.00 USD", "0.00 USD", "+7.00 USD", "+63.00 USD"])
@@ -484,7 +484,7 @@ def test_cart(browser):
     expect(page.get_by_role("alert")).to_contain_text("exceeds_credits")
     expect(page.locator("dialog li")).to_have_text(["60.00 USD can go back from cart:bikes to cart:wallet"])
     fill_in(page, "Refund", {"force": True})
-    expect(heading).to_have_text("100.00 USD Refunded")
+    expect(heading).to_have_text("100.00 USD Refunded Forced")
     expect(net).to_have_text(["0.00 USD", "0.00 USD", "+6.00 USD", "-6.00 USD"])
     expect(page.locator("#timeline li").last).to_contain_text("Forced")
     tab.open("ledger?ledger=cart")
@@ -506,11 +506,11 @@ def test_payment_list(browser):
     page = tab.page
     tab.open("ledger?ledger=list&tab=payments")
     rows, ids = page.locator("#payment-list tbody tr"), page.locator("#payment-list td:nth-child(3) > a")
-    expect(rows.locator("td:nth-child(2)")).to_have_text(["Refused", "Dispute open Forced", "Partly refunded", "Captured", "Posted"])
-    expect(rows.nth(2)).to_have_text(re.compile("^40.00 USD.*order: 31.*fee 4.00 USD.*split tip 5.00 USD"))
+    expect(rows.locator("td:nth-child(2)")).to_have_text(["Refused", "Dispute open8.00 USD back", "Posted"])
+    expect(rows.nth(1)).to_have_text(re.compile("^40.00 USD.*order: 31.*fee 4.00 USD.*split tip 5.00 USD"))
     page.get_by_label("Account begins with").fill("list:a")
-    expect(ids).to_have_text(["list:much", "list:back", "list:paid"])
-    for kind, status, wanted in [("refund", "", "list:back"), ("", "refused", "list:much"), ("", "forced", "list:back")]:
+    expect(ids).to_have_text(["list:much", "list:hold"])
+    for kind, status, wanted in [("refund", "", "list:hold"), ("", "refused", "list:much"), ("", "forced", "list:hold")]:
         page.get_by_label("Kind").select_option(kind)
         page.get_by_label("Status").select_option(status)
         expect(ids).to_have_text([wanted])
@@ -522,8 +522,8 @@ def test_payment_list(browser):
         find(page, text)
         expect(page.locator("#accounts a")).to_have_text(["list:ann"])
         find(page, "40")
-        expect(ids).to_have_text(["list:paid", "list:hold"])
-    for text, heading in [("list:ann", "list:ann"), ("list:back", "8.00 USD Dispute open Forced")]:
+        expect(ids).to_have_text(["list:hold"])
+    for text, heading in [("list:ann", "list:ann"), ("list:back", "40.00 USD Dispute open")]:
         tab.open("ledger?ledger=list")
         expect(page.locator("#recent")).to_be_visible()
         find(page, text)
@@ -541,6 +541,53 @@ def test_payment_list(browser):
     page.route("**/v1/transactions?*", lambda route: refuse(route, 405, "method_not_allowed", "only POST"))
     button(page, "Refresh").click()
     expect(rows).to_have_count(7)
+    tab.end()
+
+
+def test_pages_of_payments(browser):
+    """A payment has one row with its present state, although its steps are on several pages, or later than the period."""
+    open_wallet("many")
+    numbers = range(70)
+    holds = [move("many", "wallet", "shop", "1.00", id=f"many:{number}", kind="hold", metadata={"date": "2020-01-31"}) for number in numbers]
+    ask("POST", "/v1/transfers/batch", {"transfers": holds})
+    captures = [{"id": f"many:paid-{number}", "kind": "capture", "of": f"many:{number}"} for number in numbers]
+    ask("POST", "/v1/transfers/batch", {"transfers": captures})
+    pay("many:back", {"kind": "refund", "of": "many:paid-3", "amount": "0.10"})
+    tab = Tab(browser)
+    page = tab.page
+    requests = []
+    page.on("request", lambda request: "/v1/trans" in request.url and requests.append(request.url))
+    tab.open("ledger?ledger=many&tab=payments")
+    button(page, "More").click()
+    ids, states = page.locator("#payment-list td:nth-child(3) > a"), page.locator("#payment-list .badge")
+    expect(ids).to_have_text(["many:3", *(f"many:{number}" for number in reversed(numbers) if number != 3), "many:deposit"])
+    expect(states).to_have_text(["Partly refunded", *["Captured"] * 69, "Posted"])
+    assert len(requests) == 2, requests
+    tab.open("ledger?ledger=many&tab=payments&until=2020-01-31&by=date")
+    expect(states).to_have_text([*["Captured"] * 66, "Partly refunded", *["Captured"] * 3])
+    tab.end()
+
+
+def test_joined_payments(browser):
+    """One transaction captures two orders. Each keeps its own row and page, and the refund of one leaves the other alone."""
+    open_wallet("two")
+    for name, amount in [("two:a", "10.00"), ("two:b", "20.00")]:
+        pay(name, move("two", "wallet", "shop", amount, kind="hold"))
+    fee = {"account": "two:bank", "share": "10%"}
+    pay("two:night", {"kind": "capture", "of": "two:a", "fee": fee}, {"kind": "capture", "of": "two:b", "fee": fee, "amount": "5.00", "keep": True})
+    pay("two:rest", {"kind": "capture", "of": "two:b"})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?transfer=two:a")
+    fill_in(page, "Refund", {})
+    expect(page.locator("h1")).to_have_text("10.00 USD Refunded")
+    expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 3)
+    page.locator("#related a").click()
+    expect(page.locator("h1")).to_have_text("20.00 USD Captured")
+    fill_in(page, "Refund", {"target": re.compile("^two:rest")})
+    expect(page.locator("#facts")).to_contain_text("Refunded15.00 USDRemaining5.00 USD")
+    tab.open("ledger?ledger=two&tab=payments")
+    expect(page.locator("#payment-list .badge")).to_have_text(["Partly refunded", "Refunded", "Posted"])
     tab.end()
 
 

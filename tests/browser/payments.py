@@ -21,25 +21,21 @@ def test_dispute(browser: Browser) -> None:
     page = tab.page
     heading = page.locator("h1")
     tab.open("ledger?transfer=won:a")
-    expect(heading).to_have_text("100.00 USD Refunded")
+    expect(heading).to_have_text("100.00 USD Dispute open")
     tab.shoot("chargeback")
     fill_in(page, "Win dispute", {})
-    expect(heading).to_have_text("100.00 USD Posted")
+    expect(heading).to_have_text("100.00 USD Posted Dispute won")
     titles = ["Transfer", "Fee", "Split", "Chargeback", "Refund of split", "Reversal", "Reversal of split"]
     expect(page.locator("#timeline b:first-child")).to_have_text(titles)
     expect(button(page, "Win dispute")).to_have_count(0)
-    page.locator(".news a").click()
-    expect(heading).to_have_text("100.00 USD Reversal Forced")
-    expect(page.locator("#facts")).to_contain_text("Reversal ofwon:a-back")
-    expect(page.locator("[aria-haspopup=dialog]")).to_have_text(["Edit metadata"])
+    expect(button(page, "Reverse refund")).to_have_count(0)
     tab.shoot("reversal")
-    tab.open("ledger?transfer=won:a")
     fill_in(page, "Refund", {})
     expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 4)
     assert [step["code"] for step in ask("GET", "/v1/transfers/won:a/steps")["data"][-5:]] == [7, 16, 7, 20, 16]
 
     tab.open("ledger?ledger=won&tab=payments")
-    states = page.locator("#payment-list .badge:first-child")
+    states = page.locator("#payment-list .badge:last-of-type")
     for choice, wanted in [("won", ["Dispute won"]), ("open", ["Dispute open"]), ("any", ["Dispute open", "Dispute won"])]:
         page.get_by_label("Chargebacks").select_option(choice)
         expect(states).to_have_text(wanted)
@@ -69,7 +65,8 @@ def test_lost_dispute(browser: Browser) -> None:
     expect(button(page, "Win dispute")).to_have_count(0)
     tab.open("ledger?ledger=lost&tab=payments")
     page.get_by_label("Chargebacks").select_option("any")
-    expect(page.locator("#payment-list .badge:first-child")).to_have_text(["Dispute lost"])
+    expect(page.locator("#payment-list .badge")).to_have_text(["Partly refunded", "Dispute lost", "Forced"])
+    expect(page.locator("#payment-list td:first-child")).to_have_text("50.00 USD")
     tab.end()
 
 
@@ -124,17 +121,13 @@ def test_kept_fee(browser: Browser) -> None:
     page = tab.page
     heading, forms = page.locator("h1"), page.locator("[aria-haspopup=dialog]")
     tab.open("ledger?transfer=kept:1")
-    expect(forms).to_have_text(["Return fee", "Edit metadata"])
+    expect(forms).to_have_text(["Return fee", "Edit metadata", "Reverse refund"])
     fill_in(page, "Return fee", {})
     expect(page.locator(".news")).to_contain_text("A fee of 5.00 USD was returned from kept:bank to kept:shop.")
-    page.locator(".news a").click()
-    expect(heading).to_have_text("5.00 USD Return of fee")
-    tab.open("ledger?transfer=kept:back")
-    expect(forms).to_have_text(["Reverse refund", "Edit metadata"])
+    expect(forms).to_have_text(["Edit metadata", "Reverse refund", "Reverse return"])
+    expect(heading).to_have_text("50.00 USD Refunded")
     fill_in(page, "Reverse refund", {})
-    expect(heading).to_have_text("50.00 USD Refund taken back")
     expect(page.locator("#timeline .step span:has(b)").last).to_have_text("Reversal")
-    tab.open("ledger?transfer=kept:1")
     expect(heading).to_have_text("50.00 USD Posted")
     tab.end()
 
@@ -148,7 +141,7 @@ def test_fare_and_tip(browser: Browser) -> None:
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?ledger=fare&tab=payments")
-    expect(page.locator("#payment-list td:nth-child(4) > div").first).to_have_text("Hold of 20.00 USD on fare:wallet voided")
+    expect(page.locator("#payment-list td:first-child")).to_have_text(["34.00 USD", "1,500.00 USD"])
     tab.shoot("void")
     tab.open("ledger?transfer=fare:1")
     net = page.locator("#net dd")
@@ -185,8 +178,10 @@ def test_dates(browser: Browser) -> None:
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?ledger=day&tab=payments")
-    expect(page.locator("#payment-list .pair")).to_have_text(["order: 5"] * 2)
-    expect(page.locator("#payment-list .date")).to_have_text(["", "dated 2020-01-31", ""])
+    expect(page.locator("#payment-list .pair")).to_have_text(["order: 5"])
+    expect(page.locator("#payment-list .date")).to_have_text(["", ""])
+    page.get_by_label("Kind").select_option("transfer")
+    expect(page.locator("#payment-list .date")).to_have_text(["dated 2020-01-31", ""])
     warning, date = page.locator("#warning"), page.locator("#facts dt:text-is('Date') + dd")
     with page.expect_response("**/v1/transfers") as sent:
         fill_in(page, "New transfer", move("day", "wallet", "shop", "1", pairs="date=2020/01/15"))

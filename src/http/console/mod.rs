@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `app.js` | the frame of the console, with the choice of the page and of the node |
 //! | `api.js`, `watch.js` | requests to the nodes; the regular requests for the state of the cluster |
+//! | `identity.js` | who is signed in, and what the pages may offer |
 //! | `clients.js`, `faults.js` | the clients of the playground; the faults of the laboratory |
 //! | `signal.js` | lets the pages follow this data |
 //! | `parts.js`, `chart.js` | elements that several pages use |
@@ -56,6 +57,7 @@ const FILES: &[File] = files! {
     "conflicts.js" SCRIPT,
     "docs.js" SCRIPT,
     "faults.js" SCRIPT,
+    "identity.js" SCRIPT,
     "keys.js" SCRIPT,
     "laboratory.js" SCRIPT,
     "ledger/account.js" SCRIPT,
@@ -73,6 +75,7 @@ const FILES: &[File] = files! {
     "ledger/search.js" SCRIPT,
     "ledger/statement.js" SCRIPT,
     "ledger/steps.js" SCRIPT,
+    "ledger/summary.js" SCRIPT,
     "masters.js" SCRIPT,
     "overview.js" SCRIPT,
     "parts.js" SCRIPT,

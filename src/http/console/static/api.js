@@ -35,7 +35,7 @@ export const token = {
     sessionStorage.setItem(TOKEN, text.replace(/[^\x21-\x7e]/g, ''));
     sessionStorage.removeItem(PREFIX);
   },
-  /** The prefix of the accounts that the token permits, as the user has entered it. */
+  /** The prefix that the user has chosen among those of the token. */
   prefix: () => sessionStorage.getItem(PREFIX) || '',
   setPrefix: (text) => sessionStorage.setItem(PREFIX, text),
 };
@@ -47,7 +47,7 @@ export const token = {
  */
 export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false, warn } = {}) {
   const sent = { ...headers };
-  if (method === 'GET' && /\/(transfers|transactions|kv-history)\b/.test(path)) sent.Prefer = 'refunds, authors, dates, disputes';
+  if (method === 'GET' && /\/(transfers|transactions|kv-history)\b/.test(path)) sent.Prefer = 'refunds, authors, dates, disputes, steps';
   if (token.get()) sent.Authorization = `Bearer ${token.get()}`;
   const began = performance.now();
   let response, bytes;

@@ -2,7 +2,8 @@
 
 import { html, render, useEffect, useState } from './vendor/preact.js';
 import { needsToken, token } from './api.js';
-import { areRunning, found, stop, useClients } from './clients.js';
+import { KEY, areRunning, found, stop, useClients } from './clients.js';
+import { identity, may, maySome, prefixesOf } from './identity.js';
 import { Action, Field, Header, Loading, Problem, Tabs, duration } from './parts.js';
 import { OLD_MS, reachable, restart, seen, select, start, useSeen } from './watch.js';
 import { Conflicts } from './conflicts.js';
@@ -14,16 +15,16 @@ import { Overview } from './overview.js';
 import { Playground } from './playground.js';
 
 const PAGES = [
-  { href: '#ledger', label: 'Ledger', Page: Ledger },
-  { href: '#keys', label: 'Keys', Page: Keys },
-  { href: '#overview', label: 'Cluster', Page: Overview },
+  { href: '#ledger', label: 'Ledger', Page: Ledger, isPermitted: () => maySome('ledger:read') },
+  { href: '#keys', label: 'Keys', Page: Keys, isPermitted: () => maySome('keys:read') },
+  { href: '#overview', label: 'Cluster', Page: Overview, isPermitted: () => true },
 ];
 
 /** The pages that share the entry "Laboratory". Faults exist only in `quorate dev`. */
 const EXPERIMENTS = [
-  { href: '#laboratory', label: 'Experiments', Page: Laboratory, needsFaults: true },
-  { href: '#playground', label: 'Playground', Page: Playground },
-  { href: '#conflicts', label: 'Conflicts', Page: Conflicts, needsFaults: true },
+  { href: '#laboratory', label: 'Experiments', Page: Laboratory, needsFaults: true, isPermitted: () => may('admin') },
+  { href: '#playground', label: 'Playground', Page: Playground, isPermitted: () => may('keys:write', KEY) },
+  { href: '#conflicts', label: 'Conflicts', Page: Conflicts, needsFaults: true, isPermitted: () => may('admin') },
 ];
 
 const chosen = () => location.hash.split('?')[0];
@@ -71,16 +72,30 @@ function Token() {
     token.set(text);
     return restart();
   };
-  return html`<main class="card login"><h1>Token</h1><p>This cluster requires a token. <code>quorate token create</code> creates one. The browser keeps it until
-    you close this tab.</p>
+  return html`<main class="card login"><h1>Sign in</h1><p>Enter your token. An administrator creates it with
+    ${' '}<code>quorate token create</code>. The browser keeps it until you sign out or close this tab.</p>
     <${Action} class="bar" label="Continue" send=${save}><${Field} label="Token" name="text" type="password" required /><//>
     ${token.get() && html`<p class="problem" role="alert">${seen.failure.message}</p>`}</main>`;
 }
 
 /** Removes the token, so that the page asks for another one. */
 function forget() {
+  stop();
   token.set('');
   restart();
+}
+
+/** Shows who is signed in, and on request what they may do. A proxy can have added the token, which the page then cannot remove. */
+function User() {
+  const { name, expires_at: expiry, permissions = [] } = identity;
+  const scopes = may('admin') ? ['admin'] : [...new Set(permissions.map(({ scope }) => scope))];
+  return Boolean(name || token.get()) && html`<details class="user" id="user">
+    <summary><span class="extra">Signed in${name && ' as '}</span><b>${name}</b></summary><div class="card">
+      ${name && html`<p>Changes are recorded with the author <b>${name}</b>.</p>
+        <ul>${scopes.map((scope) => html`<li><code>${scope}</code>${!may(scope) && html`
+          ${' '}for <code>${prefixesOf(scope).join(' ')}</code>`}</li>`)}</ul>
+        <p class="quiet">${expiry ? `The token expires on ${expiry.slice(0, 16).replace('T', ' at ')} UTC.` : 'The token does not expire.'}</p>`}
+      ${token.get() && html`<button type="button" onClick=${forget}>Sign out</button>`}</div></details>`;
 }
 
 function App() {
@@ -97,23 +112,23 @@ function App() {
   if (needsToken(seen.failure)) return html`<${Token} />`;
   if (!seen.cluster) return html`<main><${seen.failure ? Problem : Loading} failure=${seen.failure} /></main>`;
   const hasFaults = 'laboratory' in document.documentElement.dataset;
-  const experiments = EXPERIMENTS.filter(({ needsFaults }) => hasFaults || !needsFaults);
-  const current = [...PAGES, ...experiments].find(({ href }) => href === page) ?? PAGES[0];
+  const pages = PAGES.filter(({ isPermitted }) => isPermitted());
+  const experiments = EXPERIMENTS.filter(({ needsFaults, isPermitted }) => (hasFaults || !needsFaults) && isPermitted());
+  const current = [...pages, ...experiments].find(({ href }) => href === page) ?? pages[0];
   const marked = (entries) => entries.map((entry) => ({ ...entry, isCurrent: entry === current }));
   const isExperiment = experiments.includes(current);
   const menu = [
-    ...marked(PAGES),
-    { href: experiments[0].href, label: 'Laboratory', isCurrent: isExperiment },
+    ...marked(pages),
+    ...experiments.slice(0, 1).map(({ href }) => ({ href, label: 'Laboratory', isCurrent: isExperiment })),
     { href: 'docs', label: 'API' },
   ];
   const Page = current.needsFaults && !faults.laboratory.faults ? Loading : current.Page;
   document.title = `${current.label} – Quorate`;
-  return html`<${Header} home="#ledger" menu=${menu}><${Source} /><//>
+  return html`<${Header} home=${pages[0].href} menu=${menu}><${Source} /><${User} /><//>
     <${Banner} />${Page !== Playground && html`<${Running} />`}
     <main>${isExperiment && html`<h1>Laboratory</h1><${Tabs} label="Parts of the laboratory" tabs=${marked(experiments)} />`}
       <${Page} key=${current.href} /></main>
-    <footer><a href="console/vendor/licenses.txt">Licenses</a>
-      ${token.get() && html` <button type="button" onClick=${forget}>Use another token</button>`}</footer>`;
+    <footer><a href="console/vendor/licenses.txt">Licenses</a></footer>`;
 }
 
 document.body.replaceChildren();

@@ -1,6 +1,7 @@
 // The laboratory of `quorate dev`: faults that users cause on purpose.
 
 import { json } from './api.js';
+import { may } from './identity.js';
 import { members, seen, urlOf, changed } from './watch.js';
 
 const PATH = '/v1/faults';
@@ -44,7 +45,7 @@ function update(prepare) {
 
 /** Asks for the faults, if the cluster has a laboratory. Other programs can change them, and killed nodes return by themselves. */
 export async function look() {
-  if ('laboratory' in document.documentElement.dataset) await update(() => ['GET', PATH]).catch(() => {});
+  if ('laboratory' in document.documentElement.dataset && may('cluster:read')) await update(() => ['GET', PATH]).catch(() => {});
 }
 
 export const preset = (name) => update(() => ['PUT', PATH, { preset: name }]);

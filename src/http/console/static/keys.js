@@ -2,6 +2,7 @@
 
 import { html, useEffect, useState } from './vendor/preact.js';
 import { ask, json, keyPath, readWhole } from './api.js';
+import { may, maySome, prefixesOf } from './identity.js';
 import { Act, Action, Check, Dialog, Empty, Field, Pending, Problem, Refresh, Request, query, useData, useList } from './parts.js';
 import { here } from './watch.js';
 
@@ -103,18 +104,19 @@ function Editor({ name, escaped, turn, done }) {
     done('');
   };
   const removal = html`<${Act} act=${remove}>Delete<//>`;
+  const forWriters = data.isText ? html`<${Action} label="Save" send=${save} key=${data.tag}>
+      <label class="wide">Value<textarea name="value" rows="6" spellcheck=${false} defaultValue=${data.text}></textarea></label>
+      ${removal}<//>` : html`<p>The value is not text with uniform line ends, so it cannot be edited here.</p>${removal}`;
   return html`<section id="editor" class="card"><h2>${breakable(name)}</h2><${Problem} failure=${failure} />
     <p class="quiet">Version ${data.version}, ${data.length} bytes${data.lease?.ttl && `, ${data.lease.left} left of a time to live of ${data.lease.ttl}`}</p>
-    ${data.isText ? html`<${Action} label="Save" send=${save} key=${data.tag}>
-      <label class="wide">Value<textarea name="value" rows="6" spellcheck=${false} defaultValue=${data.text}></textarea></label>
-      ${removal}<//>` : html`<p>The value is not text with uniform line ends, so it cannot be edited here.</p>${removal}`}
+    ${may('keys:write', name) ? forWriters : html`<p class="value-cell">${data.text}</p>`}
     <${Request} url=${here()} path=${target()} />
     <${History} path=${target()} key=${data.tag} />
   </section>`;
 }
 
 export function Keys() {
-  const [prefix, setPrefix] = useState('');
+  const [prefix, setPrefix] = useState(prefixesOf('keys:read')[0]);
   const [name, setName] = useState('');
   const [escaped, setEscaped] = useState(false);
   const [hasOmitted, setHasOmitted] = useState(false);
@@ -143,17 +145,17 @@ export function Keys() {
     done(key);
   };
   return html`<div class="title"><h1>Keys</h1><${Refresh} source=${source} refresh=${refresh} />
-    <div class="actions"><${Dialog} main title="New key" label="Create" send=${create}>
+    <div class="actions">${maySome('keys:write') && html`<${Dialog} main title="New key" label="Create" send=${create}>
       <${Field} label="Key" name="key" required />
       <${Field} label="Time to live" name="ttl" placeholder="such as 30s; empty for none" />
       <label class="wide">Value<textarea name="value" rows="3" spellcheck=${false}></textarea></label>
-    <//></div></div>
+    <//>`}</div></div>
     <section class="card"><div class="bar">
       <${Field} label="Keys that begin with" value=${prefix} onInput=${(event) => setPrefix(event.target.value)} />
       <${Check} label=${'Escaped keys: \\xff is a byte, \\\\ a backslash'} set=${changeForm} /></div>
     ${hasOmitted && !escaped && html`<p id="omitted">Keys that are not text are left out. "Escaped keys" shows them.</p>`}
     <${Pending} of=${{ source, failure }} />
-    ${failure?.code === 'forbidden' && html`<p>If the token permits only keys that begin with a certain text, enter that text above.</p>`}
+    ${failure?.code === 'forbidden' && html`<p>The token permits keys that begin with ${prefixesOf('keys:read').join(' or ')}</p>`}
     <div class="scroll"><table id="keys" class="flow">
       <thead><tr><th>Key</th><th>Value</th><th class="number">Version</th><th>Expires</th></tr></thead>
       <tbody>${rows?.map((row) => html`<tr key=${row.key} class=${row.key === name ? 'chosen' : ''}>
@@ -162,7 +164,8 @@ export function Keys() {
         <td class="number" data-label="version ">${row.version}</td><td data-label="expires ">${row.lease && 'with its lease'}</td>
       </tr>`)}</tbody>
     </table></div>
-    ${rows?.length === 0 && !hasOmitted && html`<${Empty} title=${prefix ? 'No key matches' : 'No keys yet'}>Create one with "New key".<//>`}${more}</section>
+    ${rows?.length === 0 && !hasOmitted && html`<${Empty} title=${prefix ? 'No key matches' : 'No keys yet'}>
+      ${maySome('keys:write') && 'Create one with "New key".'}<//>`}${more}</section>
     ${name && html`<${Editor} name=${name} escaped=${escaped} turn=${turn} done=${done} key=${name} />`}
     ${events.length > 0 && html`<section class="card"><h2>Live changes</h2><${Changes} id="changes" events=${events} /></section>`}`;
 }

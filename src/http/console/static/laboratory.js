@@ -2,6 +2,7 @@
 
 import { html, useState } from './vendor/preact.js';
 import * as clients from './clients.js';
+import { may } from './identity.js';
 import { Act, Problem } from './parts.js';
 import { active, change, heal, kill, laboratory, preset, reset } from './faults.js';
 import { members, seen, select, useSeen } from './watch.js';
@@ -161,5 +162,5 @@ export function Banner() {
   return html`<aside class="banner" id="banner"><div>
     ${experiment && html`<b>${experiment.topic}.</b> ${experiment.watch}<br />`}
     <small>${faults.length ? `Faults: ${faults.join(', ')}.` : 'No faults are in force.'}</small></div>
-    <${Act} act=${heal}>${faults.length ? 'Heal everything' : 'Done'}<//></aside>`;
+    ${may('admin') && html`<${Act} act=${heal}>${faults.length ? 'Heal everything' : 'Done'}<//>`}</aside>`;
 }

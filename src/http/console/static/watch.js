@@ -1,6 +1,7 @@
 // The state of the cluster, requested once a second while the page is visible.
 
-import { ask, json, needsToken } from './api.js';
+import { Failure, ask, json, needsToken } from './api.js';
+import { identify, may } from './identity.js';
 import { signal } from './signal.js';
 
 const PAUSE_MS = 1000;
@@ -117,11 +118,17 @@ function metrics(text, names) {
   return rows.filter(([, name]) => names.includes(name)).map(([, name, labels = '', value]) => ({ name, labels, value: +value }));
 }
 
+/** Throws what a node would answer to a token without `scope`, so that an open page does not cause a refusal each second. */
+function need(scope) {
+  if (!may(scope)) throw new Failure('GET', 403, { code: 'forbidden', detail: `the token lacks the scope ${scope}` });
+}
+
 /** Returns the version, the alarms, the term as a leader and the counters of a node, or the failure of the request. */
 async function measure(url) {
   const names = ['quorate_alarms', 'quorate_apply_entries_total', 'quorate_ledger_transfers_total', 'quorate_raft_role', 'quorate_raft_has_leader',
     'quorate_raft_term', 'quorate_build_info'];
   try {
+    need('metrics');
     const rows = metrics((await ask(url, 'GET', '/metrics', { patience: PATIENCE_MS })).text, names);
     const alarms = rows.filter((row) => row.name === 'quorate_alarms' && row.value > 0);
     const value = (name, label = '') => rows.find((row) => row.name === name && row.labels.includes(label))?.value ?? 0;
@@ -190,6 +197,7 @@ let turn = 0;
 async function askLeader(get) {
   const path = '/v1/cluster/replication?timeout=500ms';
   try {
+    need('cluster:read');
     return [await get(here(), path), null];
   } catch (obstacle) {
     const leader = otherLeader();
@@ -203,6 +211,7 @@ async function look() {
   const mine = ++turn;
   const get = (url, path) => json(url, 'GET', path, undefined, { patience: PATIENCE_MS });
   try {
+    await identify(here(), { patience: PATIENCE_MS });
     const [cluster, [replication, obstacle], { counts, ...report }] = await Promise.all([
       get(here(), '/v1/cluster'),
       askLeader(get),

@@ -1,6 +1,7 @@
 // An account with its statement and its open holds.
 
 import { html } from '../vendor/preact.js';
+import { may } from '../identity.js';
 import { Act, Empty, Loading, Pending, Refresh, Tabs, address, useData } from '../parts.js';
 import { Export, Marks, Metadata, Tile, Trail, dayAfter } from './elements.js';
 import { CreditLimit, EditMetadata, Freeze, NewTransfer } from './forms.js';
@@ -38,7 +39,8 @@ function Holds({ filter, first, done }) {
   });
   const load = async (values) => (values.cursor ? next(values) : first);
   return html`<${PaymentList} filter=${filter} load=${load} turn=${first} done=${done}>
-      <${Empty} title="No money is held">To reserve money, choose "Only hold the money" in a new transfer.<//><//>
+      <${Empty} title="No money is held">
+        ${may('ledger:write', filter.account) && 'To reserve money, choose "Only hold the money" in a new transfer.'}<//><//>
     ${!filter.at_index && html`<p class="quiet">Until all nodes are upgraded, this list can be newer than the sums above.</p>`}`;
 }
 
@@ -69,6 +71,7 @@ export function Account({ shown, turn, done, refresh }) {
   // The balance of another day remains until the one of this day arrives, which can fail.
   const balance = state.data?.until === until ? account?.balance.balance : undefined;
   const tab = (name, label) => ({ label, href: address('ledger', { ...shown, tab: name }), isCurrent: shown.tab === name });
+  const mayWrite = may('ledger:write', id);
   const close = async () => {
     await patch(path, { closed: !account.closed });
     done();
@@ -77,14 +80,14 @@ export function Account({ shown, turn, done, refresh }) {
     <div class="title"><h1>${id}${account && html`<${Marks} account=${account} />`}</h1>
       <${Refresh} source=${state.source} refresh=${refresh} />
       ${account && html`<div class="actions">
-        ${!account.closed && html`<${NewTransfer} ledger=${ledger} from=${id} done=${done} />`}
+        ${mayWrite && !account.closed && html`<${NewTransfer} ledger=${ledger} from=${id} done=${done} />`}
         ${!state.data.until && html`<${CreditLimit} account=${account} ledger=${ledger} done=${done} />
           <${Freeze} account=${account} done=${done} />`}
-        <${Act} act=${close}>${account.closed ? 'Reopen account' : 'Close account'}<//></div>`}</div>
+        ${mayWrite && html`<${Act} act=${close}>${account.closed ? 'Reopen account' : 'Close account'}<//>`}</div>`}</div>
     <${Pending} of=${state} />
-    ${account?.closed && html`<p class="notice">This account is closed. Reopen it to move money.</p>`}
+    ${account?.closed && html`<p class="notice">This account is closed.${mayWrite && ' Reopen it to move money.'}</p>`}
     ${account && html`<div class="pairs"><${Metadata} pairs=${account.metadata} />
-        <${EditMetadata} targets=${[{ path, pairs: account.metadata }]} done=${done} /></div>
+        ${mayWrite && html`<${EditMetadata} targets=${[{ path, pairs: account.metadata }]} done=${done} />`}</div>
       <${Funds} ...${state.data} ledger=${ledger} hasPeriod=${Boolean(shown.until)} />
       <${Tabs} label="Parts of the account" tabs=${[tab(undefined, 'Statement'), tab('holds', 'Open holds'), tab('history', 'History')]}>
         ${showsStatement && html`<${Export} name=${id} path=${`${path}/statement`} values=${periodOf(shown)} />`}<//>

@@ -1,6 +1,7 @@
 // The accounts of a ledger in groups, with their sums.
 
 import { html, useState } from '../vendor/preact.js';
+import { maySome } from '../identity.js';
 import { Empty, Pending, Problem, money, useData, useList, useSettled, utcClock } from '../parts.js';
 import { Day, DayBasis, Export, Filter, Marks, Tile, dayAfter, link } from './elements.js';
 import { LIMIT, get, sumsOf } from './requests.js';
@@ -33,7 +34,8 @@ function Table({ ledger, filter, groups, shown, turn, last }) {
     if (filter.status) return html`<${Empty} title=${`No ${filter.prefix ? 'such ' : ''}account is ${STATUSES[filter.status]}`} />`;
     return filter.prefix || filter.at
       ? html`<${Empty} title="No account matches">Enter fewer letters of the id, or a later day.<//>`
-      : html`<${Empty} title="No accounts yet">Create two with "New account", such as bank and buyers:alice.<//>`;
+      : html`<${Empty} title="No accounts yet">
+        ${maySome('ledger:write') && 'Create two with "New account", such as bank and buyers:alice.'}<//>`;
   }
   const moved = (last?.postings ?? [last]).flatMap((row) => [row?.debit_account, row?.credit_account]);
   const amount = (units) => units != null && money(units, ledger.scale);

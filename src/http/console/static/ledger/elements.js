@@ -2,8 +2,9 @@
 
 import { html } from '../vendor/preact.js';
 import { Act, Field, Select, address, money, rewrite } from '../parts.js';
-import { datesOf, isFee, isFeeReturn, isPaid, isRefund, principal, totalsOf } from './postings.js';
+import { datesOf, hasMoved, isFee, isFeeReturn, isPaid, isRefund, principal, totalsOf } from './postings.js';
 import { download } from './requests.js';
+import { chargesOf, originOf } from './summary.js';
 
 const DAY_MS = 86400000;
 
@@ -139,12 +140,34 @@ function stateOf(row, paid) {
 
 export const Forced = ({ rows }) => rows.some((row) => row.forced) && badge('Forced', 'bad');
 
-/** The state of the postings in `rows` together. Holds that have ended differently give several. */
-export function Badges({ rows }) {
-  const own = principal(rows);
-  const paid = own.filter(isPaid);
-  const states = new Map(own.map((row) => stateOf(row, paid)));
-  return html`${[...states].map((state) => badge(...state))}<${Forced} rows=${rows} />`;
+/** The state of one posting. */
+export const Badges = ({ row }) => html`${badge(...stateOf(row, [row]))}<${Forced} rows=${[row]} />`;
+
+/** Returns the states of the `paid` postings of a payment together. A chargeback is no refund, although it lowers `refundable` too. */
+function statesOfPaid(paid, steps) {
+  const returns = steps.filter((row) => hasMoved(row) && isRefund(row) && !row.role);
+  const states = returns.filter((row) => row.dispute).map(stateOfRefund);
+  if (returns.some((row) => returns.some((earlier) => earlier.id === originOf(row)))) states.push(['Paid again', 'info']);
+  if (returns.some((row) => row.dispute && row.dispute !== 'won')) {
+    return returns.some((row) => !row.dispute && row.refundable !== '0') ? [['Partly refunded', 'info'], ...states] : states;
+  }
+  if (paid.some((row) => Number(row.refunded) > 0)) return [stateOf(paid[0], paid), ...states];
+  // The state of the hold says that a part is paid.
+  if (steps.some((row) => row.status === 'held' && row.remaining !== row.amount)) return states;
+  return [[paid.every((row) => row.kind === 'capture') ? 'Captured' : 'Posted', 'good'], ...states];
+}
+
+/** The present state of a payment. A cart can have several, such as one for its open holds and one for its captures. */
+export function State({ payment }) {
+  const charges = principal(chargesOf(payment));
+  const paid = charges.filter(isPaid);
+  const states = new Map([
+    ...charges.filter((row) => !isPaid(row)).map((row) => stateOf(row, paid)),
+    ...(paid.length ? statesOfPaid(paid, payment.steps) : []),
+  ]);
+  // The steps of a dispute are always forced.
+  const others = payment.steps.filter((row) => !row.role && !row.dispute && !row.reversal);
+  return html`${[...states].map((state) => badge(...state))}<${Forced} rows=${others} />`;
 }
 
 /** Warns if a search does not cover the time before an upgrade. */

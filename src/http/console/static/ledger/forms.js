@@ -1,6 +1,7 @@
-// The buttons that change a ledger, with their forms.
+// The buttons that change a ledger, with their forms. A button is absent if the token does not permit its change.
 
 import { html, useState } from '../vendor/preact.js';
+import { may, maySome } from '../identity.js';
 import { Act, Check, Dialog, Field, Select, address, decimal, money, useData } from '../parts.js';
 import { pairsOf } from './elements.js';
 import { get, patch, post, put, useTransfer } from './requests.js';
@@ -60,7 +61,7 @@ function TransferFields({ ledger, from }) {
     <${Check} label="Only hold the money" name="held" set=${setHold} />
     ${isHold && html`<div class="wide">
       <${Field} label="Expires in" name="expires_in" placeholder="such as 7d; empty for never" /></div>`}
-    ${!isAll && !isHold && html`<${Fee} ledger=${ledger} />`}${!isHold && html`<${Force} />`}<${Notes} />`;
+    ${!isAll && !isHold && html`<${Fee} ledger=${ledger} />`}${!isHold && maySome('ledger:force') && html`<${Force} />`}<${Notes} />`;
 }
 
 export function NewTransfer({ ledger, from, done }) {
@@ -76,7 +77,7 @@ export function NewTransfer({ ledger, from, done }) {
       force: values.force && true,
     }], metadataOf(values));
   };
-  return html`<${Dialog} main title="New transfer" label="Send" send=${send}>
+  return maySome('ledger:write') && html`<${Dialog} main title="New transfer" label="Send" send=${send}>
     <${TransferFields} ledger=${ledger} from=${from} /><//>`;
 }
 
@@ -102,7 +103,8 @@ export function EditMetadata({ targets, done }) {
     await patch(path, { metadata });
     done();
   };
-  return html`<${Dialog} title="Edit metadata" label="Save" send=${send}><${MetadataFields} targets=${targets} /><//>`;
+  return targets.length > 0 && html`<${Dialog} title="Edit metadata" label="Save" send=${send}>
+    <${MetadataFields} targets=${targets} /><//>`;
 }
 
 export function Freeze({ account, done }) {
@@ -111,7 +113,7 @@ export function Freeze({ account, done }) {
     done();
   };
   const sides = { both: 'debits and credits', debits: 'only debits', credits: 'only credits' };
-  return html`<${Dialog} title=${account.frozen ? 'Change freeze' : 'Freeze'} send=${send}>
+  return may('ledger:freeze', account.id) && html`<${Dialog} title=${account.frozen ? 'Change freeze' : 'Freeze'} send=${send}>
       <p>A frozen side takes part in no transfer, hold, capture or refund, unless that is forced. Holds can still be voided.</p>
       <div class="wide"><${Select} label="Refuse" name="frozen" options=${sides} initial=${account.frozen} /></div><//>
     ${account.frozen && html`<${Act} act=${() => send({ frozen: 'none' })}>Unfreeze<//>`}`;
@@ -124,7 +126,7 @@ export function CreditLimit({ account, ledger, done }) {
     await patch(`/v1/accounts/${account.id}`, { credit_limit: decimal(amount, ledger.scale) });
     done();
   };
-  return html`<${Dialog} title="Credit limit" label="Save" send=${send}>
+  return may('ledger:write') && html`<${Dialog} title="Credit limit" label="Save" send=${send}>
     <p>The balance may go this far below zero, holds included. A lower limit leaves a debt as it is.</p>
     <${Amount} ledger=${ledger} defaultValue=${money(limit, ledger.scale)} required /><//>`;
 }
@@ -146,7 +148,7 @@ export function NewAccount({ ledger, done }) {
     });
     done();
   };
-  return html`<${Dialog} title="New account" label="Create" send=${send}>
+  return maySome('ledger:write') && html`<${Dialog} title="New account" label="Create" send=${send}>
     <p>A colon in the id puts the account into a group with a sum.</p>
     <${Field} label="Id" name="id" placeholder="such as sellers:acme" required />
     <${Field} label="Name" name="name" /><${Limit} ledger=${ledger} /><//>`;
@@ -176,7 +178,7 @@ export function NewLedger({ main, done }) {
     location.hash = address('ledger', { ledger: id });
     done();
   };
-  return html`<${Dialog} main=${main} title="New ledger" label="Create" send=${send}>
+  return may('ledger:write') && html`<${Dialog} main=${main} title="New ledger" label="Create" send=${send}>
     <div class="wide"><${Field} label="Id" name="id" placeholder="such as usd" required /></div>
     <${Field} label="Asset" name="asset" placeholder="such as USD" required />
     <${Field} label="Decimals" name="scale" type="number" min="0" max="38" defaultValue="2" required />

@@ -1,6 +1,7 @@
 // The turnover of a month, and the close of the ledger.
 
 import { html, useState } from '../vendor/preact.js';
+import { may } from '../identity.js';
 import { Act, Action, Dialog, Empty, Field, Pending, Select, address, money, useData } from '../parts.js';
 import { Export, Finality, MONTH, Tile, dayAfter, dayBefore, endOf, link } from './elements.js';
 import { Zone, Zones, ownZone } from './forms.js';
@@ -54,7 +55,7 @@ function SetZone({ ledger, done }) {
     <div class="wide"><${Zone} defaultValue=${ownZone()} /></div><//>`;
 }
 
-function Close({ ledger, close, month, zone, root, done }) {
+function Close({ ledger, close, month, zone, done }) {
   const request = (body) => put(`/v1/ledgers/${ledger.id}/close`, body);
   const send = async ({ until, zone, confirmation }) => {
     if (confirmation !== ledger.id) throw new Error(`type ${ledger.id} to confirm`);
@@ -77,7 +78,7 @@ function Close({ ledger, close, month, zone, root, done }) {
       : 'No day is closed. A transfer with an earlier date can still change a past month.'}</p>
     ${!hasZone && html`<p class="notice">The ledger has no time zone. Its days are in UTC until it gets one, which can move dates.</p>`}
     ${lacksSums && html`<p class="notice">The sums of the closed days are not stored yet.</p>`}
-    ${!root && html`<div class="actions">${lacksSums && html`<${Act} act=${complete}>Store the sums<//>`}
+    ${may('ledger:freeze') && html`<div class="actions">${lacksSums && html`<${Act} act=${complete}>Store the sums<//>`}
       ${!hasZone && html`<${SetZone} ledger=${ledger} done=${done} />`}
       <${Dialog} title="Close the books" label="Close for ever" send=${send}>
         <p class="notice"><b>A close cannot be undone.</b> All accounts of ${ledger.id} will refuse every transfer, capture and
@@ -108,5 +109,5 @@ export function Month({ ledger, root, shown, turn, done }) {
       <${Select} label="Count by" name="by" initial=${by} options=${{ date: 'date of payment', time: 'time of posting' }} /><//>
     <${Zones} />
     <div class="panels"><div><${Turnover} key=${key} ...${{ ledger, month, filter, shown, turn }} /></div>
-      <${Close} ...${{ ledger, close, month, zone, root, done }} /></div>`;
+      <${Close} ...${{ ledger, close, month, zone, done }} /></div>`;
 }

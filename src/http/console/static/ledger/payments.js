@@ -1,20 +1,22 @@
-// Lists of payments. A row is a transaction with all its postings.
+// Lists of payments. A payment has one row, at the place of its first step in the list.
 
 import { html } from '../vendor/preact.js';
-import { Empty, Pending, useData, useList, useSettled } from '../parts.js';
+import { maySome } from '../identity.js';
+import { Empty, Pending, useList, useSettled } from '../parts.js';
 import {
-  Badges, DayBasis, Export, Filter, Gap, Metadata, Period, Route,
+  DayBasis, Export, Filter, Gap, Metadata, Period, Route, State,
   accountLink, dated, dayAfter, link, moment, nameOf, total, withAsset, withoutDate,
 } from './elements.js';
-import { distinct, hasMoved, mergedMetadata, originsOf, principal } from './postings.js';
-import { get, getPayments, optional, transferPath } from './requests.js';
+import { distinct, hasMoved, isPaid, mergedMetadata, principal, withoutParts } from './postings.js';
+import { LIMIT, getPayments } from './requests.js';
 import { EndDispute, Settle } from './steps.js';
+import { amountsOf, chargesOf, describedBy } from './summary.js';
 
 const RECENT = 8;
 /** The number of postings that a row shows. */
 const LINES = 6;
-/** The way from a reversal to its hold has this many steps. */
-const ANCESTORS = 3;
+/** A page counts transactions, and a payment often has this many: its hold and its capture. */
+const TRANSACTIONS = 2;
 
 const KINDS = { '': 'all', transfer: 'transfers', hold: 'holds', capture: 'captures', void: 'voids', refund: 'refunds' };
 const STATUSES = {
@@ -24,34 +26,35 @@ const STATUSES = {
 
 const DISPUTES = { '': 'no filter', any: 'all', open: 'open', won: 'won', lost: 'lost' };
 
-const NoPayments = () => html`<${Empty} title="No payments yet">Move money with "New transfer".<//>`;
+const NoPayments = () => html`<${Empty} title="No payments yet">${maySome('ledger:write') && 'Move money with "New transfer".'}<//>`;
 
 /** A token with a prefix may be unable to read the posting that has the id of the transaction. */
-const paymentLink = ([row], text) => link({ ledger: row.ledger.id, transfer: row.id }, text);
+const paymentLink = ({ steps: [row] }, text) => link({ ledger: row.ledger.id, transfer: row.id }, text);
 
 function routeOf(postings) {
   const routes = distinct(principal(postings).map((row) => `${row.debit_account} → ${row.credit_account}`));
   return routes.length > 2 ? `${postings.length} postings` : routes.join(', ');
 }
 
+/** Returns each payment of these transactions once, with the `listed` postings that have brought it into the list. */
+function rowsOf(transactions = []) {
+  const rows = new Map();
+  for (const { postings, payments } of transactions) {
+    for (const payment of payments.filter(({ id }) => !rows.has(id))) rows.set(payment.id, { payment, listed: postings });
+  }
+  return [...rows.values()];
+}
+
 export function Recent({ ledger, root, turn }) {
-  const filter = { ledger: ledger.id, prefix: root, sort: '-created_at', limit: RECENT };
+  const filter = { ledger: ledger.id, prefix: root, sort: '-created_at', limit: 2 * TRANSACTIONS * RECENT };
   const list = useList(() => getPayments(filter), [root, turn]);
   return html`<section class="card"><div class="title"><h2>Recent payments</h2>
       <div class="actions">${link({ ledger: ledger.id, tab: 'payments' }, 'View all')}</div></div>
     <${Pending} of=${list} />${list.rows?.length === 0 && !list.more && html`<${NoPayments} />`}
-    <ul id="recent">${list.rows?.map(({ id, postings }) => html`<li key=${id}>${paymentLink(postings, html`
-      <span><b>${total(postings)}</b> <${Badges} rows=${postings} /></span><small>${id}</small>
-      <small>${routeOf(postings)}</small><small>${dated(postings) || moment(postings[0].created_at).slice(0, -3)}</small>`)}</li>`)}
+    <ul id="recent">${rowsOf(list.rows).slice(0, RECENT).map(({ payment, listed }) => html`<li key=${payment.id}>${paymentLink(payment, html`
+      <span><b>${total(amountsOf(payment))}</b> <${State} payment=${payment} /></span><small>${payment.id}</small>
+      <small>${routeOf(chargesOf(payment))}</small><small>${dated(listed) || moment(listed[0].created_at).slice(0, -3)}</small>`)}</li>`)}
     </ul></section>`;
-}
-
-/** Returns the metadata of the earlier steps, such as the order number of a hold. `known` saves requests. */
-async function inheritedBy(rows, known, depth = ANCESTORS) {
-  if (!depth || originsOf(rows).length !== 1) return {};
-  const { of, of_id: id } = rows.find((row) => row.of);
-  const earlier = known.get(id) ?? await optional(get(transferPath(of)));
-  return earlier && { ...await inheritedBy([earlier], known, depth - 1), ...earlier.metadata };
 }
 
 /** Says what the open holds reserve. A cart can also have holds that are not in the pending sums of `account`. */
@@ -72,36 +75,44 @@ function Line({ row, postings }) {
       ${row.status === 'refused' ? ' not voided' : ' voided'}</small></div>`;
   }
   const isHoldAmongOthers = row.kind === 'hold' && postings.some(hasMoved);
+  // The row already shows the amount of its only payment.
+  const hasAmount = row.part_of || nameOf(row) || withoutParts(postings).length > 1;
   return html`<div class=${row.part_of ? 'part quiet' : ''}><${Route} row=${row} />${' '}
-    ${(postings.length > 1 || nameOf(row)) && html`<small>· ${isHoldAmongOthers && 'hold '}${nameOf(row)} ${amount}</small>`}</div>`;
+    ${hasAmount && html`<small>· ${isHoldAmongOthers && 'hold '}${nameOf(row)} ${amount}</small>`}</div>`;
 }
 
-function Row({ id, postings, account, known, turn, done }) {
-  const { data: inherited } = useData(() => inheritedBy(postings, known), [turn]);
-  const [{ created_at: time, author }] = postings;
+/** Names the step whose time a row shows, and its author. An ordinary payment needs no name. */
+function captionOf([{ kind, dispute, reversal, author }]) {
+  const step = (dispute && 'chargeback') || (reversal && 'reversal') || kind;
+  return [step, author && `by ${author}`].filter(Boolean).join(' ');
+}
+
+function Row({ payment, listed, account, done }) {
+  const amounts = amountsOf(payment);
+  const paid = principal(amounts).filter(isPaid);
+  const own = mergedMetadata(describedBy(payment));
+  const isPartlyBack = paid.some((row) => Number(row.refunded) > 0) && paid.some((row) => row.refundable !== '0');
   return html`<tr>
-    <td class="number"><b>${total(postings)}</b></td><td><${Badges} rows=${postings} /></td>
-    <td>${paymentLink(postings, id)} ${postings.some((row) => row.kind === 'capture') && html`<small>capture</small>`}
-      <small class="bad"> ${postings.at(-1).refusal} </small>
-      <${Metadata} pairs=${withoutDate({ ...inherited, ...mergedMetadata(postings) })} />
-      ${postings.some((row) => row.status === 'held') && html`<div class="actions">
-        <${Settle} postings=${postings} done=${done} /><small>${heldBy(postings, account)}</small></div>`}
-      <div class="actions"><${EndDispute} postings=${postings} done=${done} /></div></td>
-    <td>${postings.slice(0, LINES).map((row) => html`<${Line} row=${row} postings=${postings} />`)}
-      ${postings.length > LINES && html`<small>and ${postings.length - LINES} more</small>`}</td>
-    <td class="number time quiet">${moment(time)}<div class="date">${dated(postings)}</div>
-      ${author && html`<div class="author">by ${author}</div>`}</td></tr>`;
+    <td class="number"><b>${total(amounts)}</b></td>
+    <td><${State} payment=${payment} />${isPartlyBack && html`<div class="time quiet">${total(paid, 'refunded')} back</div>`}</td>
+    <td>${paymentLink(payment, payment.id)} <small class="bad"> ${listed.at(-1).refusal} </small>
+      <${Metadata} pairs=${withoutDate({ ...own, ...mergedMetadata(listed), ...own })} />
+      ${amounts.some((row) => row.status === 'held') && html`<div class="actions">
+        <${Settle} payment=${payment} done=${done} /><small>${heldBy(amounts, account)}</small></div>`}
+      <div class="actions"><${EndDispute} payment=${payment} done=${done} /></div></td>
+    <td>${amounts.slice(0, LINES).map((row) => html`<${Line} row=${row} postings=${amounts} />`)}
+      ${amounts.length > LINES && html`<small>and ${amounts.length - LINES} more</small>`}</td>
+    <td class="number time quiet">${moment(listed[0].created_at)}<div class="date">${dated(listed)}</div>
+      <div class="author">${captionOf(listed)}</div></td></tr>`;
 }
 
 /** The payments that `load` returns for `filter`. `children` take the place of an empty list. */
 export function PaymentList({ filter, load = getPayments, turn, done, children }) {
   const list = useList((cursor) => load({ ...filter, cursor }), [turn]);
-  const known = new Map(list.rows?.flatMap(({ postings }) => postings.map((row) => [row.id, row])));
   return html`<${Pending} of=${list} /><table id="payment-list" class="flow">
       <thead><tr><th class="number">Amount</th><th>Status</th><th>Payment</th><th>From and to</th>
         <th class="number">Time (UTC)</th></tr></thead>
-      <tbody>${list.rows?.map((row) => html`
-        <${Row} key=${row.id} ...${row} account=${filter.account} known=${known} turn=${list.first} done=${done} />`)}
+      <tbody>${rowsOf(list.rows).map((row) => html`<${Row} key=${row.payment.id} ...${row} account=${filter.account} done=${done} />`)}
       </tbody></table>
     ${list.rows?.length === 0 && !list.more && children}${list.more}<${Gap} page=${list.first} />`;
 }
@@ -126,7 +137,8 @@ export function Payments({ ledger, root, metadata, shown, turn, done }) {
       <${Filter} label="Account begins with" name="prefix" size="12" placeholder=${root} shown=${shown} />
       <${Filter} label="Author" name="author" size="12" placeholder="name of a token" shown=${shown} />
       <${Period} shown=${shown} />${hasPeriod && html`<${DayBasis} shown=${shown} />`}</div>
-    <${PaymentList} key=${JSON.stringify(filter)} filter=${{ ...filter, sort: '-created_at' }} turn=${turn} done=${done}>
+    <${PaymentList} key=${JSON.stringify(filter)} filter=${{ ...filter, sort: '-created_at', limit: TRANSACTIONS * LIMIT }}
+      turn=${turn} done=${done}>
       ${Object.values(chosen).some(Boolean)
         ? html`<${Empty} title="No payment matches">Try fewer filters or another ledger. Metadata must match exactly.<//>`
         : html`<${NoPayments} />`}<//></section>`;

@@ -23,9 +23,6 @@ export const isFeeReturn = (row) => isRefund(row) && isFee(row);
 /** Returns the dates that the node has given to `rows`. A node of an older release gives none. */
 export const datesOf = (rows) => distinct(rows.map((row) => row.date).filter(Boolean));
 
-/** Returns the ids of the payments that `rows` capture, void or refund. */
-export const originsOf = (rows) => distinct(rows.filter((row) => row.of).map((row) => transactionId(row.of)));
-
 export const mergedMetadata = (rows) => Object.assign({}, ...rows.map((row) => row.metadata));
 
 /** Leaves out the fees and splits whose payment is among `rows`. */

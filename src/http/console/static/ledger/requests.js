@@ -5,10 +5,13 @@ import { json, readWhole, token } from '../api.js';
 import { query } from '../parts.js';
 import { signal } from '../signal.js';
 import { here, seen } from '../watch.js';
-import { transactionId } from './postings.js';
+import { distinct, transactionId } from './postings.js';
+import { paymentsIn } from './summary.js';
 
 /** The rows of one page. */
 export const LIMIT = 50;
+/** The longest page that a node sends. */
+const STEPS = 1000;
 /** The time limit for sums and files, which can cover a whole ledger. */
 export const LONG_MS = 600000;
 /** Sums over more accounts are renewed only on request, because the node reads every account. */
@@ -143,22 +146,38 @@ export async function getTransfers(path, values) {
   return { ...page, data: await withLedgers(page.data) };
 }
 
-/** Returns a page of payments, each with its `id` and its `postings`. */
+/** During an upgrade, the selected node can be one that lists only postings. Each of them then stands for a payment. */
+async function getPostings(values) {
+  const steps = Object.keys(values).some((name) => name.startsWith('metadata.'));
+  const page = await getTransfers('/v1/transfers', { ...values, steps });
+  const alone = (row) => ({ id: row.id, postings: [row], payments: [{ ...paymentsIn([row])[0], id: row.id }] });
+  return { ...page, data: page.data.map(alone) };
+}
+
+/** Returns a page of transactions, each with its `id`, its `postings`, and the `payments` that it begins or continues. */
 export async function getPayments(values) {
-  const page = await get('/v1/transactions', { limit: LIMIT, ...values }).catch(async (failure) => {
+  const page = await get('/v1/transactions', { limit: LIMIT, ...values }).catch((failure) => {
     if (failure.status !== 405) throw failure;
-    // During an upgrade, the selected node can be one that lists only postings.
-    const steps = Object.keys(values).some((name) => name.startsWith('metadata.'));
-    const page = await get('/v1/transfers', { limit: LIMIT, ...values, steps });
-    return { ...page, data: page.data.map((row) => ({ id: row.id, postings: [row] })) };
+    return null;
   });
+  if (!page) return getPostings(values);
   const data = [];
-  for (const { id, postings } of page.data) data.push({ id, postings: await withLedgers(postings) });
+  // Only the first transaction of a payment in the page has its steps.
+  const known = new Map();
+  for (const { id, postings, steps = postings } of page.data) {
+    if (!known.has(postings[0].id)) {
+      for (const payment of paymentsIn(await withLedgers(steps))) payment.steps.forEach((row) => known.set(row.id, payment));
+    }
+    data.push({ id, postings: await withLedgers(postings), payments: distinct(postings.map((row) => known.get(row.id))) });
+  }
   return { ...page, data };
 }
 
-/** Returns the payment that has the posting `name`. It `isPartial` if the token may not read all of it. */
-export async function getPayment(name) {
+/** Returns a page of the steps that belong to the transfer `name`. It is as long as possible, because a state needs all steps. */
+export const getSteps = (name, cursor) => getTransfers(`${transferPath(name)}/steps`, { limit: STEPS, cursor });
+
+/** Returns the transaction that has the posting `name`. It `isPartial` if the token may not read all of it. */
+export async function getTransaction(name) {
   const id = transactionId(name);
   const whole = get(`/v1/transactions/${encodeURIComponent(id)}`).catch((failure) => {
     // A linked transfer of a batch is no transaction.
@@ -166,7 +185,7 @@ export async function getPayment(name) {
     return { isPartial: failure.status === 403 };
   });
   const [named, { postings = [named], isPartial }] = await Promise.all([get(transferPath(name)), whole]);
-  return { id, postings: await withLedgers(postings), isPartial };
+  return { id, named: named.id, postings: await withLedgers(postings), isPartial };
 }
 
 /** Returns a new transfer id. Browsers have `randomUUID` only on encrypted and local pages. */

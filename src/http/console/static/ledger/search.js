@@ -5,7 +5,8 @@ import { Action, Empty, Pending, Problem, address, decimal, money, useData } fro
 import { Marks, accountLink, pairsOf, withAsset } from './elements.js';
 import { PaymentList, Payments } from './payments.js';
 import { principal, totalsOf } from './postings.js';
-import { LIMIT, get, getPayment, getPayments, ledgerOfAccount, optional, transferPath } from './requests.js';
+import { LIMIT, get, getPayments, getSteps, getTransaction, ledgerOfAccount, optional, transferPath } from './requests.js';
+import { paymentsIn } from './summary.js';
 
 /** Nodes have no index of amounts or of parts of words, so the page looks through this many rows. */
 const SCANNED = 1000;
@@ -57,13 +58,20 @@ function amountIn(text, ledger) {
   }
 }
 
+/** Returns a row as `getPayments` does. */
+async function findById(name) {
+  const [transaction, steps] = await Promise.all([getTransaction(name), getSteps(name)]);
+  const payments = paymentsIn(steps.data.length && !steps.has_more ? steps.data : transaction.postings);
+  return { ...transaction, payments: payments.filter((payment) => payment.steps.some((row) => row.id === transaction.named)) };
+}
+
 function ByIdOrAmount({ ledger, root, text, turn, done }) {
   const wanted = amountIn(text, ledger);
   const isWanted = (sum) => sum.ledger.id === ledger.id && amountIn(money(sum.units, ledger.scale), ledger) === wanted;
   const hasAmount = ({ postings }) => [principal(postings), ...postings.map((row) => [row])]
     .flatMap((rows) => totalsOf(rows)).some(isWanted);
   const load = async (filter) => {
-    const named = !filter.cursor && /^\w/.test(text) && await optional(getPayment(text));
+    const named = !filter.cursor && /^\w/.test(text) && await optional(findById(text));
     const page = wanted === null ? { data: [] } : await getPayments(filter);
     return { ...page, data: [...(named ? [named] : []), ...page.data.filter((row) => row.id !== text && hasAmount(row))] };
   };

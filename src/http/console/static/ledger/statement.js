@@ -51,7 +51,7 @@ function ByTime({ account, balance, ledger, period, turn }) {
     ${lines.map(({ row, other, change, balance }) => html`<${Line} key=${row.id} ...${{ ledger, row, other }}
         when=${html`${moment(row.created_at)}<div class="date">${dated([row])}</div>`}
         isGain=${change > 0} amount=${amount(row.amount)} balance=${amount(balance)}>
-      <small>${nameOf(row)}</small><${Badges} rows=${[row]} /><//>`)}
+      <small>${nameOf(row)}</small><${Badges} row=${row} /><//>`)}
     ${!list.more && total('Opening balance', oldest ? oldest.balance - oldest.change : balance)}<//>`;
 }
 

@@ -1,6 +1,8 @@
 // The buttons that capture, void and refund a payment or one of its postings, that take a refund back, and that record a dispute.
+// A button offers only the postings for which the token permits its step.
 
 import { html, useState } from '../vendor/preact.js';
+import { mayAll } from '../identity.js';
 import { Check, Dialog, Select } from '../parts.js';
 import { nameOf, postingLabel, withAsset } from './elements.js';
 import { Amount, BankFee, Fee, Force, Notes, bankFeeOf, feeOf, metadataOf, optionalAmount } from './forms.js';
@@ -10,12 +12,15 @@ import { put, transferPath, useTransfer } from './requests.js';
 const isHold = (row) => row.kind === 'hold' && row.status !== 'refused';
 const leftOf = (row) => row.remaining ?? row.refundable ?? row.amount;
 
+const mayWrite = ({ rows }) => mayAll('ledger:write', rows);
+const mayForce = (target) => mayWrite(target) && mayAll('ledger:force', target.rows);
+
 /**
- * Returns what a step can be taken for, the whole payment first. `fits` says whether a posting is of
+ * Returns what a step can be taken for in one transaction, the whole first. `fits` says whether a posting is of
  * the right kind. A target has the `rows` that it changes, the `references` for `of`, and `single`
  * if it can take an amount.
  */
-function targetsOf(postings, fits) {
+function targetsIn(postings, fits) {
   const open = postings.filter((row) => fits(row) && leftOf(row) !== '0');
   const payments = withoutParts(open);
   const reference = (row) => referenceTo(row, postings);
@@ -26,7 +31,15 @@ function targetsOf(postings, fits) {
   if (payments.length < 2) return targets;
   // The id of the transaction would also stand for the postings that do not fit.
   const references = postings.every(fits) ? [transactionId(open[0].id)] : payments.map(reference);
-  return [{ id: 'whole', label: open.every(isFee) ? 'All fees' : 'The whole payment', references, rows: open }, ...targets];
+  const label = open.every(isFee) ? 'All fees' : 'All postings';
+  return [{ id: transactionId(open[0].id), label, references, rows: open }, ...targets];
+}
+
+/** Returns the targets in all transactions of a payment, such as in each of its captures. */
+function targetsOf({ steps, transactions }, fits) {
+  const own = new Set(steps);
+  const each = transactions.map((postings) => targetsIn(postings, (row) => own.has(row) && fits(row))).filter((targets) => targets.length);
+  return each.flat().map((target) => (each.length > 1 ? { ...target, label: `${transactionId(target.id)}: ${target.label}` } : target));
 }
 
 /** The list can be renewed while its form is open, so a place in it would not do. */
@@ -35,10 +48,11 @@ const chosen = (targets, id) => targets.find((target) => target.id === id) ?? ta
 function Choice({ targets, Fields }) {
   const [id, setId] = useState(null);
   const target = chosen(targets, id);
+  const leavesOut = targets.some(({ rows }) => !target.rows.includes(rows[0]));
   return html`${targets.length > 1 && html`<div class="wide"><${Select} label="Applies to" name="target" value=${target.id}
       options=${Object.fromEntries(targets.map(({ id, label }) => [id, label]))}
       onChange=${(event) => setId(event.target.value)} /></div>`}
-    ${target !== targets[0] && html`<p class="notice">Postings that are not listed below stay as they are.</p>`}
+    ${leavesOut && html`<p class="notice">Postings that are not listed below stay as they are.</p>`}
     <${Fields} key=${target.id} ...${target} /><${Notes} />`;
 }
 
@@ -77,10 +91,11 @@ const VoidFields = ({ rows }) => html`
 const release = (target) => target.references.map((of) => ({ kind: 'void', of }));
 
 /** The two steps that can follow open holds. */
-export function Settle({ postings, main, done }) {
-  const common = { targets: targetsOf(postings, isHold), done };
-  return html`<${Step} main=${main} title="Capture" Fields=${CaptureFields} request=${capture} ...${common} />
-    <${Step} title="Void" Fields=${VoidFields} request=${release} ...${common} />`;
+export function Settle({ payment, main, done }) {
+  const holds = targetsOf(payment, isHold);
+  const voidable = holds.filter(({ rows }) => mayAll('ledger:refund', rows));
+  return html`<${Step} main=${main} title="Capture" targets=${holds.filter(mayWrite)} Fields=${CaptureFields} request=${capture} done=${done} />
+    <${Step} title="Void" targets=${voidable} Fields=${VoidFields} request=${release} done=${done} />`;
 }
 
 /** The money that a refund or a reversal moves back. */
@@ -89,18 +104,27 @@ const Returns = ({ rows, single }) => html`<${Effects} rows=${rows}
   ${single && html`<${PartialAmount} row=${single} />`}
   ${single && rows.length > 1 && html`<p class="quiet">A part of the amount returns the same part of each fee and split above.</p>`}`;
 
+const withoutFee = (rows) => rows.filter((row) => !isFee(row));
+
 function ReturnsWithFee({ rows, single }) {
   const [keepsFee, setKeepsFee] = useState(false);
-  return html`<${Returns} rows=${keepsFee ? rows.filter((row) => !isFee(row)) : rows} single=${single} />
+  return html`<${Returns} rows=${keepsFee ? withoutFee(rows) : rows} single=${single} />
     ${rows.some(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" set=${setKeepsFee} />`}`;
 }
 
-const RefundFields = (target) => html`<${ReturnsWithFee} ...${target} /><${Force} />`;
+const KeptFee = ({ rows, single }) => html`<${Returns} rows=${withoutFee(rows)} single=${single} />
+  <input type="hidden" name="keep_fee" value="on" /><p class="quiet">The fee stays, because the token does not permit its account.</p>`;
+
+const OptionalForce = (target) => mayForce(target) && html`<${Force} />`;
+
+const RefundFields = (target) => html`<${mayAll('ledger:refund', target.rows) ? ReturnsWithFee : KeptFee} ...${target} />
+  <${OptionalForce} ...${target} />`;
 
 const ChargebackFields = (target) => html`<p>The bank has taken the money back, in spite of limits, freezes and closed accounts. This
   ${' '}opens a dispute.</p><${ReturnsWithFee} ...${target} />${target.single && html`<${BankFee} ledger=${target.single.ledger} />`}`;
 
-const FeeFields = (target) => html`<p>Only the fee moves. The payer gets nothing back.</p><${Returns} ...${target} /><${Force} />`;
+const FeeFields = (target) => html`<p>Only the fee moves. The payer gets nothing back.</p><${Returns} ...${target} />
+  <${OptionalForce} ...${target} />`;
 
 function refund({ references, single }, { amount, keep_fee: keepsFee, force }) {
   // In reverse order, each account has the money that it gives back.
@@ -119,13 +143,15 @@ const chargeback = (target, values) => refund(target, values).map((posting) => (
 }));
 
 /** The steps that can follow a payment. A fee that has outlasted its payment is no part of a refund. */
-export function Refund({ postings, main, done }) {
+export function Refund({ payment, main, done }) {
   const isKept = (row) => isFee(row) && leftOf(row) !== '0'
-    && !postings.some((payment) => payment.id === row.part_of && leftOf(payment) !== '0');
-  const payments = targetsOf(postings, (row) => isPaid(row) && !isKept(row));
-  const disputable = payments.filter(({ rows }) => withoutParts(rows).every((row) => !row.role && !isRefund(row)));
-  const fees = targetsOf(postings, (row) => isPaid(row) && isFee(row));
-  return html`<${Step} main=${main} title="Refund" targets=${payments} Fields=${RefundFields} request=${refund} done=${done} />
+    && !payment.steps.some((other) => other.id === row.part_of && leftOf(other) !== '0');
+  const paid = targetsOf(payment, (row) => isPaid(row) && !isKept(row));
+  const paysPayer = ({ rows }) => withoutParts(rows).every((row) => !row.role);
+  const refundable = paid.filter((target) => mayAll(paysPayer(target) ? 'ledger:refund' : 'ledger:write', withoutFee(target.rows)));
+  const disputable = paid.filter(paysPayer).filter(mayForce);
+  const fees = targetsOf(payment, (row) => isPaid(row) && isFee(row)).filter(mayWrite);
+  return html`<${Step} main=${main} title="Refund" targets=${refundable} Fields=${RefundFields} request=${refund} done=${done} />
     <${Step} title="Chargeback" targets=${disputable} Fields=${ChargebackFields} request=${chargeback} done=${done} />
     <${Step} title="Return fee" targets=${fees} Fields=${FeeFields} request=${refund} done=${done} />`;
 }
@@ -134,7 +160,8 @@ export function Refund({ postings, main, done }) {
 const reverse = (target, values) => refund(target, values).map((posting) => ({ ...posting, reversal: true, chargeback: false }));
 const win = (target, values) => refund(target, values).map((posting) => ({ ...posting, dispute: 'won' }));
 
-const ReversalFields = (target) => html`<p>What you take back can be refunded again.</p><${Returns} ...${target} /><${Force} />`;
+const ReversalFields = (target) => html`<p>What you take back can be refunded again.</p><${Returns} ...${target} />
+  <${OptionalForce} ...${target} />`;
 
 const WinFields = (target) => html`<p>The chargeback is reversed, in spite of limits, freezes and closed accounts. The payment can
   ${' '}then be refunded again.</p><${Returns} ...${target} />`;
@@ -142,19 +169,28 @@ const WinFields = (target) => html`<p>The chargeback is reversed, in spite of li
 /** Returns the open chargebacks with their parts. */
 const disputedIn = (postings) => postings.filter((row) => row.dispute === 'open').flatMap((row) => withParts(row, postings));
 
-/** The two ends of an open dispute. */
-export function EndDispute({ postings, main, done }) {
-  const disputed = disputedIn(postings);
-  const targets = targetsOf(postings, (row) => disputed.includes(row));
-  const lose = () => put(`${transferPath(transactionId(disputed[0].id))}/dispute`, { dispute: 'lost' }).then(() => done());
-  return html`<${Step} main=${main} title="Win dispute" targets=${targets} Fields=${WinFields} request=${win} done=${done} />
-    ${disputed.length > 0 && html`<${Dialog} title="Lose dispute" send=${lose}>
-      <p class="wide">No money moves. The payer keeps what has not come back, and the dispute can no longer be won.</p><//>`}`;
+function LoseDispute({ targets, done }) {
+  const ids = distinct(targets.map(({ id }) => transactionId(id)));
+  const lose = ({ id = ids[0] }) => put(`${transferPath(id)}/dispute`, { dispute: 'lost' }).then(() => done());
+  return ids.length > 0 && html`<${Dialog} title="Lose dispute" send=${lose}>
+    ${ids.length > 1 && html`<div class="wide">
+      <${Select} label="Chargeback" name="id" options=${Object.fromEntries(ids.map((id) => [id, id]))} /></div>`}
+    <p class="wide">No money moves. The payer keeps what has not come back, and the dispute can no longer be won.</p><//>`;
 }
 
-export function ReverseRefund({ postings, done }) {
+/** The two ends of an open dispute. */
+export function EndDispute({ payment, main, done }) {
+  const disputed = disputedIn(payment.steps);
+  const targets = targetsOf(payment, (row) => disputed.includes(row)).filter(mayForce);
+  return html`<${Step} main=${main} title="Win dispute" targets=${targets} Fields=${WinFields} request=${win} done=${done} />
+    <${LoseDispute} targets=${targets} done=${done} />`;
+}
+
+/** Takes back the refunds of the payment in one of its transactions, which has these `postings`. */
+export function ReverseRefund({ payment, postings, done }) {
   const disputed = disputedIn(postings);
-  const targets = targetsOf(postings, (row) => hasMoved(row) && isRefund(row) && !disputed.includes(row));
+  const fits = (row) => hasMoved(row) && isRefund(row) && !disputed.includes(row);
+  const targets = targetsOf({ ...payment, transactions: [postings] }, fits).filter(mayWrite);
   const title = postings.every(isFee) ? 'Reverse return' : 'Reverse refund';
   return html`<${Step} title=${title} targets=${targets} Fields=${ReversalFields} request=${reverse} done=${done} />`;
 }
