@@ -117,6 +117,8 @@ area_steps() {
     'tests/journals/journals.sh'
   program_step postgres 1 '' "the copy of the ledger in PostgreSQL" \
     'tests/postgres/postgres.sh'
+  program_step moving 1 '' "old books move in from PostgreSQL and back, as the guide says" \
+    'tests/postgres/moving.sh'
   program_step webhooks 1 '' "the relay of the guide on webhooks, through failures and a kill" \
     'tests/clients/webhook.sh'
   program_step closed-month 1 '' "a closed month keeps its figures in the API, in spreadsheets, in journals and in SQL" \
@@ -244,7 +246,7 @@ area HTTP 'slow-units description clusters closed-month guides' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
 area console 'browser broken-links' 'src/http/console'
 area clients 'slow-units clients clusters broken-links' 'src/client tests/openapi.json'
-area 'command line' 'slow-units clusters journals postgres closed-month undo playground guides' 'src/cli src/interchange'
+area 'command line' 'slow-units clusters journals postgres moving closed-month undo playground guides' 'src/cli src/interchange'
 area packages 'packages kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
 area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/lint .ruff.toml'
 area shell 'scripts' '*.sh'
@@ -278,6 +280,7 @@ area fuzzer 'fault-lints fuzz-examples fuzzing' 'tests/fuzz'
 area 'load generators' 'generator etcd-clients' 'benches/compare'
 area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md docs/undo.md docs/bookkeeping.md docs/reference/clients.md
   docs/reference/changes.md'
+area 'old books' 'moving' 'docs/from-postgresql.md tests/postgres/moving.* tests/postgres/server.py tests/install/manual.sh'
 area webhooks 'webhooks' 'docs/webhooks.md tests/clients/webhook.* src/client/python'
 area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
   docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md

@@ -23,7 +23,9 @@ use quorate_client::api::ledgers::{Account, AccountBody};
 use quorate_client::ledgers::NewTransfer;
 use quorate_client::{Ask, Client, Level, Page};
 use quorate_interchange::journal::{DATE, is_day};
-use quorate_interchange::{Amount, Format, Options, Problem, Remedy, Transfer, Unreadable};
+use quorate_interchange::{
+    Amount, Dropped, Format, Options, Problem, Remedy, Transfer, Unreadable,
+};
 use quorate_machine::day::Day;
 use quorate_machine::{BATCH_LEN_MAX, SCALE_MAX};
 
@@ -34,11 +36,11 @@ use super::output::{Exit, Failure, Progress, Result, note};
 use super::past::ClosedDays;
 use super::unit::Unit;
 pub use journal::{ImportJournal, name_of};
-pub use post::CreateAll;
+pub use post::{CreateAll, create_account};
 pub use selection::Selection;
 pub use transactions::{Gap, Posted, Sources, Transactions, set_date};
-use whole::{AT_ONCE, GROUP_LEN_MAX, find};
-pub use whole::{each, list as whole_list};
+use whole::GROUP_LEN_MAX;
+pub use whole::{AT_ONCE, Pages, each, find, list as whole_list};
 
 /// Post the transfers in a file, in batches.
 #[derive(Debug, Args)]
@@ -50,7 +52,8 @@ pub use whole::{each, list as whole_list};
 
 A CSV file has a heading with the columns id, debit_account, credit_account and amount, and optionally code, linked and
 metadata.NAME. Each line of a JSONL file is a transfer as the API takes it. Files from `transfer list -o csv` and `-o jsonl` can be
-posted too, unless they contain transactions, holds, captures, voids, refunds, names or forced transfers.
+posted too, unless they contain transactions, holds, captures, voids, refunds, names or forced transfers. Their dates are not kept:
+`quorate books import` moves old books whole.
 
 An amount with a decimal point, such as 12.50, is in the unit of the asset. Whole numbers are read as minor units, with a warning,
 unless --decimal or --minor-units names their unit.
@@ -111,13 +114,14 @@ impl Import {
     /// Reads the file, sends its transfers, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
         let read = if self.minor_units {
-            quorate_interchange::read
+            quorate_interchange::read_transfers
         } else {
-            quorate_interchange::read_with_decimals
+            quorate_interchange::read_any_transfers
         };
         let file = self.source.read(self.decimal.is_some(), read)?;
         file.warn_of_repeated_ids();
         file.warn_of_dates();
+        file.warn(file.dropped.of_transfers());
         let client = global.client()?;
         let accounts = Accounts::of(&file.rows, global, &client).await?;
         // The scale of a decimal amount is found through its accounts, so they must then exist even
@@ -145,7 +149,8 @@ impl Import {
             .map_err(|why| Failure::usage(format!("nothing was sent\n{}: {why}", file.name)))?;
         if self.dry_run {
             let ids = transfers.iter().map(|transfer| transfer.id.as_str());
-            let known = find(global, &client, "transfers", ids).await?;
+            let known = find(global, &client, "transfers", ids).await;
+            let known = known.map_err(|failure| failure.within("nothing was sent"))?;
             return preview::run(&file, &transfers, &ends, &accounts, &known, 0, global).await;
         }
         let mut post = post::Post::new(global, &client, &transfers, max);
@@ -218,21 +223,29 @@ enum Lines {
     Csv,
 }
 
+/// A function of [`quorate_interchange`] that reads a file.
+type ReadRows<T> = fn(&[u8], &Options<'_>, &mut Dropped) -> Result<Vec<T>, Unreadable>;
+
 /// A file that was read successfully.
 struct File<T> {
     /// Name of the file, for messages.
     name: String,
     /// The transfers, in posting order, or the accounts.
     rows: Vec<T>,
+    dropped: Dropped,
+}
+
+impl<T> File<T> {
+    fn warn(&self, warning: Option<String>) {
+        if let Some(warning) = warning {
+            note(&format!("warning: {}: {warning}", self.name));
+        }
+    }
 }
 
 impl Source {
-    /// Reads the file with `read`, a function of [`quorate_interchange`]. `major_units` tells whether amounts are in major units.
-    fn read<T>(
-        &self,
-        major_units: bool,
-        read: fn(&[u8], &Options<'_>) -> Result<Vec<T>, Unreadable>,
-    ) -> Result<File<T>> {
+    /// Reads the file with `read`. `major_units` tells whether amounts are in major units.
+    fn read<T>(&self, major_units: bool, read: ReadRows<T>) -> Result<File<T>> {
         let name = match self.file.as_os_str() == "-" {
             true => "standard input".to_owned(),
             false => self.file.display().to_string(),
@@ -255,7 +268,8 @@ impl Source {
             encoding: self.encoding.as_deref(),
             major_units,
         };
-        let rows = read(&bytes, &options).map_err(|why| {
+        let mut dropped = Dropped::default();
+        let rows = read(&bytes, &options, &mut dropped).map_err(|why| {
             let why = message(&name, &why);
             Failure::usage(format!("nothing was sent\n{why}"))
         })?;
@@ -268,7 +282,11 @@ impl Source {
             }
             note(&format!("{name} has no rows to send"));
         }
-        Ok(File { name, rows })
+        Ok(File {
+            name,
+            rows,
+            dropped,
+        })
     }
 }
 
@@ -356,7 +374,8 @@ fn listed(lines: &[String], count: usize) -> String {
     }
 }
 
-fn message(name: &str, why: &Unreadable) -> String {
+/// Describes the problems of the file `name`.
+pub fn message(name: &str, why: &Unreadable) -> String {
     let line = |problem: &Problem| {
         let option = match problem.remedy {
             None => String::new(),
@@ -385,7 +404,8 @@ impl Accounts {
         let ids: Vec<&str> = ids.into_iter().collect();
         let (mut progress, mut done) = (Progress::new("accounts", ids.len() as u64), 0);
         let groups = stream::iter(groups(&ids)).map(|group| async move {
-            let found = together(global, client, group).await?;
+            let found = together(global, client, group).await;
+            let found = found.map_err(|failure| failure.within("nothing was sent"))?;
             Ok::<_, Failure>((group.len(), found))
         });
         let mut groups = groups.buffer_unordered(AT_ONCE);
@@ -487,6 +507,15 @@ impl Accounts {
     }
 }
 
+/// Reads the accounts with these `ids`, as far as they exist.
+pub async fn find_accounts(global: &Global, ids: &[&str]) -> Result<BTreeMap<String, AccountBody>> {
+    let (client, mut accounts) = (global.client()?, BTreeMap::new());
+    for group in groups(ids) {
+        accounts.extend(together(global, &client, group).await?);
+    }
+    Ok(accounts)
+}
+
 /// Divides `ids` into groups that fit into the URL of one request.
 fn groups<'a, 'i>(mut ids: &'a [&'i str]) -> Vec<&'a [&'i str]> {
     let mut groups = Vec::new();
@@ -524,7 +553,7 @@ async fn together(
         Err(error) if error.code() == Some("unknown_parameter") => {
             find(global, client, "accounts", ids.iter().copied()).await
         }
-        Err(error) => Err(Failure::of(error, client).within("nothing was sent")),
+        Err(error) => Err(Failure::of(error, client)),
     }
 }
 

@@ -8,6 +8,7 @@ mod arguments;
 mod audit;
 mod backup;
 mod bench;
+mod books;
 mod certs;
 mod changes;
 mod cluster;
@@ -138,6 +139,8 @@ enum Command {
     /// Import and export the plain-text books of hledger, ledger and beancount.
     #[command(subcommand)]
     Journal(journal::Journal),
+    #[command(subcommand)]
+    Books(books::Books),
     Undo(undo::Undo),
     Feed(feed::Feed),
     /// Read and write the key-value store.
@@ -278,6 +281,7 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Transfer(transfer) => asking(transfer.run(global)),
         Command::Transaction(transaction) => asking(transaction.run(global)),
         Command::Journal(journal) => asking(journal.run(global)),
+        Command::Books(books) => asking(books.run(global)),
         Command::Undo(undo) => asking(undo.run(global)),
         Command::Feed(feed) => asking(feed.run(global)),
         Command::Kv(kv) => asking(kv.run(global)),

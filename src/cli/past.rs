@@ -76,7 +76,7 @@ impl ZoneOption {
 }
 
 /// Reads the time zone and the last close of `ledger`. Returns `None` if the nodes refuse the request.
-async fn read_close(global: &Global, ledger: &str) -> Result<Option<LedgerClose>> {
+pub async fn read_close(global: &Global, ledger: &str) -> Result<Option<LedgerClose>> {
     let (client, ask) = (
         global.client()?,
         global.read(&path("ledgers", ledger, "/close")),

@@ -7,12 +7,14 @@ use std::marker::PhantomData;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::api::{Problem, Unreadable};
-use super::row::{Draft, Field, Row, fields, shown};
-use super::text::line_ends;
+use super::api::Problem;
+use super::row::{Draft, Field, Found, Row, fields, shown};
+use super::text::{Piece, line_ends};
 
 /// Largest integer that programs can store exactly if they treat every JSON number as floating point.
 const EXACT_MAX: u64 = (1 << 53) - 1;
+
+const ONE_ARRAY: &str = "the file is one JSON array. Write one object on each line, without [ ] and commas between them";
 
 /// The members of a JSON object in their original order. A name may occur more than once.
 pub struct Object<V>(Vec<(String, V)>);
@@ -59,41 +61,44 @@ fn reason(error: &serde_json::Error) -> String {
     text[..end].to_owned()
 }
 
-/// Reads the objects in `text`, such as transfers.
-pub fn read<R: Row>(text: &str, major_units: bool) -> Result<Vec<R>, Unreadable> {
-    let (mut rows, mut wrong) = (Vec::new(), Unreadable::default());
-    let begin = text.len() - text.trim_start().len();
-    if text[begin..].starts_with('[') {
-        let detail = "the file is one JSON array. Write one object on each line, without [ ] and commas between them";
-        return Err(Problem::new(1 + line_ends(&text.as_bytes()[..begin]), detail).into());
-    }
+/// Reads the objects in `text`, such as transfers, and adds the results to `found`.
+pub fn read_all<R: Row>(text: &str, found: &mut Found<R>) {
+    read_rows(Piece::whole(text), found);
+}
+
+/// Reads the objects in `piece`. Returns the beginning of one that the next piece continues, or `None` if the rest of the file cannot be read.
+pub fn read_rows<'t, R: Row>(piece: Piece<'t>, found: &mut Found<R>) -> Option<Piece<'t>> {
+    let text = piece.text;
     let mut objects = serde_json::Deserializer::from_str(text).into_iter::<Object<&RawValue>>();
-    let (mut line, mut counted) = (1, 0);
+    let (mut line, mut counted) = (piece.line, 0);
     loop {
-        let rest = &text[objects.byte_offset()..];
-        let start = text.len() - rest.trim_start().len();
+        let rest = text[objects.byte_offset()..].trim_start();
+        let start = text.len() - rest.len();
         line += line_ends(&text.as_bytes()[counted..start]);
+        let is_first = objects.byte_offset() == 0;
         counted = start;
-        match objects.next() {
-            None => return wrong.unless(rows),
-            Some(Ok(object)) => rows.extend(row(line, &object, major_units, &mut wrong)),
-            Some(Err(error)) => {
-                let value = shown(text[start..].lines().next().unwrap_or_default());
-                let detail = format!("{value} is not a JSON object: {}", reason(&error));
-                wrong.add(Problem::new(line, detail));
-                return Err(wrong);
+        let detail = match objects.next() {
+            None => return Some(piece.rest("", line)),
+            Some(Ok(object)) => {
+                add_row(line, &object, found);
+                continue;
             }
-        }
+            Some(Err(_)) if is_first && rest.starts_with('[') => ONE_ARRAY.to_owned(),
+            Some(Err(error)) if error.is_eof() && !piece.is_last => {
+                return Some(piece.rest(rest, line));
+            }
+            Some(Err(error)) => {
+                let value = shown(rest.lines().next().unwrap_or_default());
+                format!("{value} is not a JSON object: {}", reason(&error))
+            }
+        };
+        found.wrong.add(Problem::new(line, detail));
+        return None;
     }
 }
 
-fn row<R: Row>(
-    line: usize,
-    object: &Object<&RawValue>,
-    major_units: bool,
-    wrong: &mut Unreadable,
-) -> Option<R> {
-    let mut draft = Draft::<R>::new(line, major_units, wrong);
+fn add_row<R: Row>(line: usize, object: &Object<&RawValue>, found: &mut Found<R>) {
+    let mut draft = Draft::<R>::new(line, found.major_units, &mut found.wrong);
     let mut seen = HashSet::new();
     let fields = fields::<R>(object.0.iter().map(|(name, _)| name));
     for ((name, value), field) in object.0.iter().zip(fields) {
@@ -102,16 +107,17 @@ fn row<R: Row>(
             draft.refuse(format!("unknown field {name}. Valid fields: {}", R::VALID));
             continue;
         };
-        if field != Field::Exported && !seen.insert(field.clone()) {
+        if field.is_read() && !seen.insert(field.clone()) {
             draft.refuse(format!("the field {} is given twice", shown(name)));
         }
-        match text_of(&field, value.get()) {
-            Ok(Some(text)) => draft.set(&field, &text),
-            Ok(None) => {}
-            Err(why) => draft.refuse(format!("{name} {why}")),
+        match (text_of(&field, value.get()), &field) {
+            (Ok(Some(text)), Field::Exported(name)) => found.dropped.add(name, &text),
+            (Ok(Some(text)), _) => draft.set(&field, &text),
+            (Ok(None), _) => {}
+            (Err(why), _) => draft.refuse(format!("{name} {why}")),
         }
     }
-    draft.finish()
+    found.rows.extend(draft.finish());
 }
 
 /// Converts a JSON value to the text that a CSV file would contain. Returns `None` for `null`.
@@ -119,7 +125,7 @@ fn text_of(field: &Field, raw: &str) -> Result<Option<String>, String> {
     let is_name = match field {
         Field::Named(name) => ["id", "debit_account", "credit_account", "ledger"].contains(name),
         Field::MetadataOf(_) => true,
-        Field::Exported => false,
+        Field::Exported(_) => false,
     };
     if raw == "null" {
         return Ok(None);

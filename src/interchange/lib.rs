@@ -10,17 +10,25 @@
 //! | CSV text to records and columns | `table` |
 //! | JSON Lines to objects | `json` |
 //! | values to a [`Transfer`] or an [`Account`], for both formats | `row` |
+//! | the columns that these leave out | `dropped` |
+//! | values to the rows of whole books | `books` |
+//! | a file of any size, piece by piece | `stream` |
 //! | postings of a journal to transfers | `journal` |
 //! | amounts in minor or major units | `amount` |
 //! | rules across rows: repeated ids, chains, the order of an export | `check` in this file |
 
 mod amount;
 mod api;
+#[doc(hidden)]
+pub mod books;
+mod dropped;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod journal;
 mod json;
 mod row;
+#[doc(hidden)]
+mod stream;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -33,15 +41,30 @@ pub use api::{
     Account, AccountInFile, CreditAccount, Format, Options, Problem, Remedy, Transfer, Unreadable,
     metadata_json,
 };
-use row::Row;
+pub use dropped::Dropped;
+use row::{Found, Row};
 pub use text::decode;
+use text::format_of;
 
 /// Reads all transfers of a file, and returns them in posting order.
 ///
 /// # Errors
 /// If any part of the file is wrong or ambiguous.
 pub fn read(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unreadable> {
-    check(rows(bytes, options)?)
+    read_transfers(bytes, options, &mut Dropped::default())
+}
+
+/// Does the same as [`read`], and notes in `dropped` what the transfers lack.
+///
+/// # Errors
+/// As for [`read`].
+#[doc(hidden)]
+pub fn read_transfers(
+    bytes: &[u8],
+    options: &Options<'_>,
+    dropped: &mut Dropped,
+) -> Result<Vec<Transfer>, Unreadable> {
+    check(rows(bytes, options, dropped)?)
 }
 
 /// Does the same as [`read`], but also accepts a file in which every amount has a decimal point.
@@ -54,7 +77,20 @@ pub fn read_with_decimals(
     bytes: &[u8],
     options: &Options<'_>,
 ) -> Result<Vec<Transfer>, Unreadable> {
-    let refusal = match read(bytes, options) {
+    read_any_transfers(bytes, options, &mut Dropped::default())
+}
+
+/// Does the same as [`read_with_decimals`], and notes in `dropped` what the transfers lack.
+///
+/// # Errors
+/// As for [`read_with_decimals`].
+#[doc(hidden)]
+pub fn read_any_transfers(
+    bytes: &[u8],
+    options: &Options<'_>,
+    dropped: &mut Dropped,
+) -> Result<Vec<Transfer>, Unreadable> {
+    let refusal = match read_transfers(bytes, options, dropped) {
         Err(refusal) if !options.major_units => refusal,
         result => return result,
     };
@@ -130,7 +166,7 @@ pub fn read_accounts_with_credit(
     bytes: &[u8],
     options: &Options<'_>,
 ) -> Result<Vec<CreditAccount>, Unreadable> {
-    let accounts: Vec<AccountInFile> = rows(bytes, options)?;
+    let accounts: Vec<AccountInFile> = rows(bytes, options, &mut Dropped::default())?;
     Ok(accounts.into_iter().map(|row| row.terms).collect())
 }
 
@@ -142,8 +178,9 @@ pub fn read_accounts_with_credit(
 pub fn read_accounts_with_decimals(
     bytes: &[u8],
     options: &Options<'_>,
+    dropped: &mut Dropped,
 ) -> Result<Vec<AccountInFile>, Unreadable> {
-    let mut accounts: Vec<AccountInFile> = rows(bytes, options)?;
+    let mut accounts: Vec<AccountInFile> = rows(bytes, options, dropped)?;
     if options.major_units {
         for limit in accounts
             .iter_mut()
@@ -179,7 +216,7 @@ pub fn read_postings(
     } else if journal::beancount::is_report(&text) {
         journal::beancount::read(&text)?
     } else {
-        rows(bytes, options)?
+        rows(bytes, options, &mut Dropped::default())?
     };
     postings.retain(|posting| {
         let amount = &posting.amount;
@@ -193,20 +230,19 @@ pub fn is_blank(bytes: &[u8], options: &Options<'_>) -> bool {
     decode(bytes, options.encoding).is_ok_and(|text| table::is_blank(&text))
 }
 
-fn rows<R: Row>(bytes: &[u8], options: &Options<'_>) -> Result<Vec<R>, Unreadable> {
+fn rows<R: Row>(
+    bytes: &[u8],
+    options: &Options<'_>,
+    dropped: &mut Dropped,
+) -> Result<Vec<R>, Unreadable> {
     let text = decode(bytes, options.encoding)?;
-    let begin = text.trim_start();
-    let format = options
-        .format
-        .unwrap_or_else(|| match begin.chars().next() {
-            // The header row of a CSV file never begins with these characters.
-            None | Some('{' | '[') => Format::Jsonl,
-            Some(_) => Format::Csv,
-        });
-    match format {
-        Format::Csv => table::read(&text, options.major_units),
-        Format::Jsonl => json::read(&text, options.major_units),
+    let mut found = Found::new(options.major_units);
+    match options.format.unwrap_or_else(|| format_of(&text)) {
+        Format::Csv => table::read_all(&text, &mut found),
+        Format::Jsonl => json::read_all(&text, &mut found),
     }
+    *dropped = found.dropped;
+    found.wrong.unless(found.rows)
 }
 
 /// Sorts `transfers` into posting order, and checks that they do not contradict each other.

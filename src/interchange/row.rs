@@ -10,6 +10,7 @@ use super::amount::Amount;
 use super::api::{
     Account, AccountInFile, CreditAccount, Problem, Remedy, Transfer, Unreadable, metadata_json,
 };
+use super::dropped::Dropped;
 use super::json::Object;
 
 /// Maximum length of a wrong value in an error message, in characters. A longer value is shortened.
@@ -22,9 +23,36 @@ pub enum Field {
     Named(&'static str),
     /// The value of the metadata entry with this name.
     MetadataOf(String),
-    /// A field that API responses contain but new objects do not, such as a time, a balance or a result. Its value is
+    /// A field with this name that API responses contain but new objects do not, such as a time, a balance or a result. Its value is
     /// ignored.
-    Exported,
+    Exported(&'static str),
+}
+
+impl Field {
+    /// Returns true unless the value of the field is ignored.
+    pub fn is_read(&self) -> bool {
+        !matches!(self, Field::Exported(_))
+    }
+}
+
+/// What a reader has found in a file so far.
+pub struct Found<R> {
+    pub rows: Vec<R>,
+    pub wrong: Unreadable,
+    pub dropped: Dropped,
+    /// Set if amounts are in major units.
+    pub major_units: bool,
+}
+
+impl<R> Found<R> {
+    pub fn new(major_units: bool) -> Found<R> {
+        Found {
+            rows: Vec::new(),
+            wrong: Unreadable::default(),
+            dropped: Dropped::default(),
+            major_units,
+        }
+    }
 }
 
 /// A kind of object that a file can contain.
@@ -46,6 +74,11 @@ pub trait Row: Sized {
     /// Parses `text` and sets the field `name` of `draft` to the result. `text` is not empty.
     fn set(draft: &mut Draft<'_, Self>, name: &'static str, text: &str);
 
+    /// Returns false if this object can do without the required field `name`.
+    fn needs(&self, _name: &str) -> bool {
+        true
+    }
+
     /// Adds a metadata entry, if the object can have metadata.
     fn add_metadata(_draft: &mut Draft<'_, Self>, _name: &str, _value: &str) {}
 
@@ -56,9 +89,14 @@ pub trait Row: Sized {
 /// Returns the field of `R` for each of the `names` in a heading or an object.
 pub fn fields<'a, R: Row>(names: impl Iterator<Item = &'a String> + Clone) -> Vec<Option<Field>> {
     let is_export = names.clone().any(|name| is_same(name, "created_index"));
-    let is_derived = |name| is_export && R::DERIVED.iter().any(|known| is_same(name, known));
+    let derived = |name| {
+        let known = R::DERIVED
+            .iter()
+            .find(|known| is_export && is_same(name, known));
+        known.map(|known| Field::Exported(known))
+    };
     names
-        .map(|name| field::<R>(name).or_else(|| is_derived(name).then_some(Field::Exported)))
+        .map(|name| field::<R>(name).or_else(|| derived(name)))
         .collect()
 }
 
@@ -74,8 +112,8 @@ pub fn field<R: Row>(name: &str) -> Option<Field> {
         // These exported fields are objects, and each of their members has a column.
         let is_object = |known: &&&str| ["balance", "balances_after"].contains(*known);
         let mut objects = R::EXPORTED.iter().filter(is_object);
-        if objects.any(|known| is_same(group, known)) {
-            return Some(Field::Exported);
+        if let Some(known) = objects.find(|known| is_same(group, known)) {
+            return Some(Field::Exported(known));
         }
         if is_group("limits") {
             name = rest;
@@ -84,7 +122,10 @@ pub fn field<R: Row>(name: &str) -> Option<Field> {
     let is_called = |known: &&&'static str| is_same(name, known);
     match R::FIELDS.iter().find(is_called) {
         Some(known) => Some(Field::Named(known)),
-        None => R::EXPORTED.iter().find(is_called).map(|_| Field::Exported),
+        None => R::EXPORTED
+            .iter()
+            .find(is_called)
+            .map(|known| Field::Exported(known)),
     }
 }
 
@@ -161,7 +202,7 @@ impl<'a, R: Row> Draft<'a, R> {
     /// Returns the object. Returns `None` if a value is wrong or missing.
     pub fn finish(mut self) -> Option<R> {
         let mut missing = R::NEEDED.to_vec();
-        missing.retain(|name| !self.found.contains(name));
+        missing.retain(|name| !self.found.contains(name) && self.row.needs(name));
         if self.is_good && !missing.is_empty() {
             self.refuse(format!("no {}", missing.join(", no ")));
         }
@@ -170,7 +211,7 @@ impl<'a, R: Row> Draft<'a, R> {
     }
 
     /// Parses an id. Adds a problem if it is not valid.
-    fn id(&mut self, name: &str, text: &str) -> String {
+    pub(super) fn id(&mut self, name: &str, text: &str) -> String {
         if name == "id" && id::is_posting(text) && id::is_transfer(text) {
             self.refuse(format!(
                 "{} is a posting of a transaction, which a file of transfers cannot contain: send the whole transaction with `quorate transaction post`",
@@ -201,6 +242,53 @@ impl<'a, R: Row> Draft<'a, R> {
         number
     }
 
+    /// Parses an amount. Adds a problem and returns `None` if it is not valid.
+    pub(super) fn amount(&mut self, name: &str, text: &str) -> Option<Amount> {
+        let amount = Amount::parse(text, self.major_units);
+        amount
+            .map_err(|wrong| self.refuse_with(format!("{name} {}", wrong.detail), wrong.remedy))
+            .ok()
+    }
+
+    /// Parses all metadata as a JSON object whose values are strings, as exported files contain it.
+    pub(super) fn metadata(&mut self, text: &str) {
+        match Object::<String>::parse(text) {
+            Ok(pairs) => pairs
+                .iter()
+                .for_each(|(name, value)| R::add_metadata(self, name, value)),
+            Err(why) => self.refuse(format!(
+                "metadata {} is not a JSON object of strings: {why}",
+                shown(text)
+            )),
+        }
+    }
+
+    /// Adds an entry to the `metadata` of the object. Adds a problem if a node would refuse the entry.
+    pub(super) fn add_pair(
+        &mut self,
+        metadata: fn(&mut R) -> &mut BTreeMap<String, String>,
+        name: &str,
+        value: &str,
+    ) {
+        let (key, max) = (name.len(), METADATA_KEY_LEN_MAX);
+        if key == 0 || key > max {
+            let name = shown(name);
+            self.refuse(format!(
+                "metadata name {name} has {key} bytes instead of 1 to {max}"
+            ));
+        }
+        let (have, max) = (value.len(), METADATA_VALUE_LEN_MAX);
+        if have > max {
+            self.refuse(format!(
+                "metadata.{name} has {have} bytes, at most {max} are allowed"
+            ));
+        }
+        let before = metadata(&mut self.row).insert(name.to_owned(), value.to_owned());
+        if before.is_some() {
+            self.refuse(format!("metadata.{name} has two values"));
+        }
+    }
+
     /// Parses `true` or `false`. Adds a problem if the text is neither.
     fn flag(&mut self, name: &str, text: &str) -> bool {
         let is_true = text.eq_ignore_ascii_case("true");
@@ -222,7 +310,7 @@ pub fn shown(text: &str) -> String {
 /// A row cannot become a step, because an export lacks a part of the request, such as whether a
 /// capture keeps the rest. As an ordinary transfer, it would leave the money to be taken again.
 const ONLY_TRANSFERS: &str = "a file contains only ordinary transfers, so send holds and steps as JSON, \
-    or with `quorate transfer send|hold|capture|void|refund`, and likewise forced transfers";
+    or with `quorate transfer send|hold|capture|void|refund`, and likewise forced transfers. `quorate books import` moves old books whole";
 
 impl Row for Transfer {
     const VALID: &'static str =
@@ -288,22 +376,10 @@ impl Row for Transfer {
             "debit_account" => draft.row.debit_account = draft.id(name, text),
             "credit_account" => draft.row.credit_account = draft.id(name, text),
             "ledger" => draft.row.ledger = Some(draft.id(name, text)),
-            "amount" => match Amount::parse(text, draft.major_units) {
-                Ok(amount) => draft.row.amount = amount,
-                Err(wrong) => draft.refuse_with(format!("amount {}", wrong.detail), wrong.remedy),
-            },
+            "amount" => draft.row.amount = draft.amount(name, text).unwrap_or(Amount::Minor(0)),
             "code" => draft.row.code = draft.number(name, text).unwrap_or_default(),
             "linked" => draft.row.linked = draft.flag(name, text),
-            // Exported files contain all metadata as a JSON object whose values are strings.
-            "metadata" => match Object::<String>::parse(text) {
-                Ok(pairs) => pairs
-                    .iter()
-                    .for_each(|(name, value)| Transfer::add_metadata(draft, name, value)),
-                Err(why) => draft.refuse(format!(
-                    "metadata {} is not a JSON object of strings: {why}",
-                    shown(text)
-                )),
-            },
+            "metadata" => draft.metadata(text),
             // Only transfers that were posted are accepted. The exports of other systems have statuses of their own, and only
             // the user knows which of them are final.
             "status" if !text.eq_ignore_ascii_case("posted") => {
@@ -333,41 +409,35 @@ impl Row for Transfer {
     }
 
     fn add_metadata(draft: &mut Draft<'_, Transfer>, name: &str, value: &str) {
-        let (key, max) = (name.len(), METADATA_KEY_LEN_MAX);
-        if key == 0 || key > max {
-            let name = shown(name);
-            draft.refuse(format!(
-                "metadata name {name} has {key} bytes instead of 1 to {max}"
-            ));
-        }
-        let (have, max) = (value.len(), METADATA_VALUE_LEN_MAX);
-        if have > max {
-            draft.refuse(format!(
-                "metadata.{name} has {have} bytes, at most {max} are allowed"
-            ));
-        }
-        let before = draft.row.metadata.insert(name.to_owned(), value.to_owned());
-        if before.is_some() {
-            draft.refuse(format!("metadata.{name} has two values"));
-        }
+        draft.add_pair(|row| &mut row.metadata, name, value);
     }
 
     fn check(draft: &mut Draft<'_, Transfer>) {
         draft.row.position = draft.index.zip(draft.seq);
-        let metadata = &draft.row.metadata;
-        for (have, max, what) in [
-            (metadata.len(), METADATA_PAIRS_MAX, "metadata entries"),
-            (
-                metadata_json(metadata).len(),
-                METADATA_LEN_MAX,
-                "bytes of metadata",
-            ),
-        ] {
-            if have > max {
-                draft.refuse(format!("{have} {what}, at most {max} are allowed"));
-            }
+        if let Err(why) = check_metadata(&draft.row.metadata) {
+            draft.refuse(why);
         }
     }
+}
+
+/// Checks that a transfer or an account can have all of this `metadata`.
+///
+/// # Errors
+/// If it has too many entries or bytes.
+pub fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), String> {
+    for (have, max, what) in [
+        (metadata.len(), METADATA_PAIRS_MAX, "metadata entries"),
+        (
+            metadata_json(metadata).len(),
+            METADATA_LEN_MAX,
+            "bytes of metadata",
+        ),
+    ] {
+        if have > max {
+            return Err(format!("{have} {what}, at most {max} are allowed"));
+        }
+    }
+    Ok(())
 }
 
 impl Row for AccountInFile {
@@ -437,15 +507,7 @@ impl Row for AccountInFile {
             "credits_must_not_exceed_debits" => {
                 draft.row.terms.account.credits_must_not_exceed_debits = draft.flag(name, text);
             }
-            "metadata" => match Object::<String>::parse(text) {
-                Ok(pairs) => pairs
-                    .iter()
-                    .for_each(|(name, value)| AccountInFile::add_metadata(draft, name, value)),
-                Err(why) => draft.refuse(format!(
-                    "metadata {} is not a JSON object of strings: {why}",
-                    shown(text)
-                )),
-            },
+            "metadata" => draft.metadata(text),
             "closed" => draft.row.is_closed = !text.eq_ignore_ascii_case("false"),
             "frozen" => draft.row.is_frozen = !text.eq_ignore_ascii_case("none"),
             "credit_limit" => match Amount::parse(text, text.contains('.')) {

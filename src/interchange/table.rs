@@ -6,8 +6,8 @@ use std::collections::hash_map::Entry;
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
 use super::api::{LISTED_MAX, Problem, Unreadable};
-use super::row::{Draft, Field, Row, field, fields, shown};
-use super::text::line_ends;
+use super::row::{Draft, Field, Found, Row, field, fields, shown};
+use super::text::{Piece, line_ends};
 
 /// Possible separators of values, the most frequent first.
 const SEPARATORS: &[u8] = b",;\t|";
@@ -15,26 +15,78 @@ const SEPARATORS: &[u8] = b",;\t|";
 /// Number of rows among which the reader looks for the header row. Reports often begin with a title, a name and a period.
 const HEADING_ROWS_MAX: usize = 20;
 
+/// The problem of a quoted value without an end.
+const OPEN_QUOTE: &str = "a quote is not closed";
+
+/// What the header row says about the other rows.
+pub struct Heading {
+    separator: u8,
+    columns: Vec<Option<Field>>,
+}
+
 /// Reads the objects in `text`, which has a header row.
 pub fn read<R: Row>(text: &str, major_units: bool) -> Result<Vec<R>, Unreadable> {
-    let (text, line, hint) = after_hint(text);
+    let mut found = Found::new(major_units);
+    read_all(text, &mut found);
+    found.wrong.unless(found.rows)
+}
+
+/// Does the same as [`read`], and adds the results to `found`.
+pub fn read_all<R: Row>(text: &str, found: &mut Found<R>) {
     // [`Records`] requires a line end after every record, and the file may lack the last one.
     let text = format!("{text}\n");
-    let (separator, start) = open::<R>(&text, line, hint);
-    let mut records = Records::new(&text, line, separator)
-        .skip_while(|record| record.as_ref().is_ok_and(|record| record.line < start));
-    let Some(heading) = records.next().transpose()? else {
-        return Ok(Vec::new());
-    };
-    let columns = columns::<R>(&heading)?;
-    let (mut rows, mut wrong) = (Vec::new(), Unreadable::default());
-    for record in records {
-        match record {
-            Ok(record) => rows.extend(row(&record, &columns, major_units, &mut wrong)),
-            Err(problem) => wrong.add(problem),
+    if let Some((heading, rest)) = read_heading(Piece::whole(&text), found) {
+        read_rows(&heading, rest, found);
+    }
+}
+
+/// Reads the header row in the first `piece` of a file, and returns it with the rest of the piece. Returns `None` if it is missing or wrong.
+pub fn read_heading<'t, R: Row>(
+    piece: Piece<'t>,
+    found: &mut Found<R>,
+) -> Option<(Heading, Piece<'t>)> {
+    let (text, line, hint) = after_hint(piece.text);
+    let (separator, start) = open::<R>(text, line, hint);
+    let mut records = Records::new(text, line, separator);
+    let heading =
+        records.find(|record| !record.as_ref().is_ok_and(|record| record.line < start))?;
+    match heading
+        .map_err(Unreadable::from)
+        .and_then(|heading| columns::<R>(&heading))
+    {
+        Ok(columns) => Some((
+            Heading { separator, columns },
+            piece.rest(records.rest, records.line),
+        )),
+        Err(wrong) => {
+            found.wrong = wrong;
+            None
         }
     }
-    wrong.unless(rows)
+}
+
+/// Reads the rows in `piece`, which must end with a line end. Returns the beginning of a row that the next piece continues, or `None` if
+/// the rest of the file cannot be read.
+pub fn read_rows<'t, R: Row>(
+    heading: &Heading,
+    piece: Piece<'t>,
+    found: &mut Found<R>,
+) -> Option<Piece<'t>> {
+    let mut records = Records::new(piece.text, piece.line, heading.separator);
+    loop {
+        let rest = piece.rest(records.rest, records.line);
+        match records.next() {
+            None => return Some(piece.rest("", records.line)),
+            Some(Ok(record)) => add_row(&record, &heading.columns, found),
+            Some(Err(problem)) if problem.detail == OPEN_QUOTE && !piece.is_last => {
+                return Some(rest);
+            }
+            Some(Err(problem)) => {
+                found.wrong.add(problem);
+                return None;
+            }
+        }
+    }
 }
 
 /// Returns true if `text` has no values. A spreadsheet saves an empty table with separators.
@@ -141,7 +193,7 @@ fn columns<R: Row>(heading: &Record) -> Result<Vec<Option<Field>>, Unreadable> {
         wrong.add(Problem::new(line, detail));
     }
     for (name, field) in heading.cells.iter().zip(&fields) {
-        let Some(field) = field.as_ref().filter(|field| **field != Field::Exported) else {
+        let Some(field) = field.as_ref().filter(|field| field.is_read()) else {
             continue;
         };
         match names.entry(field) {
@@ -165,20 +217,15 @@ fn columns<R: Row>(heading: &Record) -> Result<Vec<Option<Field>>, Unreadable> {
     wrong.unless(fields)
 }
 
-fn row<R: Row>(
-    record: &Record,
-    columns: &[Option<Field>],
-    major_units: bool,
-    wrong: &mut Unreadable,
-) -> Option<R> {
-    let mut draft = Draft::<R>::new(record.line, major_units, wrong);
+fn add_row<R: Row>(record: &Record, columns: &[Option<Field>], found: &mut Found<R>) {
+    let mut draft = Draft::<R>::new(record.line, found.major_units, &mut found.wrong);
     let (have, want) = (record.cells.len(), columns.len());
     if have != want {
-        draft.refuse(format!("{have} values under {want} columns"));
-        return None;
+        return draft.refuse(format!("{have} values under {want} columns"));
     }
     for (place, (value, field)) in record.cells.iter().zip(columns).enumerate() {
         match field {
+            Some(Field::Exported(name)) => found.dropped.add(name, value),
             Some(field) => draft.set(field, value),
             None if value.trim().is_empty() => {}
             None => {
@@ -190,7 +237,7 @@ fn row<R: Row>(
             }
         }
     }
-    draft.finish()
+    found.rows.extend(draft.finish());
 }
 
 /// A row of a CSV file. The iterator [`Records`] skips blank rows.
@@ -232,7 +279,7 @@ impl<'a> Records<'a> {
         let input = self.rest.as_bytes();
         let (result, read, written) = self.reader.read_field(input, &mut self.buffer);
         let ReadFieldResult::Field { record_end } = result else {
-            return Err(Problem::new(line, "a quote is not closed"));
+            return Err(Problem::new(line, OPEN_QUOTE));
         };
         let (raw, end) = self.rest.split_at(read - 1);
         // The line end stays in `rest`, because `skip_line_ends` counts it.

@@ -4,7 +4,41 @@ use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_8};
 
-use super::api::{Problem, Remedy};
+use super::api::{Format, Problem, Remedy};
+
+/// Whole lines of the text of a file.
+#[derive(Clone, Copy, Debug)]
+pub struct Piece<'t> {
+    pub text: &'t str,
+    /// The number of the first line.
+    pub line: usize,
+    /// Set if the file ends with this piece.
+    pub is_last: bool,
+}
+
+impl<'t> Piece<'t> {
+    pub fn whole(text: &'t str) -> Piece<'t> {
+        Piece {
+            text,
+            line: 1,
+            is_last: true,
+        }
+    }
+
+    /// Returns `text`, the end of this piece, which begins on `line`.
+    pub fn rest(self, text: &'t str, line: usize) -> Piece<'t> {
+        Piece { text, line, ..self }
+    }
+}
+
+/// Returns the format of a file that begins with `text`.
+pub fn format_of(text: &str) -> Format {
+    match text.trim_start().chars().next() {
+        // The header row of a CSV file never begins with these characters.
+        None | Some('{' | '[') => Format::Jsonl,
+        Some(_) => Format::Csv,
+    }
+}
 
 /// Decodes `bytes` to text. A byte-order mark determines the encoding. Without such a mark, the encoding is the one
 /// called `label`, or UTF-8 if `label` is absent. Invalid bytes are an error: the function never replaces characters or
@@ -13,6 +47,25 @@ use super::api::{Problem, Remedy};
 /// # Errors
 /// If the bytes are not text in this encoding, or belong to a packed file.
 pub fn decode<'a>(bytes: &'a [u8], label: Option<&str>) -> Result<Cow<'a, str>, Problem> {
+    let (encoding, bytes) = encoding_of(bytes, label)?;
+    if encoding == UTF_8 {
+        return std::str::from_utf8(bytes)
+            .map(Cow::Borrowed)
+            .map_err(|error| {
+                let (good, bad) = bytes.split_at(error.valid_up_to());
+                malformed(encoding, 1 + line_ends(good), bad[0])
+            });
+    }
+    encoding
+        .decode_without_bom_handling_and_without_replacement(bytes)
+        .ok_or_else(|| malformed(encoding, 1, 0))
+}
+
+/// Returns the encoding of a file that begins with `bytes`, as [`decode`] chooses it, and the bytes after a byte-order mark.
+pub fn encoding_of<'a>(
+    bytes: &'a [u8],
+    label: Option<&str>,
+) -> Result<(&'static Encoding, &'a [u8]), Problem> {
     if let Some(kind) = packed(bytes) {
         return Err(Problem::new(1, format!("the file is {kind}")));
     }
@@ -28,15 +81,6 @@ pub fn decode<'a>(bytes: &'a [u8], label: Option<&str>) -> Result<Cow<'a, str>, 
     };
     let (encoding, mark) = marked.unwrap_or((named.unwrap_or(UTF_8), 0));
     let bytes = &bytes[mark..];
-    if encoding == UTF_8 {
-        return utf8(bytes);
-    }
-    encoding
-        .decode_without_bom_handling_and_without_replacement(bytes)
-        .ok_or_else(|| Problem::new(1, format!("the file is not {}", encoding.name())))
-}
-
-fn utf8(bytes: &[u8]) -> Result<Cow<'_, str>, Problem> {
     // ASCII text that is encoded as UTF-16 is also valid UTF-8, but contains a NUL next to each character.
     let unmarked = match bytes {
         [0, 0, ..] => None,
@@ -44,23 +88,28 @@ fn utf8(bytes: &[u8]) -> Result<Cow<'_, str>, Problem> {
         [_, 0, ..] => Some("utf-16le"),
         _ => None,
     };
-    if let Some(label) = unmarked {
+    if encoding == UTF_8
+        && let Some(label) = unmarked
+    {
         let detail = "the file is UTF-16 without a byte-order mark";
         return Err(Problem {
             remedy: Some(Remedy::Encoding(label)),
             ..Problem::new(1, detail)
         });
     }
-    std::str::from_utf8(bytes)
-        .map(Cow::Borrowed)
-        .map_err(|error| {
-            let (good, bad) = bytes.split_at(error.valid_up_to());
-            let detail = format!("byte {:#04x} is not UTF-8. Save the file as UTF-8", bad[0]);
-            Problem {
-                remedy: Some(Remedy::Encoding("windows-1252")),
-                ..Problem::new(1 + line_ends(good), detail)
-            }
-        })
+    Ok((encoding, bytes))
+}
+
+/// Returns the problem of a `byte` on `line` that the `encoding` lacks.
+pub fn malformed(encoding: &'static Encoding, line: usize, byte: u8) -> Problem {
+    if encoding != UTF_8 {
+        return Problem::new(line, format!("the file is not {}", encoding.name()));
+    }
+    let detail = format!("byte {byte:#04x} is not UTF-8. Save the file as UTF-8");
+    Problem {
+        remedy: Some(Remedy::Encoding("windows-1252")),
+        ..Problem::new(line, detail)
+    }
 }
 
 /// Returns the number of line ends in `bytes`. A line ends with LF, CRLF or CR.

@@ -41,6 +41,7 @@ mod ledger;
 mod locks;
 mod market;
 mod metrics;
+mod moving;
 mod nodes;
 mod one_state;
 mod openapi;

@@ -185,7 +185,7 @@ fn unclear_and_impossible_terms_change_nothing() {
             vec![plain(json!({ "name": "2" }))],
             vec![plain(json!({ "name": "a" })); 2],
             vec![plain(json!({ "keep_fee": true }))],
-            vec![plain(json!({ "kind": "hold", "force": true }))],
+            vec![with(step("void", "cart"), json!({ "force": true }))],
         ] {
             assert_eq!(
                 market.send("x", &postings).await,

@@ -151,7 +151,7 @@ fn a_copy_of_accounts_warns_of_the_states_that_it_lacks() {
             let (_dir, path) = file("accounts.txt", list.out);
             ok(&format!("account batch {path}")).await.err
         };
-        assert!(!warnings("csv").await.contains("warning"));
+        assert!(!warnings("csv").await.contains("but a new account is not"));
         ok("account close bank").await;
         ok("account freeze users:alice --side credits").await;
         for format in ["csv", "jsonl"] {

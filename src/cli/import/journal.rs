@@ -13,6 +13,7 @@ use quorate_client::api::ledgers::AccountBody;
 use quorate_client::ledgers::{Account, Balance, Ledger, Limits, NewLedger, NewTransfer, Sums};
 use quorate_client::transactions::{NewPosting, TransactionTerms};
 use quorate_client::{Amount, Ask, Client, Repeat};
+use quorate_interchange::Dropped;
 use quorate_interchange::Transfer;
 use quorate_interchange::journal::{
     self, CONVERSION, DATE, DESCRIPTION, ID, Journal, NAME, OPENING, Unit, changes, field,
@@ -84,7 +85,9 @@ fn unusable(why: &str) -> Failure {
 impl ImportJournal {
     /// Reads the journal, posts its new transactions, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let mut file = self.source.read(true, quorate_interchange::read_postings)?;
+        let mut file = self.source.read(true, |bytes, options, _| {
+            quorate_interchange::read_postings(bytes, options)
+        })?;
         let client = global.client()?;
         let (ledgers, _) = list::<Ledger>(global, &client, "/v1/ledgers").await?;
         let units = self
@@ -110,6 +113,7 @@ impl ImportJournal {
             )
         });
         let changed = File {
+            dropped: Dropped::default(),
             name: file.name.clone(),
             rows: changed.map(|versions| versions.new[0].clone()).collect(),
         };
@@ -139,6 +143,7 @@ impl ImportJournal {
             .filter(|_| self.edited == Some(Edited::Replace))
             .collect();
         let file = File {
+            dropped: Dropped::default(),
             name: file.name,
             rows: [&reversed[..], &plan.new].concat().concat(),
         };

@@ -103,7 +103,9 @@ impl Known {
     ) -> Result {
         let posted_of = async |ids: Vec<String>| -> Result<Vec<String>> {
             let mut found: BTreeMap<String, TransferState> =
-                find(global, client, "transfers", ids.iter().map(String::as_str)).await?;
+                find(global, client, "transfers", ids.iter().map(String::as_str))
+                    .await
+                    .map_err(|failure| failure.within("nothing was sent"))?;
             found.retain(|_, transfer| transfer.refusal.is_none());
             Ok(found.into_keys().collect())
         };

@@ -333,6 +333,7 @@ impl CreateAll {
         if let Some((line, number)) = whole {
             number.warn(&format!("{}, line {line}: credit_limit", file.name), None);
         }
+        file.warn(file.dropped.of_accounts());
         warn_of_state(&file, "frozen", "freeze", |row| row.is_frozen);
         warn_of_state(&file, "closed", "close", |row| row.is_closed);
         let (mut accounts, mut units) = (Vec::with_capacity(file.rows.len()), BTreeMap::new());

@@ -32,21 +32,49 @@ pub async fn each<T: DeserializeOwned>(
     target: &str,
     mut visit: impl FnMut(T),
 ) -> Result<u64> {
-    let (mut cursor, mut index) = (None, None);
-    let limit = GROUP_LEN_MAX.to_string();
-    loop {
+    let (mut pages, mut index) = (Pages::of(target), None);
+    while let Some(page) = pages.next(global, client).await? {
+        page.data.into_iter().for_each(&mut visit);
+        index.get_or_insert(page.index);
+    }
+    Ok(index.unwrap_or_default())
+}
+
+/// The pages of a list.
+pub struct Pages<'t> {
+    target: &'t str,
+    cursor: Option<String>,
+    is_done: bool,
+}
+
+impl Pages<'_> {
+    pub fn of(target: &str) -> Pages<'_> {
+        Pages {
+            target,
+            cursor: None,
+            is_done: false,
+        }
+    }
+
+    /// Reads the next page. Returns `None` after the last one.
+    pub async fn next<T: DeserializeOwned>(
+        &mut self,
+        global: &Global,
+        client: &Client,
+    ) -> Result<Option<Page<T>>> {
+        if self.is_done {
+            return Ok(None);
+        }
+        let target = self.target;
         let ask = Ask::read(target, Level::Leader)
-            .param("limit", Some(&limit))
-            .param("cursor", cursor.as_deref());
+            .param("limit", Some(&GROUP_LEN_MAX.to_string()))
+            .param("cursor", self.cursor.as_deref());
         let answer = global.ask_of(client, &ask).await?;
         let page: Result<Page<T>, _> = serde_json::from_slice(&answer.body);
         let page = page.map_err(|error| Failure::refused(format!("the list {target}: {error}")))?;
-        page.data.into_iter().for_each(&mut visit);
-        let index = *index.get_or_insert(page.index);
-        cursor = page.next_cursor;
-        if cursor.is_none() {
-            return Ok(index);
-        }
+        self.cursor.clone_from(&page.next_cursor);
+        self.is_done = self.cursor.is_none();
+        Ok(Some(page))
     }
 }
 
@@ -76,7 +104,7 @@ pub async fn find<'a, T: DeserializeOwned>(
             {
                 Ok(None)
             }
-            Err(error) => Err(Failure::of(error, client).within("nothing was sent")),
+            Err(error) => Err(Failure::of(error, client)),
         }
     };
     let (mut progress, mut done) = (Progress::new(kind, ids.len() as u64), 0);

@@ -59,6 +59,8 @@ Without --id, the command generates one and prints it.")]
         #[arg(long, value_name = "DURATION", value_parser = duration)]
         expires_in: Option<Duration>,
         #[command(flatten)]
+        force: Force,
+        #[command(flatten)]
         labels: Labels,
     },
     /// Take money that is held. The rest is released.
@@ -320,6 +322,7 @@ impl Pay {
             Pay::Hold {
                 between,
                 expires_in,
+                force,
                 labels,
             } => {
                 let quantity = cashier.quantity(&between).await?;
@@ -327,7 +330,7 @@ impl Pay {
                 if let Some(time) = expires_in {
                     hold = hold.expires_in(time);
                 }
-                (hold, labels)
+                (force.of(hold), labels)
             }
             Pay::Capture {
                 part,

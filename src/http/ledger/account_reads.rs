@@ -20,6 +20,7 @@ use crate::core::{
     ApiError, ClientRequest, Code, EarlierState, METADATA, Params, Permitted, READ_PARAMS, Range,
     ReadTerms, Response, Result, Rules, list_params,
 };
+use crate::ledger::backdated::{self, Subject};
 use crate::ledger::ledgers::{ACCOUNTS, account_body};
 use crate::ledger::past::{self, CUTOFF, Cutoff, Past, in_time};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
@@ -155,8 +156,15 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     };
     let (permit, report) = Report::begin(app, terms, query, cutoff, page).await?;
     app.take_turn(call).await?;
+    let warning = match &report.query.ledger {
+        Some(id) => {
+            backdated::warning(app, Subject::Ledger(id), report.cutoff.first_time()).await?
+        }
+        None => None,
+    };
     if is_spreadsheet {
-        return sheet::answer(call, permit.download(), report).await;
+        let answer = sheet::answer(call, permit.download(), report).await?;
+        return Ok(answer.warn(warning));
     }
     let read = permit.ledger(move |reading, shown| {
         let page = report.page(reading, range.after.clone(), range.limit, terms.deadline)?;
@@ -167,7 +175,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         Ok(range.page_to(shown.index(), page.rows, more))
     });
     let (page, shown) = read.await?;
-    Ok(Response::page(call, &page).read(&shown))
+    Ok(Response::page(call, &page).read(&shown).warn(warning))
 }
 
 /// Returns the ids in the parameter `ids`, if given.
@@ -292,12 +300,21 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         Some(account) => report.use_close(permit, &account.ledger, None)?,
         None => permit,
     };
+    let time_ns = report.cutoff.first_time();
     let (mut page, shown) = permit
         .ledger(move |reading, _| report.page(reading, None, 1, terms.deadline))
         .await?;
     let answer = Response::found(page.rows.pop(), Code::AccountNotFound, &id, &shown);
-    answer.map_err(|absent| match present {
-        Some(_) => absent.explained(format!("{id:?} did not exist yet at that moment")),
-        None => absent,
-    })
+    match answer {
+        Err(absent) if present.is_some() => {
+            let absent = absent.explained(format!("{id:?} did not exist yet at that moment"));
+            Err(
+                match backdated::warning(app, Subject::Account(&id), time_ns).await? {
+                    Some(_) => absent.hint("Its older books need by=date (--by date)"),
+                    None => absent,
+                },
+            )
+        }
+        answer => answer,
+    }
 }

@@ -8,7 +8,7 @@ use std::time::Instant;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, SkippedPosting, Summary};
 use quorate_client::api::schema;
-use quorate_interchange::{Amount, Format, Options, Transfer, Unreadable};
+use quorate_interchange::{Amount, Dropped, Format, Options, Transfer, Unreadable};
 use quorate_machine::{Fault, Rejection, Reply, TransferResult, reply};
 use quorate_raft::{ReadLevel, Written};
 use quorate_storage::state::View;
@@ -126,7 +126,8 @@ fn read_terms<'c>(call: &'c ClientRequest, endpoint: &'static str) -> Result<(Te
 
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, must_post) = read_terms(call, TRANSFERS)?;
-    let mut drafts = drafts(app, call, terms.deadline).await?;
+    let mut dropped = Dropped::default();
+    let mut drafts = drafts(app, call, terms.deadline, &mut dropped).await?;
     let pointer = |place| format!("/transfers/{place}");
     prepare(
         app,
@@ -149,7 +150,11 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
         results,
         (0..drafts.len()).map(|place| place..place + 1),
     );
-    let warning = warning(&drafts, &all_of(&skipped));
+    let warnings = [warning(&drafts, &all_of(&skipped)), dropped.of_transfers()];
+    let warning = warnings
+        .into_iter()
+        .flatten()
+        .reduce(|first, second| format!("{first}; {second}"));
     let mut results = explain(app, call, written.index, &mut drafts, results).await?;
     for (place, postings) in skipped {
         results.results[place].skipped = postings;
@@ -398,9 +403,10 @@ async fn drafts<'c>(
     app: &Shared,
     call: &'c ClientRequest,
     deadline: Instant,
+    dropped: &mut Dropped,
 ) -> Result<Vec<Draft<'c>>> {
     match file_options(&call.headers) {
-        Some(options) => read_file(app, call, &options, deadline).await,
+        Some(options) => read_file(app, call, &options, deadline, dropped).await,
         None => {
             call.expect_json().map_err(|refusal| {
                 let files = MEDIA.map(|(media, _)| media);
@@ -610,10 +616,11 @@ pub async fn read_file(
     call: &ClientRequest,
     options: &Options<'_>,
     deadline: Instant,
+    dropped: &mut Dropped,
 ) -> Result<Vec<Draft<'static>>> {
     check_file_size(&call.body, options)?;
     let transfers =
-        quorate_interchange::read_with_decimals(&call.body, options).map_err(|why| {
+        quorate_interchange::read_any_transfers(&call.body, options, dropped).map_err(|why| {
             let has_lines = call.body.iter().any(|byte| b"\r\n".contains(byte));
             match has_lines {
                 true => refused_file(&why),

@@ -252,8 +252,11 @@ impl<'a> Draft<'a> {
         let is_forced = fields
             .about("Ignore limits, freezes and closed accounts. It needs the scope `ledger:force`.")
             .flag("force");
-        if is_forced && !self.step.moves() {
-            fields.wrong("force", "a hold or a void cannot be forced");
+        if is_forced && matches!(self.step, Step::Void { .. }) {
+            fields.wrong(
+                "force",
+                "a void cannot be forced, and no limit or freeze refuses it",
+            );
         }
         let is_reversal = fields
             .about("In a refund of a refund: make the payment refundable again.")

@@ -35,9 +35,11 @@
 //! | [`metadata`] | metadata in requests and responses |
 //! | [`past`] | finds the state at a past moment |
 //! | [`dates`] | the date of a transfer |
+//! | [`backdated`] | warns of a report that ignores the dates of older books |
 //! | [`spreadsheet`] | the CSV layout for people |
 
 pub mod account_reads;
+pub mod backdated;
 pub mod batch;
 pub mod changes;
 pub mod claims;

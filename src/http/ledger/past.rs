@@ -128,7 +128,7 @@ pub struct Cutoff {
 impl Cutoff {
     /// Describes the parameters in [`CUTOFF`].
     pub fn describe(operation: Operation) -> Operation {
-        dates::describe(describe(operation), "`at`")
+        dates::describe(describe(operation), "`at`").sends(&["Quorate-Warning"])
     }
 
     /// Reads the parameters in [`CUTOFF`].
@@ -155,6 +155,17 @@ impl Cutoff {
             moment,
             span: day.map(|to| Span::Before { to, zone }),
             code: None,
+        }
+    }
+
+    /// Returns the earliest log time that the request names.
+    pub fn first_time(&self) -> Option<u64> {
+        match (self.span, self.moment) {
+            (Some(Span::Since(from_ns @ 1..)), _) => Some(from_ns),
+            (None | Some(Span::Since(_)), Some(Moment::Before(to_ns))) => {
+                (to_ns < u64::MAX).then_some(to_ns)
+            }
+            _ => None,
         }
     }
 

@@ -16,6 +16,7 @@ use self::period::{Frame, StatementPeriod};
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{ClientRequest, JSON, Response, Result, Rules, Shown, TIME_ZONE};
+use crate::ledger::backdated::{self, Subject};
 use crate::ledger::dates::{self, BY};
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
@@ -48,7 +49,7 @@ pub fn routes() -> Routes {
         .reads()
         .pages()
         .makes(MADE)
-        .sends(&["Quorate-Metadata-Index"])
+        .sends(&["Quorate-Metadata-Index", "Quorate-Warning"])
         .path("id", "The account.", schema::id())
         .query(
             "from",
@@ -82,6 +83,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Ledger, Access::Read, &id)?;
     let (permit, frame) = Frame::find(app, call, &asked, id).await?;
     let (account, end) = (frame.account.clone(), frame.end);
+    let [(from_ns, _), (to_ns, _)] = asked.filter.limits();
+    let warning = backdated::warning(app, Subject::Account(&account.id), from_ns.or(to_ns)).await?;
     let [opening, closing] = [("opening", 0), ("closing", 1)].map(|(kind, side)| {
         let (time_ns, day) = asked.filter.limits()[side];
         line(&account, kind, time_ns, day, frame.balances[side])
@@ -96,7 +99,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         let list = List::begin(permit, scan).await?;
         let columns = list.clone().survey().await?.metadata;
         let layout = spreadsheet_layout(account, columns, opening, closing);
-        return list.answer(layout, call.needs_length).await;
+        return Ok(list.answer(layout, call.needs_length).await?.warn(warning));
     }
     if asked.media != JSON {
         let media = asked.media;
@@ -113,7 +116,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
             end: text(&closing, media),
         };
         let list = List::begin(permit, scan).await?;
-        return list.answer(layout, call.needs_length).await;
+        return Ok(list.answer(layout, call.needs_length).await?.warn(warning));
     }
     let limit = asked.range.limit;
     let read = permit.ledger(move |reading, shown| {
@@ -144,7 +147,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         .into_iter()
         .chain(lines);
     let page = asked.range.page_to(shown.index(), lines.collect(), next);
-    Ok(Response::page(call, &page).read(&shown))
+    Ok(Response::page(call, &page).read(&shown).warn(warning))
 }
 
 /// Returns a line with a balance of `account`.

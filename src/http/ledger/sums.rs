@@ -15,6 +15,7 @@ use crate::core::{
     ApiError, ClientRequest, Code, Params, Permitted, Place, READ_PARAMS, ReadTerms, Response,
     Result, Rules, Shown,
 };
+use crate::ledger::backdated::{self, Subject};
 use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::{self, CUTOFF, Cutoff, in_time};
 use crate::ledger::spreadsheet::{self, CSV, CSV_WITH_HEADER, JSON_OR_CSV, LAYOUT};
@@ -89,7 +90,7 @@ async fn sums(app: &Shared, call: &ClientRequest) -> Result {
     } else {
         Response::at(shown.index(), summed.sums)
     };
-    Ok(answer.read(&shown))
+    Ok(answer.read(&shown).warn(summed.warning))
 }
 
 async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
@@ -127,7 +128,7 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
         accounts: total.accounts,
     };
     let answer = Response::at(shown.index(), body(trial, summed.sums.is_final));
-    Ok(answer.read(&shown))
+    Ok(answer.read(&shown).warn(summed.warning))
 }
 
 /// The result of [`add_up`].
@@ -136,6 +137,7 @@ pub struct Summed {
     pub sums: PrefixSums,
     /// The sums of a period by the codes of its transfers.
     pub codes: BTreeMap<u32, Balance>,
+    pub warning: Option<String>,
 }
 
 /// Adds the accounts of the ledger `id` that have the prefix of `tree` to it.
@@ -150,6 +152,7 @@ pub async fn add_up(
     let (permit, past) = past::permit(app, terms, cutoff.moment, None).await?;
     app.take_turn(call).await?;
     check_ledger_seen(call, permit.for_attempt(), id).await?;
+    let warning = backdated::warning(app, Subject::Ledger(id), cutoff.first_time()).await?;
     let wanted = id.to_owned();
     let read = permit.single(move |view| {
         let At { index, value } = view.ledger(&wanted)?;
@@ -172,6 +175,7 @@ pub async fn add_up(
             ledger,
             sums,
             codes,
+            warning,
         }));
         Ok(At { index, value })
     });

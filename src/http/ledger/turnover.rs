@@ -30,6 +30,7 @@ pub fn routes() -> Routes {
         description,
     )
     .reads()
+    .sends(&["Quorate-Warning"])
     .path("id", "The ledger.", schema::id())
     .query(
         "from",
@@ -104,5 +105,5 @@ async fn turnover(app: &Shared, call: &ClientRequest) -> Result {
             .map(|(code, sums)| CodeSums::new(code, sums, summed.ledger.scale));
         Response::at(shown.index(), Turnover::new(summed.sums, codes.collect()))
     };
-    Ok(answer.read(&shown))
+    Ok(answer.read(&shown).warn(summed.warning))
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Ending, Step};
 
 /// The kind of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
     /// Moves money, and refers to no earlier transfer.
@@ -57,7 +57,7 @@ impl Kind {
 }
 
 /// The status of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Status {
     /// It has moved money.
     Posted,

@@ -120,7 +120,8 @@ impl<'a> NewLedger<'a> {
 }
 
 /// Returns true if `asset` is 1 to [`ASSET_LEN_MAX`] bytes of `[A-Za-z0-9._-]`.
-fn is_asset(asset: &[u8]) -> bool {
+#[doc(hidden)]
+pub fn is_asset(asset: &[u8]) -> bool {
     (1..=ASSET_LEN_MAX).contains(&asset.len())
         && asset
             .iter()

@@ -28,7 +28,7 @@ mod wholes;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::shares::{SHARE_PLACES, Share, WHOLE_SHARE, divide};
+pub use self::shares::{Refundable, SHARE_PLACES, Share, WHOLE_SHARE, divide, refunds_of_parts};
 use self::unwritten::Unwritten;
 use super::NewTransfer;
 use super::notes::{ByPosition, Label, Note, Request, Statement};

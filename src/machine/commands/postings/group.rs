@@ -1,7 +1,7 @@
 //! Decides which postings of a group are posted, with which amounts, and how far they may exceed the
 //! limits of their accounts meanwhile.
 
-use super::shares::{divide, returned};
+use super::shares::{Refundable, divide, refunds_of_parts};
 use super::unwritten::Unwritten;
 use super::{Posting, Tie, reversals, wholes};
 use crate::commands::transfers::{Waiver, account, resolve};
@@ -210,80 +210,38 @@ fn amounts<S: Store>(
     } else {
         let earlier = family
             .iter()
-            .map(|posting| Earlier::of(store, unwritten, &posting.transfer, time_ns));
+            .map(|posting| earlier(store, unwritten, &posting.transfer, time_ns));
         let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
-        Some(if payment.amount == 0 {
-            earlier[1..].iter().map(|part| part.left).collect()
-        } else {
-            let mut amounts = refunds_of_parts(paid, &earlier[0], &earlier[1..]);
-            if let Some(at) = payment.step.of()
-                && paid == earlier[0].left
-            {
-                add_rounding_rests(&mut amounts, &earlier[1..], unwritten.reversals(store, at)?);
-            }
-            amounts
-        })
+        let amount = (payment.amount != 0).then_some(paid);
+        // Only the last refund depends on the reversals.
+        let reversals = match payment.step.of() {
+            Some(at) if amount == Some(earlier[0].left) => unwritten.reversals(store, at)?,
+            Some(_) | None => 0,
+        };
+        Some(refunds_of_parts(
+            amount,
+            earlier[0],
+            &earlier[1..],
+            reversals,
+        ))
     };
     Ok(of_parts.map(|of_parts| (paid, of_parts)))
 }
 
-/// Returns what a refund of `amount` of `payment` returns of each of its `parts`.
-fn refunds_of_parts(amount: u128, payment: &Earlier, parts: &[Earlier]) -> Vec<u128> {
-    let wholes = Vec::from_iter(parts.iter().map(|part| part.whole));
-    let refunded = if mutants::on(Mutant::RefundsRoundAlone) {
-        0
-    } else {
-        payment.whole.saturating_sub(payment.left)
+/// Returns the amounts of the transfer that the refund `transfer` refers to.
+fn earlier<S: Store>(
+    store: &mut S,
+    unwritten: &Unwritten,
+    transfer: &NewTransfer<'_>,
+    time_ns: u64,
+) -> Result<Refundable, Fault> {
+    let Some(at) = transfer.step.of() else {
+        return Ok(Refundable::default());
     };
-    let [before, after] = [refunded, refunded.saturating_add(amount)]
-        .map(|sum| returned(payment.whole, sum, &wholes));
-    let due = after
-        .into_iter()
-        .zip(before)
-        .map(|(after, before)| after.saturating_sub(before));
-    // A part may have had refunds of its own.
-    due.zip(parts)
-        .map(|(due, part)| due.min(part.left))
-        .collect()
-}
-
-/// Completes the `amounts` that the last refund of a payment returns of its `parts`.
-///
-/// A reversal restores the amounts of its own refund, which can have been rounded differently from the newest one. Each of the
-/// `reversals` can thus leave up to two minor units for each part. A larger rest was kept on purpose.
-fn add_rounding_rests(amounts: &mut [u128], parts: &[Earlier], reversals: u128) {
-    let rest_max = reversals
-        .saturating_mul(parts.len() as u128)
-        .saturating_mul(2);
-    for (amount, part) in amounts.iter_mut().zip(parts) {
-        if part.left.saturating_sub(*amount) <= rest_max {
-            *amount = part.left;
-        }
-    }
-}
-
-/// The amounts of the transfer that a step refers to.
-#[derive(Default)]
-struct Earlier {
-    whole: u128,
-    left: u128,
-}
-
-impl Earlier {
-    fn of<S: Store>(
-        store: &mut S,
-        unwritten: &Unwritten,
-        transfer: &NewTransfer<'_>,
-        time_ns: u64,
-    ) -> Result<Earlier, Fault> {
-        let Some(at) = transfer.step.of() else {
-            return Ok(Earlier::default());
-        };
-        Ok(Earlier {
-            whole: store.past(at)?.amount,
-            left: left_for(store, unwritten, transfer, time_ns)?,
-        })
-    }
+    Ok(Refundable {
+        whole: store.past(at)?.amount,
+        left: left_for(store, unwritten, transfer, time_ns)?,
+    })
 }
 
 /// Returns what is left of the transfer that the step `transfer` refers to, or 0 if there is none.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::mutants::{self, Mutant};
 use crate::since;
 
 /// Maximum number of decimal places of a percentage.
@@ -93,6 +94,61 @@ fn by_running_total(paid: u128, parts: impl Iterator<Item = (u128, Share)>) -> O
     parts.map(amount).collect()
 }
 
+/// The amounts of a transfer that a refund refers to.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct Refundable {
+    pub whole: u128,
+    pub left: u128,
+}
+
+/// Returns what a refund of `amount` of `payment` returns of each of its `parts`. Without an amount, it returns all that is left.
+/// `reversals` is the number of reversals that have restored the payment.
+#[doc(hidden)]
+pub fn refunds_of_parts(
+    amount: Option<u128>,
+    payment: Refundable,
+    parts: &[Refundable],
+    reversals: u128,
+) -> Vec<u128> {
+    let Some(amount) = amount else {
+        return parts.iter().map(|part| part.left).collect();
+    };
+    let wholes = Vec::from_iter(parts.iter().map(|part| part.whole));
+    let refunded = if mutants::on(Mutant::RefundsRoundAlone) {
+        0
+    } else {
+        payment.whole.saturating_sub(payment.left)
+    };
+    let [before, after] = [refunded, refunded.saturating_add(amount)]
+        .map(|sum| returned(payment.whole, sum, &wholes));
+    let due = after
+        .into_iter()
+        .zip(before)
+        .map(|(after, before)| after.saturating_sub(before));
+    // A part may have had refunds of its own.
+    let mut amounts = Vec::from_iter(due.zip(parts).map(|(due, part)| due.min(part.left)));
+    if amount == payment.left {
+        add_rounding_rests(&mut amounts, parts, reversals);
+    }
+    amounts
+}
+
+/// Completes the `amounts` that the last refund of a payment returns of its `parts`.
+///
+/// A reversal restores the amounts of its own refund, which can have been rounded differently from the newest one. Each of the
+/// `reversals` can thus leave up to two minor units for each part. A larger rest was kept on purpose.
+fn add_rounding_rests(amounts: &mut [u128], parts: &[Refundable], reversals: u128) {
+    let rest_max = reversals
+        .saturating_mul(parts.len() as u128)
+        .saturating_mul(2);
+    for (amount, part) in amounts.iter_mut().zip(parts) {
+        if part.left.saturating_sub(*amount) <= rest_max {
+            *amount = part.left;
+        }
+    }
+}
+
 /// Returns how much of each of its `parts` belongs to the first `refunded` minor units of a payment
 /// of `paid`. A refund returns the difference between this result after it and before it.
 ///
@@ -101,7 +157,7 @@ fn by_running_total(paid: u128, parts: impl Iterator<Item = (u128, Share)>) -> O
 ///
 /// The parts of a refund can exceed it, if earlier refunds have left them out. A part for which the
 /// later ones leave too little takes its fraction of the whole payment instead.
-pub(super) fn returned(paid: u128, refunded: u128, parts: &[u128]) -> Vec<u128> {
+fn returned(paid: u128, refunded: u128, parts: &[u128]) -> Vec<u128> {
     let (mut paid_left, mut refunded_left) = (paid, refunded);
     let mut amounts = parts.to_vec();
     for amount in amounts.iter_mut().rev() {

@@ -1,0 +1,363 @@
+//! The chart of accounts: the ledgers and accounts of the files, beside those that the cluster has already.
+
+use std::collections::BTreeMap;
+
+use quorate_client::api::ledgers::{AccountBody, Ledger, Limits};
+use quorate_interchange::books::{AccountRow, LedgerRow, Metadata, check_metadata};
+use quorate_machine::day::Day;
+use quorate_machine::zone::Zone;
+use quorate_machine::{Freeze, decimal};
+use serde::{Deserialize, Serialize};
+
+use super::files::{ACCOUNTS, Folder, LEDGERS, now_ns};
+use super::scratch::{DiskMap, Tape};
+use crate::cli::Global;
+use crate::cli::import::{find_accounts, whole_list};
+use crate::cli::output::{Failure, Result};
+use crate::cli::past::read_close;
+
+/// The places of the two sides in each pair.
+pub const DEBIT: usize = 0;
+pub const CREDIT: usize = 1;
+
+/// A ledger that the books use.
+pub struct ChartLedger {
+    /// What it must be at the end.
+    pub row: LedgerRow,
+    pub exists: bool,
+    /// The time zone and the first open day that it has in the cluster.
+    pub present_zone: Option<Zone>,
+    pub first_open: Option<Day>,
+    /// The sum of all its debits.
+    pub total: u128,
+}
+
+impl ChartLedger {
+    pub fn zone(&self) -> Option<Zone> {
+        self.row.time_zone.or(self.present_zone)
+    }
+}
+
+/// An account of the file, with what the cluster lacks of it.
+#[derive(Serialize, Deserialize)]
+pub struct ChartAccount {
+    pub line: usize,
+    pub id: String,
+    pub ledger: usize,
+    pub code: u32,
+    pub limits: Limits,
+    pub is_new: bool,
+    /// This field and the next three have only what must be set.
+    pub credit_limit: Option<u128>,
+    pub metadata: Metadata,
+    pub closes: bool,
+    pub freeze: Option<Freeze>,
+    /// The balance that the user expects, as the API displays it.
+    pub balance: Option<String>,
+}
+
+/// All that decides whether an account accepts a posting.
+#[derive(Serialize, Deserialize)]
+pub struct Funds {
+    pub ledger: usize,
+    /// For each side, whether it must not exceed the other one.
+    pub is_limited: [bool; 2],
+    pub credit_limit: u128,
+    pub posted: [u128; 2],
+    pub pending: [u128; 2],
+    /// Set if the account is closed or frozen in the cluster.
+    pub is_blocked: bool,
+}
+
+impl Funds {
+    /// Returns true if `side` is beyond its limit.
+    pub fn exceeds(&self, side: usize) -> bool {
+        let counted = self.posted[side].saturating_add(self.pending[side]);
+        self.is_limited[side] && counted > self.posted[1 - side].saturating_add(self.credit_limit)
+    }
+
+    /// Returns the balance on the normal side, as the API displays it.
+    pub fn balance(&self, scale: u8) -> String {
+        let side = if self.is_limited == [false, true] {
+            DEBIT
+        } else {
+            CREDIT
+        };
+        let (more, less) = (self.posted[side], self.posted[1 - side]);
+        signed(more < less, more.abs_diff(less), scale)
+    }
+}
+
+fn signed(is_negative: bool, units: u128, scale: u8) -> String {
+    let sign = if is_negative && units > 0 { "-" } else { "" };
+    format!("{sign}{}", decimal::format(units, scale))
+}
+
+/// Adds `value` to `metadata` under `name`. Returns false if the name has another value, or if there is no room.
+pub fn keep_as_metadata(metadata: &mut Metadata, name: &str, value: String) -> bool {
+    if let Some(own) = metadata.get(name) {
+        return *own == value;
+    }
+    metadata.insert(name.to_owned(), value);
+    let fits = check_metadata(metadata).is_ok();
+    if !fits {
+        metadata.remove(name);
+    }
+    fits
+}
+
+pub struct Chart {
+    /// The name of the file of accounts.
+    pub name: String,
+    /// A log index from before the accounts were read.
+    pub index: u64,
+    pub ledgers: Vec<ChartLedger>,
+    places: BTreeMap<String, usize>,
+    /// The ledgers of the cluster that the books have not named so far.
+    others: BTreeMap<String, Ledger>,
+    pub accounts: Tape<ChartAccount>,
+    pub funds: DiskMap<Funds>,
+    /// Number of values that found no room in the metadata of their rows.
+    pub unkept: u64,
+}
+
+impl Chart {
+    pub async fn read(global: &Global, folder: &Folder) -> Result<Chart> {
+        let mut file = folder.open::<AccountRow>(ACCOUNTS)?;
+        let (present, index) =
+            whole_list::<Ledger>(global, &global.client()?, "/v1/ledgers").await?;
+        let mut chart = Chart {
+            name: file.name.clone(),
+            index,
+            ledgers: Vec::new(),
+            places: BTreeMap::new(),
+            others: BTreeMap::from_iter(
+                present
+                    .into_iter()
+                    .map(|ledger| (ledger.id.clone(), ledger)),
+            ),
+            accounts: Tape::new()?,
+            funds: DiskMap::new()?,
+            unkept: 0,
+        };
+        chart.read_ledgers(global, folder).await?;
+        while let Some(rows) = file.next_rows()? {
+            let present =
+                find_accounts(global, &Vec::from_iter(rows.iter().map(|row| &*row.id))).await?;
+            for row in rows {
+                let (line, body) = (row.line, present.get(&row.id));
+                if chart.funds.get(&row.id)?.is_some() {
+                    file.refuse(
+                        line,
+                        format!("the account {} stands in an earlier row too", row.id),
+                    );
+                    continue;
+                }
+                let Some(ledger) = chart.find_ledger(global, &row.ledger).await? else {
+                    file.refuse(
+                        line,
+                        format!(
+                            "the ledger {} is neither in {LEDGERS}.csv nor in the cluster",
+                            row.ledger
+                        ),
+                    );
+                    continue;
+                };
+                match chart.account(folder, row, ledger, body) {
+                    Ok((account, funds)) => {
+                        chart.accounts.push(&account)?;
+                        chart.funds.insert(account.id, funds)?;
+                    }
+                    Err(why) => file.refuse(line, why),
+                }
+            }
+        }
+        let name = file.finish()?;
+        if chart.accounts.len() == 0 {
+            return Err(Failure::usage(format!("{name} has no accounts")));
+        }
+        Ok(chart)
+    }
+
+    async fn read_ledgers(&mut self, global: &Global, folder: &Folder) -> Result {
+        let Some(mut file) = folder.open_if_present::<LedgerRow>(LEDGERS)? else {
+            return Ok(());
+        };
+        while let Some(rows) = file.next_rows()? {
+            for row in rows {
+                if self.places.contains_key(&row.id) {
+                    file.refuse(
+                        row.line,
+                        format!("the ledger {} stands in an earlier row too", row.id),
+                    );
+                    continue;
+                }
+                let place = match self.find_ledger(global, &row.id).await? {
+                    Some(place) => place,
+                    None => self.add_ledger(ChartLedger {
+                        row: row.clone(),
+                        exists: false,
+                        present_zone: None,
+                        first_open: None,
+                        total: 0,
+                    }),
+                };
+                let ledger = &mut self.ledgers[place];
+                if let Err(why) = check_ledger(&row, ledger) {
+                    file.refuse(row.line, why);
+                }
+                ledger.row = row;
+            }
+        }
+        file.finish().map(drop)
+    }
+
+    /// Returns the place of the ledger `id`, if the books or the cluster have it.
+    async fn find_ledger(&mut self, global: &Global, id: &str) -> Result<Option<usize>> {
+        let Some(present) = self.others.remove(id) else {
+            return Ok(self.places.get(id).copied());
+        };
+        let close = read_close(global, id).await?;
+        let close = close.filter(|close| close.has_time_zone || close.before.is_some());
+        Ok(Some(
+            self.add_ledger(ChartLedger {
+                row: LedgerRow {
+                    id: present.id,
+                    asset: present.asset,
+                    scale: present.scale,
+                    ..LedgerRow::default()
+                },
+                exists: true,
+                present_zone: close
+                    .as_ref()
+                    .and_then(|close| Zone::parse(&close.time_zone)),
+                first_open: close.and_then(|close| Day::parse(&close.before?)),
+                total: present.totals.debits_posted,
+            }),
+        ))
+    }
+
+    fn add_ledger(&mut self, ledger: ChartLedger) -> usize {
+        self.places
+            .insert(ledger.row.id.clone(), self.ledgers.len());
+        self.ledgers.push(ledger);
+        self.ledgers.len() - 1
+    }
+
+    /// Checks the `row` of an account in the ledger at this place. `present` is the account with its id in the cluster.
+    fn account(
+        &mut self,
+        folder: &Folder,
+        mut row: AccountRow,
+        ledger: usize,
+        present: Option<&AccountBody>,
+    ) -> Result<(ChartAccount, Funds), String> {
+        let scale = self.ledgers[ledger].row.scale;
+        let credit_limit = folder.minor("credit_limit", row.credit_limit.as_ref(), scale)?;
+        let balance = folder.minor("balance", row.balance.as_ref(), scale)?;
+        let mut is_limited = [
+            row.debits_must_not_exceed_credits,
+            row.credits_must_not_exceed_debits,
+        ];
+        if credit_limit.is_some() {
+            if is_limited == [true; 2] {
+                return Err("an account with both limits cannot have a credit_limit".to_owned());
+            }
+            is_limited[DEBIT] = !is_limited[CREDIT];
+        }
+        if let Some(time) = row.created_at {
+            self.unkept += u64::from(!keep_as_metadata(&mut row.metadata, "created_at", time));
+        }
+        let mut account = ChartAccount {
+            line: row.line,
+            id: row.id,
+            ledger,
+            code: row.code,
+            limits: Limits {
+                debits_must_not_exceed_credits: is_limited[DEBIT],
+                credits_must_not_exceed_debits: is_limited[CREDIT],
+            },
+            is_new: present.is_none(),
+            credit_limit,
+            metadata: row.metadata,
+            closes: row.is_closed,
+            freeze: row.frozen,
+            balance: balance.map(|units| signed(row.is_negative, units, scale)),
+        };
+        let mut funds = Funds {
+            ledger,
+            is_limited,
+            credit_limit: credit_limit.unwrap_or(0),
+            posted: [0; 2],
+            pending: [0; 2],
+            is_blocked: false,
+        };
+        if let Some(present) = present {
+            account.leave_out_present(present, &row.ledger)?;
+            let sums = present.posted.balance.sums;
+            funds.credit_limit = present.credit_limit.unwrap_or(0);
+            funds.posted = [sums.debits_posted, sums.credits_posted];
+            funds.pending =
+                [present.debits_pending, present.credits_pending].map(Option::unwrap_or_default);
+            funds.is_blocked = present.closed || present.frozen.is_some();
+        }
+        Ok((account, funds))
+    }
+}
+
+/// Checks that `ledger` can become the ledger in `row`.
+fn check_ledger(row: &LedgerRow, ledger: &ChartLedger) -> Result<(), String> {
+    let LedgerRow {
+        id, asset, scale, ..
+    } = &ledger.row;
+    if (asset, scale) != (&row.asset, &row.scale) {
+        return Err(format!(
+            "the cluster has the ledger {id} with the asset {asset} and the scale {scale}"
+        ));
+    }
+    let zone = ledger.present_zone.or(row.time_zone).unwrap_or_default();
+    if row.time_zone.is_some_and(|wanted| wanted != zone) {
+        return Err(format!(
+            "the cluster has the ledger {id} with the time zone {}",
+            zone.name()
+        ));
+    }
+    match row.closed_before {
+        Some(day) if day > zone.day(now_ns()) => {
+            Err(format!("closed_before {day} has not begun yet"))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl ChartAccount {
+    /// Removes what the account in the cluster has already. Fails if it cannot become this one.
+    fn leave_out_present(&mut self, present: &AccountBody, ledger: &str) -> Result<(), String> {
+        let (id, fixed) = (&self.id, &present.posted);
+        let differences = [
+            (fixed.ledger != ledger, "in another ledger"),
+            (fixed.code != self.code, "with another code"),
+            (fixed.limits != self.limits, "with other limits"),
+            // Somebody has stopped its payments on purpose, and an import must not undo that.
+            (
+                present.closed && !self.closes,
+                "closed, unlike the file: open it again first",
+            ),
+            (
+                present.frozen.is_some() && self.freeze.is_none(),
+                "frozen, unlike the file: unfreeze it first",
+            ),
+        ];
+        if let Some((_, how)) = differences.iter().find(|(differs, _)| *differs) {
+            return Err(format!("the cluster has the account {id} {how}"));
+        }
+        self.credit_limit
+            .take_if(|limit| present.credit_limit == Some(*limit));
+        self.metadata
+            .retain(|name, value| present.metadata.get(name) != Some(value));
+        self.closes &= !present.closed;
+        self.freeze
+            .take_if(|sides| present.frozen.as_deref() == Some(sides.name()));
+        Ok(())
+    }
+}

@@ -1,0 +1,311 @@
+//! The command `quorate books export`, which writes the files that `quorate books import` reads.
+
+use std::collections::BTreeMap;
+use std::io::{BufWriter, Write as _};
+use std::ops::Not;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_client::api::events::EventPage;
+use quorate_client::api::ledgers::{AccountBody, Ledger, Limits};
+use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_client::{Ask, Level};
+use quorate_interchange::books::{DisputeState, Metadata};
+use quorate_machine::decimal;
+use quorate_machine::kinds::Status;
+use serde::Serialize;
+use serde_json::json;
+use tempfile::NamedTempFile;
+
+use super::files::{ACCOUNTS, LEDGERS, Meter, TRANSFERS};
+use crate::cli::Global;
+use crate::cli::format::{decode, record_lines, tell};
+use crate::cli::import::{Pages, whole_list};
+use crate::cli::output::{Exit, Failure, Result, at, note};
+use crate::cli::past::read_close;
+use crate::cli::unit::Unit;
+
+/// Write all ledgers, accounts and transfers into a folder, for another cluster or another database.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:
+  quorate books export books
+  quorate books import books --endpoint https://other:7001
+
+The files are ledgers.jsonl, accounts.jsonl and transfers.jsonl, with amounts in the unit of the asset. Stop all writers first:
+the exit code is 10 if the books have changed during the export.")]
+pub struct ExportBooks {
+    /// The folder. It is created if necessary, and an earlier export in it is replaced.
+    folder: PathBuf,
+}
+
+/// A file that gets its name only once it is complete.
+struct Lines {
+    path: PathBuf,
+    out: BufWriter<NamedTempFile>,
+    count: u64,
+}
+
+impl Lines {
+    fn create(folder: &Path, stem: &str) -> Result<Lines> {
+        Ok(Lines {
+            path: folder.join(format!("{stem}.jsonl")),
+            out: BufWriter::new(NamedTempFile::new_in(folder).map_err(at(folder))?),
+            count: 0,
+        })
+    }
+
+    fn write(&mut self, row: &impl Serialize) -> Result {
+        self.count += 1;
+        let line = serde_json::to_string(row).expect("our own types are JSON");
+        writeln!(self.out, "{line}").map_err(at(&self.path))
+    }
+
+    fn finish(self) -> Result {
+        let failed = at(&self.path);
+        let file = self
+            .out
+            .into_inner()
+            .map_err(|error| failed(error.into_error()))?;
+        file.as_file().sync_all().map_err(&failed)?;
+        file.persist(&self.path)
+            .map(drop)
+            .map_err(|error| failed(error.error))
+    }
+}
+
+impl ExportBooks {
+    pub async fn run(self, global: &Global) -> Result {
+        let client = global.client()?;
+        let (all, index) = whole_list::<Ledger>(global, &client, "/v1/ledgers").await?;
+        std::fs::create_dir_all(&self.folder).map_err(at(&self.folder))?;
+        let [ledgers, accounts, transfers] =
+            [LEDGERS, ACCOUNTS, TRANSFERS].map(|stem| Lines::create(&self.folder, stem));
+        let (mut ledgers, mut accounts, mut transfers) = (ledgers?, accounts?, transfers?);
+        for ledger in &all {
+            let close = read_close(global, &ledger.id).await?;
+            let close = close.filter(|close| close.has_time_zone || close.before.is_some());
+            let (time_zone, closed_before) =
+                close.map(|close| (close.time_zone, close.before)).unzip();
+            let Ledger {
+                id, asset, scale, ..
+            } = ledger;
+            ledgers.write(&LedgerLine {
+                id,
+                asset,
+                scale: *scale,
+                time_zone,
+                closed_before: closed_before.flatten(),
+            })?;
+        }
+        let mut pages = Pages::of("/v1/accounts");
+        while let Some(page) = pages.next::<AccountBody>(global, &client).await? {
+            page.data
+                .into_iter()
+                .try_for_each(|body| accounts.write(&AccountLine::from(body)))?;
+        }
+        let scales = BTreeMap::from_iter(all.iter().map(|ledger| (&*ledger.id, ledger.scale)));
+        let refusals = write_transfers(global, &scales, index, &mut transfers).await?;
+        let counts = [
+            (LEDGERS, ledgers.count),
+            (ACCOUNTS, accounts.count),
+            (TRANSFERS, transfers.count),
+        ];
+        let has_changed = has_changed(global, index).await?;
+        [ledgers, accounts, transfers]
+            .into_iter()
+            .try_for_each(Lines::finish)?;
+        if refusals > 0 {
+            note(&format!(
+                "{refusals} refused transactions are left out, so their ids are free in another cluster"
+            ));
+        }
+        let text = record_lines(&counts.map(|(name, count)| (name, count.to_string())));
+        tell(global.output, &text, &json!(BTreeMap::from(counts)));
+        if has_changed {
+            let why = "the books have changed during the export, so the files may contradict each other: stop all writers, and repeat it";
+            return Err(Failure::new(Exit::Incomplete, why));
+        }
+        Ok(())
+    }
+}
+
+/// Writes the transfers up to the log entry `index`, and returns the number of refused transactions among them.
+async fn write_transfers(
+    global: &Global,
+    scales: &BTreeMap<&str, u8>,
+    index: u64,
+    out: &mut Lines,
+) -> Result<u64> {
+    let (client, mut refusals) = (global.client()?, 0);
+    let (mut pages, mut meter) = (
+        Pages::of("/v1/transactions?sort=created_at"),
+        Meter::new("exporting", index),
+    );
+    while let Some(page) = pages.next::<TransactionBody>(global, &client).await? {
+        for transaction in page.data {
+            if transaction.created_index > index {
+                return Ok(refusals);
+            }
+            meter.at(transaction.created_index);
+            if transaction.status == Status::Refused.name() {
+                refusals += 1;
+                continue;
+            }
+            for posting in &transaction.postings {
+                let scale = posting.ledger.as_deref().and_then(|id| scales.get(id));
+                let is_whole = posting.metadata.is_some() && posting.archived.is_none();
+                let scale = scale.filter(|_| is_whole).ok_or_else(|| {
+                    Failure::refused(format!("{} is in a period file that the node lacks: `quorate period list` names it", posting.id))
+                })?;
+                out.write(&PostingLine::new(posting, *scale))?;
+            }
+        }
+    }
+    Ok(refusals)
+}
+
+/// Returns true if the books have changed after the log entry `index`. The files have the time of each expiry, so that is no change.
+async fn has_changed(global: &Global, index: u64) -> Result<bool> {
+    let mut since = index.to_string();
+    loop {
+        let ask = Ask::read("/v1/feed", Level::Leader)
+            .header("prefer", "closes")
+            .param("since", Some(&since));
+        let page: EventPage = decode(&global.ask(&ask).await?)?;
+        let has_changed = page
+            .events
+            .iter()
+            .any(|event| event.event != Status::Expired.name());
+        if has_changed || !page.has_more {
+            return Ok(has_changed);
+        }
+        since = page.since;
+    }
+}
+
+#[derive(Serialize)]
+struct LedgerLine<'a> {
+    id: &'a str,
+    asset: &'a str,
+    scale: u8,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time_zone: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    closed_before: Option<String>,
+}
+
+#[derive(Serialize)]
+struct AccountLine {
+    id: String,
+    ledger: String,
+    balance: String,
+    code: u32,
+    #[serde(flatten)]
+    limits: Limits,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    credit_limit: Option<String>,
+    closed: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    frozen: Option<String>,
+    /// Absent if the metadata has the time from an earlier move.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created_at: Option<String>,
+    metadata: Metadata,
+}
+
+impl From<AccountBody> for AccountLine {
+    fn from(body: AccountBody) -> AccountLine {
+        let (unit, account) = (Unit::of_account(&body.posted), body.posted);
+        AccountLine {
+            id: account.id,
+            ledger: account.ledger,
+            balance: account.balance.display,
+            code: account.code,
+            limits: account.limits,
+            credit_limit: body.credit_limit.map(|limit| unit.number(limit)),
+            closed: body.closed,
+            frozen: body.frozen,
+            created_at: (!body.metadata.contains_key("created_at")).then_some(account.created_at),
+            metadata: body.metadata,
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct PostingLine<'a> {
+    id: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    date: Option<&'a str>,
+    kind: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    of: Option<&'a str>,
+    ledger: Option<&'a str>,
+    debit_account: &'a str,
+    credit_account: &'a str,
+    amount: String,
+    code: u32,
+    status: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    role: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    part_of: Option<&'a str>,
+    #[serde(skip_serializing_if = "Not::not")]
+    keep: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    forced: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    reversal: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dispute: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refunded: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remaining: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_at: Option<&'a str>,
+    /// This field and the next one are absent if the metadata has their values from an earlier move.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created_at: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    author: Option<&'a str>,
+    metadata: Option<&'a Metadata>,
+}
+
+impl PostingLine<'_> {
+    fn new(body: &TransferBody, scale: u8) -> PostingLine<'_> {
+        let number = |minor| decimal::format(minor, scale);
+        let lacks = |name: &str| {
+            body.metadata
+                .as_ref()
+                .is_none_or(|pairs| !pairs.contains_key(name))
+        };
+        let withdrawn = (body.chargeback == Some(true)).then_some(DisputeState::Withdrawn.name());
+        PostingLine {
+            id: &body.id,
+            date: body.date.as_deref(),
+            kind: body.kind().name(),
+            of: body.of_id.as_deref().or(body.of.as_deref()),
+            ledger: body.ledger.as_deref(),
+            debit_account: &body.debit_account,
+            credit_account: &body.credit_account,
+            amount: number(body.amount),
+            code: body.code,
+            status: &body.status,
+            name: body.name.as_deref(),
+            role: body.role.as_deref(),
+            part_of: body.part_of.as_deref(),
+            keep: body.keep.unwrap_or_default(),
+            forced: body.forced,
+            reversal: body.reversal,
+            dispute: body.dispute.as_deref().or(withdrawn),
+            refunded: body.refunded.map(number),
+            remaining: body.remaining.map(number),
+            expires_at: body.expires_at.as_deref(),
+            created_at: (body.date.is_none() || lacks("created_at")).then_some(&*body.created_at),
+            author: body.author.as_deref().filter(|_| lacks("author")),
+            metadata: body.metadata.as_ref(),
+        }
+    }
+}

@@ -1,0 +1,411 @@
+//! The rows of whole books: ledgers, accounts with their state, and transfers with all steps of a payment. These files come from other
+//! databases too, so they can have the flags and the times that PostgreSQL writes.
+
+mod moment;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use quorate_machine::day::Day;
+use quorate_machine::kinds::{Dispute, Kind, Status};
+use quorate_machine::notes::Role;
+use quorate_machine::zone::Zone;
+use quorate_machine::{ASSET_LEN_MAX, Freeze, METADATA_VALUE_LEN_MAX, SCALE_MAX, id, is_asset};
+use serde::{Deserialize, Serialize};
+
+pub use self::moment::Moment;
+use super::amount::Amount;
+use super::row::{Draft, shown};
+pub use super::row::{Row, check_metadata};
+pub use super::stream::RowReader;
+
+/// Names and values.
+pub type Metadata = BTreeMap<String, String>;
+
+/// A ledger of the books.
+#[derive(Clone, Debug, Default)]
+pub struct LedgerRow {
+    pub line: usize,
+    pub id: String,
+    pub asset: String,
+    pub scale: u8,
+    pub time_zone: Option<Zone>,
+    /// The first open day.
+    pub closed_before: Option<Day>,
+}
+
+/// An account of the books, as it is at their end.
+#[derive(Clone, Debug, Default)]
+pub struct AccountRow {
+    pub line: usize,
+    pub id: String,
+    pub ledger: String,
+    pub code: u32,
+    pub debits_must_not_exceed_credits: bool,
+    pub credits_must_not_exceed_debits: bool,
+    pub credit_limit: Option<Amount>,
+    pub is_closed: bool,
+    pub frozen: Option<Freeze>,
+    /// The balance on the normal side, without its sign.
+    pub balance: Option<Amount>,
+    pub is_negative: bool,
+    pub created_at: Option<String>,
+    pub metadata: Metadata,
+}
+
+/// How a chargeback has ended so far.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DisputeState {
+    Known(Dispute),
+    /// It was booked by mistake, and is reversed.
+    Withdrawn,
+}
+
+impl DisputeState {
+    const ALL: [DisputeState; 4] = [
+        DisputeState::Known(Dispute::Open),
+        DisputeState::Known(Dispute::Won),
+        DisputeState::Known(Dispute::Lost),
+        DisputeState::Withdrawn,
+    ];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            DisputeState::Known(dispute) => dispute.name(),
+            DisputeState::Withdrawn => "withdrawn",
+        }
+    }
+}
+
+/// A posting of the books.
+#[derive(Clone, Debug, Default)]
+pub struct PostingRow {
+    pub line: usize,
+    /// Such as `o77`, or `o77/2` for a later posting of its transaction.
+    pub id: String,
+    pub kind: Option<Kind>,
+    pub of: Option<String>,
+    pub debit_account: Option<String>,
+    pub credit_account: Option<String>,
+    pub ledger: Option<String>,
+    pub amount: Option<Amount>,
+    pub code: Option<u32>,
+    pub date: Option<Moment>,
+    /// With its text.
+    pub created_at: Option<(Moment, String)>,
+    pub author: Option<String>,
+    pub metadata: Metadata,
+    /// The short form of a second posting: the fee of a payment, or the part of it that a refund returns.
+    pub fee: Option<Amount>,
+    pub fee_account: Option<String>,
+    pub name: Option<String>,
+    pub role: Option<Role>,
+    pub part_of: Option<String>,
+    pub keep: bool,
+    pub is_forced: bool,
+    pub is_reversal: bool,
+    pub is_chargeback: bool,
+    /// Nanoseconds since 1970.
+    pub expires_ns: Option<u64>,
+    /// This field and the next ones describe the end of the books.
+    pub status: Option<Status>,
+    pub dispute: Option<DisputeState>,
+    pub refunded: Option<Amount>,
+    /// What a hold still reserves, or what can still be refunded.
+    pub remaining: Option<Amount>,
+}
+
+impl Amount {
+    /// Returns true if this amount of a file could be in either unit, in a ledger with `scale` decimal places. Databases keep cents as
+    /// whole numbers, some programs print those as `1250.0`, and spreadsheets save 12.00 as `12`.
+    #[doc(hidden)]
+    pub fn lacks_unit(&self, scale: u8) -> bool {
+        let is_clear = self.has_point() && !(self.is_whole_float() && scale > 1);
+        scale > 0 && !is_clear && self.minor(self.places()) != Ok(0)
+    }
+}
+
+impl<R: Row> Draft<'_, R> {
+    /// Returns the one of `choices` that is called `text`.
+    fn choice<T: Copy>(
+        &mut self,
+        name: &str,
+        text: &str,
+        choices: &[T],
+        name_of: fn(T) -> &'static str,
+    ) -> Option<T> {
+        let mut all = choices.iter().copied();
+        let found = all.find(|choice| name_of(*choice).eq_ignore_ascii_case(text));
+        if found.is_none() {
+            let names = Vec::from_iter(choices.iter().copied().map(name_of)).join(", ");
+            self.refuse(format!("{name} {} is none of {names}", shown(text)));
+        }
+        found
+    }
+
+    fn yes_or_no(&mut self, name: &str, text: &str) -> bool {
+        let is_among = |words: [&str; 3]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
+        let is_true = is_among(["true", "t", "1"]);
+        if !is_true && !is_among(["false", "f", "0"]) {
+            self.refuse(format!("{name} {} is neither true nor false", shown(text)));
+        }
+        is_true
+    }
+
+    fn moment(&mut self, name: &str, text: &str) -> Option<Moment> {
+        let moment = Moment::parse(text);
+        if moment.is_none() {
+            self.refuse(format!(
+                "{name} {} is neither a day such as 2026-01-31 nor a time such as 2026-01-31T09:30:00Z",
+                shown(text)
+            ));
+        }
+        moment
+    }
+
+    /// Parses the id of a transfer, or of a posting such as `o77/2`.
+    fn posting(&mut self, name: &str, text: &str) -> String {
+        if id::names_transfer(text) {
+            id::named_transfer(text).to_owned()
+        } else {
+            self.id(name, text)
+        }
+    }
+
+    /// Returns `text`, which will become a value of metadata.
+    fn short_text(&mut self, name: &str, text: &str) -> String {
+        if text.len() > METADATA_VALUE_LEN_MAX {
+            self.refuse(format!(
+                "{name} has more than {METADATA_VALUE_LEN_MAX} bytes"
+            ));
+        }
+        text.to_owned()
+    }
+}
+
+impl Row for LedgerRow {
+    const VALID: &'static str = "id, asset, scale, time_zone, closed_before";
+    const FIELDS: &'static [&'static str] = &["id", "asset", "scale", "time_zone", "closed_before"];
+    const NEEDED: &'static [&'static str] = &["id", "asset", "scale"];
+    const EXPORTED: &'static [&'static str] = &[];
+
+    fn new(line: usize) -> LedgerRow {
+        LedgerRow {
+            line,
+            ..LedgerRow::default()
+        }
+    }
+
+    fn set(draft: &mut Draft<'_, LedgerRow>, name: &'static str, text: &str) {
+        let wanted = match name {
+            "id" => {
+                draft.row.id = draft.id(name, text);
+                None
+            }
+            "asset" => {
+                draft.row.asset = text.to_owned();
+                (!is_asset(text.as_bytes()))
+                    .then(|| format!("1 to {ASSET_LEN_MAX} letters, digits or . _ -"))
+            }
+            "scale" => {
+                draft.row.scale = draft.number(name, text).unwrap_or_default();
+                (draft.row.scale > SCALE_MAX).then(|| format!("a number from 0 to {SCALE_MAX}"))
+            }
+            "time_zone" => {
+                draft.row.time_zone = Zone::parse(text);
+                draft
+                    .row
+                    .time_zone
+                    .is_none()
+                    .then(|| "a time zone such as Europe/Berlin".to_owned())
+            }
+            _ => {
+                draft.row.closed_before = Day::parse(text);
+                draft
+                    .row
+                    .closed_before
+                    .is_none()
+                    .then(|| "a day such as 2026-02-01".to_owned())
+            }
+        };
+        if let Some(wanted) = wanted {
+            draft.refuse(format!("{name} {} is not {wanted}", shown(text)));
+        }
+    }
+}
+
+impl Row for AccountRow {
+    const VALID: &'static str = "id, ledger, balance, code, debits_must_not_exceed_credits, credits_must_not_exceed_debits, \
+        credit_limit, closed, frozen, created_at, metadata.NAME";
+    const FIELDS: &'static [&'static str] = &[
+        "id",
+        "ledger",
+        "balance",
+        "code",
+        "debits_must_not_exceed_credits",
+        "credits_must_not_exceed_debits",
+        "credit_limit",
+        "closed",
+        "frozen",
+        "created_at",
+        "metadata",
+    ];
+    const NEEDED: &'static [&'static str] = &["id", "ledger"];
+    const EXPORTED: &'static [&'static str] = &[];
+
+    fn new(line: usize) -> AccountRow {
+        AccountRow {
+            line,
+            ..AccountRow::default()
+        }
+    }
+
+    fn set(draft: &mut Draft<'_, AccountRow>, name: &'static str, text: &str) {
+        match name {
+            "id" => draft.row.id = draft.id(name, text),
+            "ledger" => draft.row.ledger = draft.id(name, text),
+            "balance" => {
+                let in_brackets = text
+                    .strip_prefix('(')
+                    .and_then(|rest| rest.strip_suffix(')'));
+                let debt = in_brackets
+                    .or(text.strip_prefix(['-', '\u{2212}']))
+                    .or(text.strip_suffix('-'));
+                draft.row.is_negative = debt.is_some();
+                draft.row.balance = draft.amount(name, debt.unwrap_or(text));
+            }
+            "code" => draft.row.code = draft.number(name, text).unwrap_or_default(),
+            "debits_must_not_exceed_credits" => {
+                draft.row.debits_must_not_exceed_credits = draft.yes_or_no(name, text)
+            }
+            "credits_must_not_exceed_debits" => {
+                draft.row.credits_must_not_exceed_debits = draft.yes_or_no(name, text)
+            }
+            "credit_limit" => draft.row.credit_limit = draft.amount(name, text),
+            "closed" => draft.row.is_closed = draft.yes_or_no(name, text),
+            "frozen" => {
+                let sides = [
+                    None,
+                    Some(Freeze::Debits),
+                    Some(Freeze::Credits),
+                    Some(Freeze::Both),
+                ];
+                let name_of = |sides: Option<Freeze>| sides.map_or("none", Freeze::name);
+                draft.row.frozen = draft.choice(name, text, &sides, name_of).flatten();
+            }
+            "created_at" => draft.row.created_at = Some(draft.short_text(name, text)),
+            _ => draft.metadata(text),
+        }
+    }
+
+    fn add_metadata(draft: &mut Draft<'_, AccountRow>, name: &str, value: &str) {
+        draft.add_pair(|row| &mut row.metadata, name, value);
+    }
+
+    fn check(draft: &mut Draft<'_, AccountRow>) {
+        if let Err(why) = check_metadata(&draft.row.metadata) {
+            draft.refuse(why);
+        }
+    }
+}
+
+impl Row for PostingRow {
+    const VALID: &'static str = "id, date, created_at, kind, of, debit_account, credit_account, amount, fee, fee_account, code, \
+        status, expires_at, keep, dispute, reversal, metadata.NAME, and those of `quorate books export`";
+    const FIELDS: &'static [&'static str] = &[
+        "id",
+        "date",
+        "kind",
+        "of",
+        "debit_account",
+        "credit_account",
+        "amount",
+        "created_at",
+        "metadata",
+        "ledger",
+        "code",
+        "author",
+        "fee",
+        "fee_account",
+        "name",
+        "role",
+        "part_of",
+        "keep",
+        "forced",
+        "reversal",
+        "chargeback",
+        "expires_at",
+        "status",
+        "dispute",
+        "refunded",
+        "refundable",
+        "remaining",
+    ];
+    const NEEDED: &'static [&'static str] = &["id", "amount"];
+    /// A list of transfers has these too. They describe only the log.
+    const EXPORTED: &'static [&'static str] =
+        &["of_id", "linked", "created_index", "seq", "balances_after"];
+
+    fn new(line: usize) -> PostingRow {
+        PostingRow {
+            line,
+            ..PostingRow::default()
+        }
+    }
+
+    fn set(draft: &mut Draft<'_, PostingRow>, name: &'static str, text: &str) {
+        match name {
+            "id" => draft.row.id = draft.posting(name, text),
+            "of" => draft.row.of = Some(draft.posting(name, text)),
+            "part_of" => draft.row.part_of = Some(draft.posting(name, text)),
+            "debit_account" => draft.row.debit_account = Some(draft.id(name, text)),
+            "credit_account" => draft.row.credit_account = Some(draft.id(name, text)),
+            "fee_account" => draft.row.fee_account = Some(draft.id(name, text)),
+            "ledger" => draft.row.ledger = Some(draft.id(name, text)),
+            "kind" => draft.row.kind = draft.choice(name, text, &Kind::ALL, Kind::name),
+            "status" => draft.row.status = draft.choice(name, text, &Status::ALL, Status::name),
+            "role" => {
+                draft.row.role = draft.choice(name, text, &[Role::Fee, Role::Split], Role::name)
+            }
+            "dispute" => {
+                draft.row.dispute = draft.choice(name, text, &DisputeState::ALL, DisputeState::name)
+            }
+            "amount" => draft.row.amount = draft.amount(name, text),
+            "fee" => draft.row.fee = draft.amount(name, text),
+            "refunded" => draft.row.refunded = draft.amount(name, text),
+            "refundable" | "remaining" => draft.row.remaining = draft.amount(name, text),
+            "code" => draft.row.code = draft.number(name, text),
+            "date" => draft.row.date = draft.moment(name, text),
+            "created_at" => {
+                draft.row.created_at = draft
+                    .moment(name, text)
+                    .map(|moment| (moment, text.to_owned()))
+            }
+            "expires_at" => match draft.moment(name, text) {
+                Some(Moment::Instant(time_ns)) => draft.row.expires_ns = Some(time_ns),
+                Some(Moment::Day(_)) => draft.refuse(format!(
+                    "{name} {} lacks a time with its offset from UTC, as in 2026-01-31T09:30:00Z",
+                    shown(text)
+                )),
+                None => {}
+            },
+            "author" => draft.row.author = Some(draft.short_text(name, text)),
+            "name" => draft.row.name = Some(text.to_owned()),
+            "keep" => draft.row.keep = draft.yes_or_no(name, text),
+            "forced" => draft.row.is_forced = draft.yes_or_no(name, text),
+            "reversal" => draft.row.is_reversal = draft.yes_or_no(name, text),
+            "chargeback" => draft.row.is_chargeback = draft.yes_or_no(name, text),
+            _ => draft.metadata(text),
+        }
+    }
+
+    fn add_metadata(draft: &mut Draft<'_, PostingRow>, name: &str, value: &str) {
+        draft.add_pair(|row| &mut row.metadata, name, value);
+    }
+
+    /// A void has no amount, and another step can take all that is left.
+    fn needs(&self, name: &str) -> bool {
+        name != "amount" || self.of.is_none()
+    }
+}

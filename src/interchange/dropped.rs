@@ -1,0 +1,60 @@
+//! The columns of a file that matter, but that a new transfer or account cannot have. They are accepted, so that a list can be
+//! posted again, but never without a warning.
+
+use std::collections::BTreeSet;
+
+/// The names of these columns. The others that are ignored follow from the rest of the books, or describe only the log.
+const MATTERING: [&str; 12] = [
+    "created_at",
+    "date",
+    "author",
+    "refusal",
+    "refunded",
+    "dispute",
+    "keep",
+    "remaining",
+    "expires_at",
+    "balance",
+    "debits_pending",
+    "credits_pending",
+];
+
+/// The columns of a file whose values were left out.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Dropped(BTreeSet<&'static str>);
+
+impl Dropped {
+    /// Notes that `value` in the column `name` is left out.
+    pub(super) fn add(&mut self, name: &'static str, value: &str) {
+        let is_nothing = |value: &str| {
+            value.chars().all(|c| matches!(c, '0' | '.' | ','))
+                || value.eq_ignore_ascii_case("false")
+        };
+        if MATTERING.contains(&name) && !is_nothing(value.trim()) {
+            self.0.insert(name);
+        }
+    }
+
+    /// Returns the warning for a file of transfers.
+    pub fn of_transfers(&self) -> Option<String> {
+        let has_dates = self.0.contains("created_at") || self.0.contains("date");
+        self.warning(if has_dates {
+            ", so a new transfer without metadata.date counts on the day of posting"
+        } else {
+            ""
+        })
+    }
+
+    /// Returns the warning for a file of accounts.
+    pub fn of_accounts(&self) -> Option<String> {
+        self.warning(", so a new account begins today, without a balance")
+    }
+
+    fn warning(&self, consequence: &str) -> Option<String> {
+        let names = Vec::from_iter(self.0.iter().copied()).join(", ");
+        (!names.is_empty()).then(|| {
+            format!("the values of {names} are not kept{consequence}. `quorate books import` moves old books whole")
+        })
+    }
+}

@@ -1,0 +1,467 @@
+//! Random books move from one cluster into another, which must then answer as the first one does.
+
+use std::collections::BTreeMap;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use quorate_machine::calendar::parse_time;
+use quorate_test_support::random::Random;
+use quorate_test_support::wait::PATIENCE;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::Cluster;
+use crate::cli::program;
+use crate::market::{pay, step, with};
+use crate::nodes::run;
+
+const REQUESTS: u64 = 320;
+/// Each ledger with its scale and its time zone.
+const LEDGERS: [(&str, u8, &str); 2] = [("usd", 2, "America/New_York"), ("jpy", 0, "Asia/Tokyo")];
+const ACCOUNTS: [&str; 7] = ["bank", "fees", "ann", "bob", "shop", "courier", "till"];
+const MONTHS: [&str; 4] = ["2025-01-01", "2025-02-01", "2025-03-01", "2100-01-01"];
+
+/// Writes random books.
+struct Author<'c> {
+    cluster: &'c Cluster,
+    random: Random,
+    /// The postings so far.
+    postings: Vec<Value>,
+}
+
+impl Author<'_> {
+    async fn must(&self, method: &str, path: &str, body: Value) {
+        let (status, answer) = self.cluster.ask(method, path, &body).await;
+        assert!(status < 300, "{path}: {answer}");
+    }
+
+    async fn write(&mut self) {
+        for (ledger, scale, zone) in LEDGERS {
+            self.must(
+                "POST",
+                "ledgers",
+                json!({ "id": ledger, "asset": ledger, "scale": scale, "time_zone": zone }),
+            )
+            .await;
+            for name in ACCOUNTS {
+                let terms = match name {
+                    "ann" | "bob" => {
+                        json!({ "credit_limit": "20000", "metadata": { "name": name } })
+                    }
+                    "shop" | "courier" => {
+                        json!({ "limits": { "debits_must_not_exceed_credits": true } })
+                    }
+                    "till" => {
+                        json!({ "limits": { "credits_must_not_exceed_debits": true }, "code": 7 })
+                    }
+                    _ => json!({}),
+                };
+                self.must(
+                    "POST",
+                    "accounts",
+                    with(
+                        json!({ "id": format!("{ledger}:{name}"), "ledger": ledger }),
+                        terms,
+                    ),
+                )
+                .await;
+            }
+        }
+        for number in 0..REQUESTS {
+            let date = self.date();
+            let metadata = self
+                .random
+                .pick(&[
+                    json!({}),
+                    json!({ "date": date }),
+                    json!({ "date": date, "order": "7" }),
+                ])
+                .clone();
+            let postings = if number < 5 || self.random.percent(30) {
+                self.new_postings()
+            } else {
+                self.steps()
+            };
+            let body =
+                json!({ "id": format!("t{number}"), "postings": postings, "metadata": metadata });
+            if let (201, mut answer) = self.cluster.ask("POST", "transactions", &body).await {
+                self.postings
+                    .append(answer["postings"].as_array_mut().unwrap());
+            }
+            if number > 5 && self.random.percent(12) {
+                self.amend().await;
+            }
+        }
+        // The old books then have overdrafts, holds beyond a limit, and accounts and days that accept nothing.
+        self.must("PATCH", "accounts/usd:ann", json!({ "credit_limit": "0" }))
+            .await;
+        self.must(
+            "PATCH",
+            "accounts/jpy:bob",
+            json!({ "credit_limit": "5", "closed": true }),
+        )
+        .await;
+        self.must(
+            "PUT",
+            "accounts/usd:shop/freeze",
+            json!({ "frozen": "both" }),
+        )
+        .await;
+        self.cluster
+            .run(0, "ledger close usd --before 2025-02-01")
+            .await;
+    }
+
+    fn date(&mut self) -> String {
+        format!(
+            "2025-0{}-{:02}",
+            self.random.between(1, 4),
+            self.random.between(1, 28)
+        )
+    }
+
+    fn parts(&mut self, ledger: &str) -> Value {
+        let mut parts = json!({});
+        if self.random.percent(70) {
+            let share = format!("{}%", self.random.between(1, 20));
+            parts["fee"] = json!({ "account": format!("{ledger}:fees"), "share": share, "code": self.random.below(2) });
+        }
+        if self.random.percent(30) {
+            let share = format!("{}%", self.random.between(1, 50));
+            parts["splits"] =
+                json!([{ "account": format!("{ledger}:courier"), "share": share, "name": "way" }]);
+        }
+        parts
+    }
+
+    fn new_postings(&mut self) -> Vec<Value> {
+        let (is_hold, count) = (self.random.percent(40), *self.random.pick(&[1, 1, 1, 2]));
+        let posting = |number| {
+            let ledger = self.random.pick(&LEDGERS).0;
+            let pairs = [
+                ["ann", "shop"],
+                ["bob", "shop"],
+                ["ann", "shop"],
+                ["bank", "ann"],
+                ["shop", "bank"],
+                ["till", "bob"],
+                ["bob", "till"],
+            ];
+            let [debit, credit] = self
+                .random
+                .pick(&pairs)
+                .map(|name| format!("{ledger}:{name}"));
+            let mut posting = pay(&debit, &credit, &self.random.between(20, 2000).to_string());
+            posting["code"] = json!(self.random.below(3));
+            if self.random.percent(40) {
+                posting["name"] = json!(format!("item{number}"));
+            }
+            if !is_hold {
+                return with(posting, self.parts(ledger));
+            }
+            let expiry = [
+                json!({}),
+                json!({ "expires_in": "30d" }),
+                json!({ "expires_in": "7d" }),
+                json!({ "expires_in": "1ms" }),
+            ];
+            with(
+                with(posting, json!({ "kind": "hold" })),
+                self.random.pick(&expiry).clone(),
+            )
+        };
+        (0..count).map(posting).collect()
+    }
+
+    fn recent(&mut self) -> Value {
+        self.random
+            .pick(&self.postings[self.postings.len().saturating_sub(14)..])
+            .clone()
+    }
+
+    fn steps(&mut self) -> Vec<Value> {
+        (0..*self.random.pick(&[1, 1, 1, 1, 2]))
+            .map(|_| self.step())
+            .collect()
+    }
+
+    fn step(&mut self) -> Value {
+        let earlier = self.recent();
+        let (id, ledger) = (
+            earlier["id"].as_str().unwrap(),
+            earlier["ledger"].as_str().unwrap(),
+        );
+        let (transaction, number) = id.split_once('/').unwrap_or((id, "1"));
+        let alone = format!("{transaction}/{number}");
+        let of = self
+            .random
+            .pick(&[
+                transaction.to_owned(),
+                format!("{alone}.all"),
+                format!("{alone}.all"),
+                alone,
+            ])
+            .clone();
+        let mut step = match earlier["kind"].as_str() {
+            Some("hold") if self.random.percent(15) => return step("void", &of),
+            Some("hold") => with(
+                with(
+                    step("capture", &of),
+                    json!({ "keep": self.random.percent(50) }),
+                ),
+                self.parts(ledger),
+            ),
+            Some("refund") => {
+                let ways = [
+                    json!({}),
+                    json!({ "reversal": true }),
+                    json!({ "dispute": "won" }),
+                    json!({ "reversal": true, "force": true, "chargeback": false }),
+                ];
+                with(step("refund", &of), self.random.pick(&ways).clone())
+            }
+            _ => {
+                let ways = [
+                    json!({}),
+                    json!({ "code": 9 }),
+                    json!({ "force": true, "chargeback": false }),
+                    json!({ "force": true }),
+                    json!({ "chargeback": true }),
+                    json!({ "chargeback": true, "bank_fee": { "account": format!("{ledger}:bank"), "amount": "15" } }),
+                ];
+                let refund = with(
+                    step("refund", &of),
+                    json!({ "keep_fee": self.random.percent(30) }),
+                );
+                with(refund, self.random.pick(&ways).clone())
+            }
+        };
+        if self.random.percent(50) {
+            let whole: u64 = earlier["amount"].as_str().unwrap().parse().unwrap();
+            step["amount"] = json!(self.random.between(1, whole / 2 + 2).to_string());
+        }
+        step
+    }
+
+    /// Loses a dispute, or changes the metadata of one posting.
+    async fn amend(&mut self) {
+        let open = self.cluster.ids("transactions?dispute=open").await;
+        if let (Some(id), true) = (open.first(), self.random.percent(40)) {
+            return self
+                .must(
+                    "PUT",
+                    &format!("transfers/{id}/dispute"),
+                    json!({ "dispute": "lost" }),
+                )
+                .await;
+        }
+        let id = self.recent()["id"].as_str().unwrap().replace('/', "%2F");
+        let metadata = json!({ "date": self.date(), "order": null });
+        self.must(
+            "PATCH",
+            &format!("transfers/{id}"),
+            json!({ "metadata": metadata }),
+        )
+        .await;
+    }
+}
+
+/// Removes what a move changes: the place in the log, and the metadata that keeps the old times.
+fn without_log(mut value: Value) -> Value {
+    match &mut value {
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| *item = without_log(item.take())),
+        Value::Object(fields) => {
+            for name in [
+                "index",
+                "created_index",
+                "created_at",
+                "time",
+                "seq",
+                "balances_after",
+            ] {
+                fields.remove(name);
+            }
+            if let Some(Value::Object(mut pairs)) = fields.remove("metadata") {
+                pairs.retain(|name, _| name != "date" && name != "created_at");
+                fields.extend(
+                    pairs
+                        .into_iter()
+                        .map(|(name, value)| (format!("metadata.{name}"), value)),
+                );
+            }
+            fields
+                .values_mut()
+                .for_each(|field| *field = without_log(field.take()));
+        }
+        _ => {}
+    }
+    value
+}
+
+/// Returns all postings by their ids, except refusals.
+async fn postings(cluster: &Cluster) -> BTreeMap<String, Value> {
+    let mut transactions = cluster.rows("transactions?sort=created_at").await;
+    transactions.retain(|transaction| transaction["status"] == "posted");
+    let postings = transactions
+        .iter()
+        .flat_map(|transaction| transaction["postings"].as_array().unwrap());
+    postings
+        .map(|posting| {
+            (
+                posting["id"].as_str().unwrap().to_owned(),
+                without_log(posting.clone()),
+            )
+        })
+        .collect()
+}
+
+async fn assert_same(source: &Cluster, target: &Cluster) {
+    let mut copies = postings(target).await;
+    for (id, mut posting) in postings(source).await {
+        let mut copy = copies
+            .remove(&id)
+            .unwrap_or_else(|| panic!("{id} is missing"));
+        if copies
+            .remove(&format!("{}.expired", id.replace('/', ".")))
+            .is_some()
+        {
+            assert_eq!([&posting["status"], &copy["status"]], ["expired", "voided"]);
+            copy["status"] = json!("expired");
+        }
+        let [(expiry, was_forced), (new_expiry, is_forced)] =
+            [&mut posting, &mut copy].map(|posting| {
+                let fields = posting.as_object_mut().unwrap();
+                // This field says only that a forced refund is none.
+                fields.retain(|name, value| name != "chargeback" || *value == true);
+                let expiry = fields
+                    .remove("expires_at")
+                    .map(|time| parse_time(time.as_str().unwrap()).unwrap());
+                (expiry, fields.remove("forced").is_some())
+            });
+        assert_eq!(posting, copy);
+        assert!(is_forced || !was_forced, "{id}");
+        if posting["status"] == "held" {
+            let delay = expiry
+                .zip(new_expiry)
+                .map(|(old, new)| Duration::from_nanos(new.abs_diff(old)));
+            assert!(
+                delay.map_or(expiry == new_expiry, |delay| delay < PATIENCE),
+                "{id}"
+            );
+        }
+    }
+    assert_eq!(copies, BTreeMap::new());
+    assert_eq!(target.ids("transactions?status=refused").await, [""; 0]);
+
+    let mut reports = vec!["accounts".to_owned()];
+    for (ledger, ..) in LEDGERS {
+        reports.push(format!("ledgers/{ledger}/close"));
+        for [from, to] in [0, 1, 2].map(|month| [MONTHS[month], MONTHS[month + 1]]) {
+            reports.push(format!("accounts?ledger={ledger}&by=date&at={to}"));
+            reports.push(format!("ledgers/{ledger}/trial-balance?by=date&at={to}"));
+            reports.push(format!("ledgers/{ledger}/sums?depth=1&by=date&at={to}"));
+            reports.push(format!(
+                "ledgers/{ledger}/turnover?by=date&from={from}&to={to}"
+            ));
+            reports.extend(ACCOUNTS.map(|name| {
+                format!("accounts/{ledger}:{name}/statement?limit=1000&by=date&from={from}&to={to}")
+            }));
+        }
+    }
+    for path in reports {
+        assert_eq!(
+            without_log(source.get(&path).await),
+            without_log(target.get(&path).await),
+            "{path}"
+        );
+    }
+}
+
+/// Starts an import, and kills it once the log of `target` has grown by `entries`.
+async fn kill_import(target: &Cluster, books: &TempDir, entries: u64) {
+    let index = async || {
+        target.get("ledgers").await["index"]
+            .as_str()
+            .unwrap()
+            .parse::<u64>()
+            .unwrap()
+    };
+    let (goal, deadline) = (index().await + entries, Instant::now() + PATIENCE);
+    let mut command = program(&target.url);
+    command
+        .args(["books", "import", "--batch", "3", "--timeout", "100s"])
+        .arg(books.path());
+    let mut child = command
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    while index().await < goal && child.try_wait().unwrap().is_none() {
+        assert!(Instant::now() < deadline, "the import does not advance");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    child.kill().unwrap();
+    assert_eq!(
+        child.wait().unwrap().code(),
+        None,
+        "the import has ended by itself"
+    );
+}
+
+#[test]
+fn random_books_are_the_same_in_a_new_cluster_also_after_kills() {
+    run(async {
+        let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().unwrap());
+        let (source, books) = (Cluster::new().await, tempfile::tempdir().unwrap());
+        Author {
+            cluster: &source,
+            random: Random::new(seed),
+            postings: Vec::new(),
+        }
+        .write()
+        .await;
+        source
+            .run(0, &format!("books export {}", books.path().display()))
+            .await;
+        let exported = std::fs::read_to_string(books.path().join("transfers.jsonl")).unwrap();
+        for word in [
+            "held",
+            "expired",
+            "void",
+            "keep",
+            "split",
+            "bank_fee",
+            "reversal",
+            "open",
+            "won",
+            "lost",
+            "withdrawn",
+        ] {
+            assert!(
+                seed != 1 || exported.contains(&format!("\"{word}\"")),
+                "the books have no {word}"
+            );
+        }
+
+        let target = Cluster::new().await;
+        let done = target.import(0, &books, "-o json").await.json();
+        assert!(done["forced"].as_u64().unwrap() > 0, "{done}");
+        assert_same(&source, &target).await;
+        target.nodes.end().await;
+
+        let target = Cluster::new().await;
+        for entries in [3, 25, 20] {
+            kill_import(&target, &books, entries).await;
+        }
+        let done = target.import(0, &books, "-o json").await.json();
+        assert!(
+            done["exists"] != 0 && done["exists"] != done["transactions"],
+            "{done}"
+        );
+        assert_same(&source, &target).await;
+        target.nodes.end().await;
+        source.nodes.end().await;
+    });
+}
