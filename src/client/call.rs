@@ -48,11 +48,15 @@ impl Client {
     /// See [`Error`]. The variant of the error tells whether the change may have been applied.
     pub async fn ask(&self, ask: &Ask) -> Result<Answer, Error> {
         let (response, address, attempts) = self.call(ask, false).await?;
+        self.pass_on_warnings(&response);
+        Ok(Answer::new(response, &address, attempts))
+    }
+
+    pub(super) fn pass_on_warnings(&self, response: &Response<Content>) {
         let warnings = response.headers().get_all("quorate-warning").iter();
         warnings
             .filter_map(|warning| warning.to_str().ok())
             .for_each(self.warn);
-        Ok(Answer::new(response, &address, attempts))
     }
 
     /// Sends a request as [`Client::ask`] does. Returns the response, the address of the node that sent it, and the number of attempts.

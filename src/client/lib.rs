@@ -311,7 +311,7 @@ impl Client {
         }
     }
 
-    /// Returns a clone of this client that calls `warn` if a node accepts a write with a warning, such
+    /// Returns a clone of this client that calls `warn` if a node answers with a warning, such
     /// as for a `date` that is no day. By default, the client logs the warning with `tracing`.
     #[must_use]
     pub fn on_warning(&self, warn: fn(&str)) -> Client {

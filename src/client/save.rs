@@ -43,6 +43,7 @@ impl Client {
     #[doc(hidden)]
     pub async fn download(&self, ask: &Ask) -> Result<Download, Error> {
         let (mut response, asked, _) = self.call(ask, true).await?;
+        self.pass_on_warnings(&response);
         let index = parsed(response.headers(), "quorate-index");
         let end_mark = EndMark::take(response.headers_mut());
         let len = parsed(response.headers(), CONTENT_LENGTH);
