@@ -78,6 +78,7 @@ if [[ -n $RELEASE ]]; then
   { provide golang-go libjakarta-annotation-api-java && openapi_generator && dotnet_folder; } >/dev/null ||
     say "the tools for generated clients cannot be installed"
   reason=$(s3_server) || say "there is no S3 server: $reason"
+  compose_program >/dev/null || say "Docker Compose cannot be installed from conda-forge"
   [[ -n ${KUBE_BIN:-} ]] || kubernetes_folder >/dev/null || say "Kubernetes cannot be installed from conda-forge"
 fi
 

@@ -135,6 +135,8 @@ area_steps() {
     'tests/compat/migration.sh'
   program_step kubernetes 1 '' "the manifest for Kubernetes" \
     'tests/install/kubernetes-check.sh'
+  program_step kit 1 '' "the fixtures and containers for the tests of applications, and the clock of quorate dev" \
+    'tests/install/kit.sh'
   program_step grpc 1 '' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
     'tests/clients/grpc.sh'
   program_step description 1 '' "the responses to generated requests match the description of the API" \
@@ -284,7 +286,9 @@ area 'old books' 'moving' 'docs/from-postgresql.md tests/postgres/moving.* tests
 area webhooks 'webhooks' 'docs/webhooks.md tests/clients/webhook.* src/client/python'
 area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
   docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md
-  docs/bookkeeping.md docs/changes.md docs/console.md docs/journals.md'
+  docs/bookkeeping.md docs/changes.md docs/console.md docs/journals.md docs/sizing.md'
+area 'kit for tests' 'kit' 'docs/application-tests.md docs/reference/deployment.md tests/install/kit.* scripts/package/Containerfile src/cli/dev*
+  src/http/admin/clock.rs src/storage/clock* src/raft/write/ticks.rs'
 area site 'site' 'README.md docs benches/README.md src/client/README.md scripts/site scripts/site.sh tests/openapi.json'
 
 # A first build is much faster without the files for incremental builds.

@@ -120,6 +120,13 @@ dotnet_folder() {
   say "${folder%/bin}/lib/dotnet"
 }
 
+# compose_program: prints the path of Docker Compose.
+compose_program() {
+  local folder
+  folder=$(conda_tool docker-compose) || return
+  say "$folder/docker-compose"
+}
+
 # kubernetes_folder: prints the folder with kubeadm and the control plane of Kubernetes.
 kubernetes_folder() { conda_tool kubernetes-server=1.34; }
 

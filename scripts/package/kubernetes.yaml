@@ -144,4 +144,5 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
+          # Enough for about 7 million payments: see docs/sizing.md.
           requests: {storage: 20Gi}

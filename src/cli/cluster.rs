@@ -128,15 +128,18 @@ impl Init {
             Formed::Before => "was formed earlier",
         };
         let id = body.cluster.cluster_id.as_deref().unwrap_or("?");
-        let count = self.members.len();
+        let members = match self.members.len() {
+            1 => "1 member".to_owned(),
+            count => format!("{count} members"),
+        };
         match needs_token {
             // Only the token is printed on standard output, so that it can be stored in a file.
             true => {
-                note(&format!("cluster {id} {done}: {count} members"));
+                note(&format!("cluster {id} {done}: {members}"));
                 create_first(global, &client).await
             }
             false => {
-                print(&format!("cluster {id} {done}: {count} members\n"));
+                print(&format!("cluster {id} {done}: {members}\n"));
                 Ok(())
             }
         }

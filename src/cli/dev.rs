@@ -3,10 +3,11 @@
 //! Each node is a separate `quorate serve` process, so that a user can kill one and watch the others take over.
 
 mod laboratory;
+mod layout;
 mod node;
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,37 +16,44 @@ use std::{fs, io};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, value_parser};
 use parking_lot::Mutex;
-use quorate_client::cluster::NewMember;
 use quorate_client::{Ask, Client, Options};
 use quorate_storage::directory;
+use serde::Serialize;
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
 use super::Global;
 use super::arguments::{new_path, temporary_dir};
-use super::output::{Exit, Failure, Result, at, print};
-use crate::config::LogFormat;
+use super::format::Format;
+use super::output::{Exit, Failure, Result, at, note, print};
+use crate::config::{LogFormat, cgroup};
 use laboratory::LaboratoryServer;
+use layout::{LOCAL, Layout, PORT_MAX, host_of};
 use node::DevNode;
 
 /// Default client port of node 1. All other commands use this port if the user names no endpoint.
 const PORT_DEFAULT: u16 = 7001;
-/// Difference between the peer port and the client port of a node.
-const PEER_OFFSET: u16 = 100;
 /// Time limit for all nodes to become ready.
 const START_MAX: Duration = Duration::from_secs(60);
 /// Interval at which the command checks the processes of the nodes, and whether a node is ready.
 const POLL: Duration = Duration::from_millis(10);
-/// Name of the file that stores the number of nodes and the client port of node 1.
+/// The smallest value of the setting `memory_max`, in MiB.
+const MEMORY_MIB_MIN: u64 = 64;
+/// Name of the file that stores the [`Layout`].
 const LAYOUT: &str = "dev-cluster";
+/// Name of the file that stores how far the clock was moved.
+const CLOCK: &str = "dev-clock";
 
 /// Run a cluster on this machine, for development.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   quorate dev
   quorate dev --nodes 3 --data-dir ./cluster
+  quorate dev --port 0 --output json
 
+With --output json, the only output is one line with the URLs of the nodes, once they are ready.
+POST /v1/clock/advance with {\"by\": \"7d\"} moves the clock of the cluster forward.
 Settings of the nodes come from the environment, such as QUORATE_STATE_CACHE_BYTES=1GiB. Ctrl-C stops all nodes.")]
 pub struct Dev {
     /// Number of nodes: 1, or 3 to see replication and failover [default: 1, or as in the data directory].
@@ -54,77 +62,39 @@ pub struct Dev {
     /// Directory that keeps the data [default: a temporary one, deleted at the end].
     #[arg(long, value_name = "DIR", value_parser = new_path())]
     data_dir: Option<PathBuf>,
-    /// Client port of node 1. The other nodes have the next ports, and peer ports are 100 higher [default: 7001, or as in the
-    /// data directory].
-    #[arg(long, value_parser = value_parser!(u16).range(1..=65_000))]
+    /// Client port of node 1, or 0 for a free one. The other nodes have the next ports, and peer ports are 100 higher [default: 7001,
+    /// or as in the data directory].
+    #[arg(long, value_parser = value_parser!(u16).range(..=i64::from(PORT_MAX)))]
     port: Option<u16>,
+    /// Address for clients, such as 0.0.0.0 in a container. Everyone who reaches it can read and change all data [default: 127.0.0.1].
+    #[arg(long, env = "QUORATE_DEV_LISTEN", value_name = "IP[:PORT]", value_parser = Listen::parse)]
+    listen: Option<Listen>,
     /// Format of the logs of the nodes [default: text].
     #[arg(long, value_name = "WORD", value_parser = PossibleValuesParser::new(LogFormat::NAMES))]
     log_format: Option<String>,
 }
 
-/// The number of nodes, and the client port of node 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Layout {
-    nodes: u16,
-    port: u16,
+/// The value of `--listen`.
+#[derive(Clone, Copy, Debug)]
+struct Listen {
+    ip: IpAddr,
+    port: Option<u16>,
 }
 
-impl Layout {
-    /// Returns the client address and the peer address of node `id`.
-    fn addresses(self, id: u16) -> (SocketAddr, SocketAddr) {
-        let client = self.port + id - 1;
-        let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        (local(client), local(client + PEER_OFFSET))
-    }
-
-    fn ids(self) -> impl Iterator<Item = u16> {
-        1..=self.nodes
-    }
-
-    /// Returns the node id of each client address and each peer address.
-    fn by_address(self) -> BTreeMap<SocketAddr, u64> {
-        let both = |id| {
-            let (client, peer) = self.addresses(id);
-            [(client, id.into()), (peer, id.into())]
-        };
-        self.ids().flat_map(both).collect()
-    }
-
-    fn members(self) -> Vec<NewMember> {
-        let member = |id| {
-            let (client, peer) = self.addresses(id);
-            NewMember {
-                id: id.into(),
-                peer_addr: peer.to_string(),
-                client_url: format!("http://{client}"),
-            }
-        };
-        self.ids().map(member).collect()
-    }
-
-    /// Fails if another program listens on one of the ports.
-    fn check_ports(self) -> Result {
-        for id in self.ids() {
-            let (client, peer) = self.addresses(id);
-            for address in [client, peer] {
-                TcpListener::bind(address).map_err(|error| {
-                    Failure::usage(format!(
-                        "cannot listen on {address}: {error}\nIf another cluster runs there, choose other ports, such as --port {}",
-                        self.port.saturating_add(1000).min(65_000)
-                    ))
-                })?;
-            }
+impl Listen {
+    fn parse(text: &str) -> Result<Listen, String> {
+        if let Ok(ip) = text.parse() {
+            return Ok(Listen { ip, port: None });
         }
-        Ok(())
-    }
-
-    fn parse(text: &str) -> Option<Layout> {
-        let (nodes, port) = text.trim().split_once(' ')?;
-        Some(Layout {
-            nodes: nodes.parse().ok()?,
-            port: port.parse().ok()?,
-        })
+        match text.parse::<SocketAddr>() {
+            Ok(address) if address.port() <= PORT_MAX => Ok(Listen {
+                ip: address.ip(),
+                port: Some(address.port()),
+            }),
+            _ => Err(format!(
+                "expected an IP address with an optional port of up to {PORT_MAX}, such as 0.0.0.0 or 127.0.0.1:0"
+            )),
+        }
     }
 }
 
@@ -136,18 +106,27 @@ impl Dev {
         let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
         let mut hang_up = signal(SignalKind::hangup()).map_err(failed)?;
         let data = Data::open(self.data_dir.as_deref())?;
-        let layout = self.layout(&data.dir)?;
-        layout.check_ports()?;
+        let (listen, asked) = (self.listen_ip(), self.layout(&data.dir)?);
+        let (layout, _reserved) = match asked.port {
+            0 => asked.with_free_ports(listen)?,
+            _ => (asked, Vec::new()),
+        };
+        layout.check_ports(listen)?;
         data.write(layout)?;
+        if !listen.is_loopback() {
+            note(&format!(
+                "warning: everyone who reaches port {} on {listen} can read and change all data, without a token",
+                layout.port
+            ));
+        }
 
-        let format = self.log_format.as_ref();
-        let log: Vec<String> = [format!("--log={}", global.log)]
-            .into_iter()
-            .chain(format.map(|format| format!("--log-format={format}")))
-            .collect();
         let listener = laboratory::listen().await.map_err(failed)?;
-        let port = listener.local_addr().map_err(failed)?;
-        let node = |id| DevNode::new(id, &data.dir, layout.addresses(id), port, &log);
+        let common = [
+            format!("--log={}", global.log),
+            format!("--laboratory={}", listener.local_addr().map_err(failed)?),
+            format!("--laboratory-clock={}", data.dir.join(CLOCK).display()),
+        ];
+        let node = |id| DevNode::new(id, &data.dir, [&common, &*self.flags(layout, id)].concat());
         let nodes: BTreeMap<u64, DevNode> = layout.ids().map(|id| (id.into(), node(id))).collect();
         let nodes = Arc::new(Mutex::new(nodes));
         let laboratory = LaboratoryServer::new(listener, layout.by_address(), nodes.clone());
@@ -162,7 +141,10 @@ impl Dev {
                     is_forming = false;
                     match formed {
                         Ok(()) => {
-                            print(&welcome(layout, &data, begun.elapsed()));
+                            print(&match global.output {
+                                Format::Json | Format::Jsonl => ready_line(layout, &data),
+                                _ => welcome(layout, &data, begun.elapsed()),
+                            });
                             false
                         }
                         Err(why) => {
@@ -201,8 +183,37 @@ impl Dev {
         }
     }
 
-    /// Returns the number of nodes and the port from the command line, from the file in `dir`, or else the defaults.
-    /// Fails if the command line contradicts the file.
+    fn listen_ip(&self) -> IpAddr {
+        self.listen.map_or(LOCAL, |listen| listen.ip)
+    }
+
+    /// Returns the settings of node `id` that follow from the options.
+    fn flags(&self, layout: Layout, id: u16) -> Vec<String> {
+        let ((client, peer), listen) = (layout.addresses(id), self.listen_ip());
+        let mut flags = vec![
+            format!("--listen={}", SocketAddr::from((listen, client.port()))),
+            format!("--peer-listen={peer}"),
+        ];
+        if !listen.is_loopback() {
+            flags.push("--insecure-no-auth".to_owned());
+            flags.push(format!("--advertise-client-url=http://{client}"));
+        }
+        if let Some(format) = &self.log_format {
+            flags.push(format!("--log-format={format}"));
+        }
+        // The nodes share one cgroup, and each would take all of its memory.
+        if layout.nodes > 1
+            && std::env::var_os("QUORATE_MEMORY_MAX").is_none()
+            && let Some(limit) = cgroup::memory_limit()
+        {
+            let share_mib = (limit.bytes / u64::from(layout.nodes)) >> 20;
+            flags.push(format!("--memory-max={}MiB", share_mib.max(MEMORY_MIB_MIN)));
+        }
+        flags
+    }
+
+    /// Returns the layout from the command line, from the file in `dir`, or else the defaults. Its port is 0 if a free one must be
+    /// found. Fails if the command line contradicts the file.
     fn layout(&self, dir: &Path) -> Result<Layout> {
         let path = dir.join(LAYOUT);
         let text = directory::found(fs::read_to_string(&path)).map_err(at(&path))?;
@@ -215,14 +226,27 @@ impl Dev {
         let kept = text.map(|text| Layout::parse(&text).ok_or_else(damaged));
         let kept = kept.transpose()?;
         let nodes = self.nodes.as_ref().and_then(|nodes| nodes.parse().ok());
+        let port = match (self.port, self.listen.and_then(|listen| listen.port)) {
+            (Some(one), Some(other)) if one != other => {
+                return Err(Failure::usage("--port and --listen name different ports"));
+            }
+            (one, other) => one.or(other),
+        };
         let asked = Layout {
             nodes: nodes.or(kept.map(|kept| kept.nodes)).unwrap_or(1),
-            port: self
-                .port
-                .or(kept.map(|kept| kept.port))
-                .unwrap_or(PORT_DEFAULT),
+            port: match (port, kept) {
+                (None | Some(0), Some(kept)) => kept.port,
+                (port, _) => port.unwrap_or(PORT_DEFAULT),
+            },
+            // The file must not open a cluster to other machines, so only the command line decides this.
+            host: host_of(self.listen_ip()),
         };
         match kept {
+            Some(kept) if kept.host != asked.host => Err(Failure::usage(format!(
+                "{} contains a cluster at {}: name that address with --listen, or choose another directory",
+                dir.display(),
+                kept.host
+            ))),
             Some(kept) if kept != asked => Err(Failure::usage(format!(
                 "{} contains a cluster with --nodes {} and --port {}: omit both options, or choose another directory",
                 dir.display(),
@@ -265,13 +289,28 @@ async fn form(layout: Layout) -> Result {
     Ok(())
 }
 
+fn urls(layout: Layout) -> Vec<String> {
+    let members = layout.members().into_iter();
+    members.map(|member| member.client_url).collect()
+}
+
+/// Returns the line that tells a program that the cluster serves requests.
+fn ready_line(layout: Layout, data: &Data) -> String {
+    #[derive(Serialize)]
+    struct Ready {
+        endpoints: Vec<String>,
+        data_dir: String,
+    }
+    let ready = Ready {
+        endpoints: urls(layout),
+        data_dir: data.dir.display().to_string(),
+    };
+    serde_json::to_string(&ready).expect("it has only text") + "\n"
+}
+
 /// Returns the message to print once the cluster serves requests.
 fn welcome(layout: Layout, data: &Data, took: Duration) -> String {
-    let urls: Vec<String> = layout
-        .members()
-        .into_iter()
-        .map(|member| member.client_url)
-        .collect();
+    let urls = urls(layout);
     // The examples in the message use the path of this program, so that they also work if `quorate` is not installed.
     let program = std::env::args().next();
     let program = program.unwrap_or_else(|| "quorate".to_owned());
@@ -280,8 +319,8 @@ fn welcome(layout: Layout, data: &Data, took: Duration) -> String {
         Some(_) => "deleted at the end",
         None => "kept",
     };
-    let endpoints = match (layout.nodes, layout.port) {
-        (1, PORT_DEFAULT) => String::new(),
+    let endpoints = match (layout.nodes, layout.port, layout.host) {
+        (1, PORT_DEFAULT, LOCAL) => String::new(),
         _ => format!("  export QUORATE_ENDPOINTS={}\n", urls.join(",")),
     };
     let laboratory = match layout.nodes {
@@ -328,24 +367,13 @@ impl Data {
 
     fn write(&self, layout: Layout) -> Result {
         let path = self.dir.join(LAYOUT);
-        fs::write(&path, format!("{} {}\n", layout.nodes, layout.port)).map_err(at(&path))
+        fs::write(&path, format!("{layout}\n")).map_err(at(&path))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn nodes_have_neighbouring_ports_and_peer_ports_above_them() {
-        let layout = Layout {
-            nodes: 3,
-            port: 7001,
-        };
-        let third = &layout.members()[2];
-        assert_eq!(third.client_url, "http://127.0.0.1:7003");
-        assert_eq!(third.peer_addr, "127.0.0.1:7103");
-    }
 
     #[test]
     fn a_kept_cluster_decides_its_nodes_and_ports() {
@@ -355,35 +383,54 @@ mod tests {
             nodes: nodes.map(str::to_owned),
             data_dir: None,
             port,
+            listen: None,
             log_format: None,
         };
         let kept = Layout {
             nodes: 3,
             port: 9001,
+            host: LOCAL,
         };
         assert_eq!(
             dev(None, None).layout(&data.dir).unwrap(),
             Layout {
                 nodes: 1,
-                port: PORT_DEFAULT
+                port: PORT_DEFAULT,
+                host: LOCAL
             }
         );
         data.write(kept).unwrap();
         assert_eq!(dev(None, None).layout(&data.dir).unwrap(), kept);
         assert_eq!(dev(Some("3"), None).layout(&data.dir).unwrap(), kept);
+        assert_eq!(dev(None, Some(0)).layout(&data.dir).unwrap(), kept);
         assert!(dev(Some("1"), None).layout(&data.dir).is_err());
         assert!(dev(None, Some(7001)).layout(&data.dir).is_err());
     }
 
     #[test]
-    fn a_taken_port_is_named_with_a_remedy() {
-        let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = taken.local_addr().unwrap().port();
-        let refused = Layout { nodes: 1, port }.check_ports().unwrap_err();
-        let why = format!("{refused:?}");
+    fn only_the_command_line_opens_a_cluster_to_other_machines() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = Data::open(Some(dir.path())).unwrap();
+        let dev = |listen: Option<&str>, port| Dev {
+            nodes: None,
+            data_dir: None,
+            port,
+            listen: listen.map(|text| Listen::parse(text).unwrap()),
+            log_format: None,
+        };
+        let is_open = |dev: Dev| {
+            let flags = dev.flags(dev.layout(&data.dir).unwrap(), 1);
+            flags.contains(&"--insecure-no-auth".to_owned())
+        };
         assert!(
-            why.contains(&port.to_string()) && why.contains("--port"),
-            "{why}"
+            dev(Some("0.0.0.0:9001"), Some(9002))
+                .layout(&data.dir)
+                .is_err()
         );
+        let open = dev(Some("0.0.0.0:9001"), None);
+        data.write(open.layout(&data.dir).unwrap()).unwrap();
+        assert!(is_open(open));
+        assert!(!is_open(dev(None, None)));
+        assert!(dev(Some("127.0.0.2"), None).layout(&data.dir).is_err());
     }
 }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches, Subcommand};
 use quorate_machine::text::Text;
 use quorate_net::laboratory::Laboratory;
+use quorate_storage::clock_offset::ClockOffset;
 use quorate_storage::directory::keep_private;
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use serde::Serialize;
@@ -14,7 +15,7 @@ use serde_json::json;
 use super::Global;
 use super::arguments::PIPE;
 use super::format::{table, tell};
-use super::output::{Failure, Result, print};
+use super::output::{Failure, Result, at, print};
 use crate::config::memory::Part;
 use crate::config::settings::{Kind, Place, SETTINGS, example, find, spelling};
 use crate::config::sources::{Derivation, FILE_ENV, Given, Origin};
@@ -43,6 +44,9 @@ pub struct Serve {
     /// Address of the laboratory of `quorate dev`, through which the node connects to other nodes.
     #[arg(long, hide = true, value_name = "ADDRESS")]
     laboratory: Option<SocketAddr>,
+    /// File with the time by which tests have moved the clock of the laboratory forward.
+    #[arg(long, hide = true, value_name = "FILE", requires = "laboratory")]
+    laboratory_clock: Option<PathBuf>,
 }
 
 impl Serve {
@@ -63,6 +67,9 @@ impl Serve {
     pub fn run(&self) -> Result {
         if let Some(parent) = self.parent {
             follow(parent)?;
+        }
+        if let Some(path) = &self.laboratory_clock {
+            ClockOffset::follow(path.clone()).map_err(at(path))?;
         }
         let given = self.flags.given();
         let derivations = given.derivations();

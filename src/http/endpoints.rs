@@ -1,7 +1,7 @@
 //! The list of all endpoints for clients.
 
 use crate::admin::{
-    backup, backup_policy, cluster, faults, identity, pages, replication, retention, tokens,
+    backup, backup_policy, clock, cluster, faults, identity, pages, replication, retention, tokens,
 };
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
@@ -50,7 +50,7 @@ pub fn routes(limits: &Limits) -> Routes {
 pub fn of_node(limits: &Limits, is_in_laboratory: bool) -> Routes {
     let routes = routes(limits);
     match is_in_laboratory {
-        true => routes.merge(faults::routes()),
+        true => routes.merge(faults::routes()).merge(clock::routes()),
         false => routes,
     }
 }

@@ -253,6 +253,14 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         let _ = timeout_at(deadline.into(), self.node.ticker.pass(time_ns)).await;
     }
 
+    /// On the leader, waits until log time has reached `time_ns` and all that is due by then has ended. Returns the index of the
+    /// entry that completed this, or `None` at `deadline`.
+    #[doc(hidden)]
+    pub async fn end_all_due(&self, time_ns: u64, deadline: Instant) -> Option<u64> {
+        let ending = self.node.ticker.end_all_due(time_ns);
+        timeout_at(deadline.into(), ending).await.ok()
+    }
+
     /// Waits until all voters have the entry at `index` on disk. Returns whether that is known by `deadline`. Only the leader can
     /// know this.
     pub async fn is_on_all_voters(&self, index: u64, deadline: Instant) -> bool {

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant, SystemTime};
 pub use quorate_machine::units::{millis, nanos};
 use rustix::time::{ClockId, clock_gettime};
 
+use crate::clock_offset::ClockOffset;
+
 /// Returns the current time of the monotonic clock. To measure the time since an earlier instant, callers must use
 /// `now().duration_since(earlier)`. They must not use [`Instant::elapsed`], because it reads the real clock even in a simulation.
 #[inline]
@@ -38,11 +40,13 @@ fn pulse_after(origin: Instant, now: Instant, period: Duration) -> Instant {
     now + (period - Duration::from_nanos(passed_ns))
 }
 
-/// Returns the current time on this machine's clock, in nanoseconds since 1970.
+/// Returns the current time on this machine's clock, in nanoseconds since 1970. In a node of `quorate dev`, a test can
+/// have moved it forward.
 #[inline]
 pub fn now_ns() -> u64 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    since.map_or(0, nanos)
+    let offset_ns = ClockOffset::of_process().map_or(0, ClockOffset::nanos);
+    since.map_or(0, nanos).saturating_add(offset_ns)
 }
 
 /// Returns the current time on this machine's clock. The text is only for display, and no decision may depend on it.

@@ -8,6 +8,8 @@ pub mod audit;
 pub mod backup;
 mod checksummed;
 pub mod clock;
+#[doc(hidden)]
+pub mod clock_offset;
 pub mod crash;
 mod dir_lock;
 pub mod directory;

@@ -91,7 +91,7 @@ fn age(dev: &Dev, id: u16) -> Option<u64> {
 }
 
 #[test]
-fn only_nodes_of_quorate_dev_have_faults() {
+fn only_nodes_of_quorate_dev_have_faults_and_a_movable_clock() {
     let dir = tempfile::tempdir().expect("a directory");
     let dev = Dev::start(1, dir.path());
     let alone = faults(&dev);
@@ -110,6 +110,8 @@ fn only_nodes_of_quorate_dev_have_faults() {
         ("DELETE", FAULTS),
         ("POST", "/v1/faults/reset"),
         ("POST", "/v1/faults/kill"),
+        ("GET", "/v1/clock"),
+        ("POST", "/v1/clock/advance"),
     ] {
         let answer = cluster.ask(1, method, path, "{}").expect("an answer");
         assert_eq!(answer.status, 404, "{method} {path}: {}", answer.text());

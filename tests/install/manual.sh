@@ -24,7 +24,7 @@ case ${1:-} in
   release) IS_RELEASE=yes && shift ;;
   guides)
     set -- docs/{accounts,api,payments,bookkeeping,journals,changes,history,console,consistency,keys,etcd}.md \
-      docs/{deployment,security,backups,undo,operations,upgrades,retention,troubleshooting,migration}.md
+      docs/{deployment,sizing,security,backups,undo,operations,upgrades,retention,troubleshooting,migration}.md
     ;;
 esac
 (($# > 0)) || set -- README.md docs/tour.md docs/ledger.md

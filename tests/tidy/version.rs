@@ -14,6 +14,10 @@ const PLACES: &[(&str, &str)] = &[
     ("scripts/package/Containerfile", "ARG VERSION="),
     ("scripts/package/kubernetes.yaml", "image: quorate:"),
     ("docs/deployment.md", "`quorate:"),
+    ("docs/application-tests.md", "7001 quorate:"),
+    ("docs/application-tests.md", "image: quorate:"),
+    ("docs/reference/deployment.md", "--tag quorate:"),
+    ("docs/reference/deployment.md", "7101 quorate:"),
     // The first row of the table of releases.
     (
         "docs/upgrades.md",

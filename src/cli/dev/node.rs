@@ -3,7 +3,6 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
@@ -66,24 +65,15 @@ pub struct Demand {
 }
 
 impl DevNode {
-    /// Creates a node without a process.
-    pub fn new(
-        id: u16,
-        dir: &Path,
-        (client, peer): (SocketAddr, SocketAddr),
-        laboratory: SocketAddr,
-        log: &[String],
-    ) -> DevNode {
+    /// Creates a node without a process. `flags` are its addresses and other options.
+    pub fn new(id: u16, dir: &Path, flags: Vec<String>) -> DevNode {
         let mut arguments = vec![
             "serve".to_owned(),
             format!("--parent={}", std::process::id()),
-            format!("--laboratory={laboratory}"),
             format!("--node-id={id}"),
             format!("--data-dir={}", dir.join(format!("node{id}")).display()),
-            format!("--listen={client}"),
-            format!("--peer-listen={peer}"),
         ];
-        arguments.extend_from_slice(log);
+        arguments.extend(flags);
         DevNode {
             id,
             arguments,

@@ -58,6 +58,17 @@ async fn change(app: &Shared, call: &ClientRequest, command: BackupCommand) -> R
     read_object(&call.body, |_| ())?;
     let written = app.raft.write(&Command::Backups(command), deadline).await?;
     if let Reply::Rejected(_) = written.reply {
+        // The state learns of the backups only after the leader has reached its target.
+        let own = app.raft.backup_status();
+        if let Some(status) = own.filter(|status| !status.target.is_empty()) {
+            return Err(match status.log_failure {
+                None => ApiError::new(Code::NotReady, "the backups are about to begin"),
+                Some(why) => {
+                    let detail = format!("the continuous backups cannot begin: {why}");
+                    ApiError::new(Code::NoBackups, detail)
+                }
+            });
+        }
         return Err(ApiError::new(
             Code::NoBackups,
             "this cluster has no continuous backups",

@@ -2,6 +2,7 @@
 
 pub mod backup;
 pub mod backup_policy;
+pub mod clock;
 pub mod cluster;
 pub mod faults;
 mod health;

@@ -76,6 +76,30 @@ impl Ticker {
         }
     }
 
+    /// Writes ticks until log time has reached `time_ns`, and nothing is left that is due by then. Returns the index of the entry
+    /// after which that holds. Waits for as long as this node does not lead, or the clocks have not reached that time.
+    pub async fn end_all_due(&self, time_ns: u64) -> u64 {
+        let mut known = None;
+        loop {
+            let applied = self.state.applied();
+            // This updates `known`, unless the state is in use.
+            self.due(&mut known).await;
+            if let Some(next) = known.as_ref().filter(|next| next.applied == applied.log_id)
+                && applied.time_ns >= time_ns
+                && next.due_ns.is_none_or(|due_ns| due_ns > time_ns)
+            {
+                return applied.log_id.map_or(0, |id| id.index);
+            }
+            let is_written = match self.now() {
+                Some(now_ns) if now_ns >= time_ns => self.propose(&[], now_ns).await,
+                _ => false,
+            };
+            if !is_written {
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    }
+
     /// Proposes an entry with `commands`, as [`propose`] does.
     pub async fn propose(&self, commands: &[Command<'_>], now_ns: u64) -> bool {
         let mut bytes = entry::assemble(commands, now_ns);
