@@ -35,7 +35,8 @@ url() { printf 'http://127.0.0.1:%d' "$((PORT + $1))"; }
 member() { printf '%d=127.0.0.1:%d,%s' "$1" "$((PORT + 100 + $1))" "$(url "$1")"; }
 metric() { curl --silent "$(url "$1")/metrics" | awk -v name="$2" '$1 == name { printf "%.0f", $2 }'; }
 debits() { curl --silent --fail "$(url "$1")/v1/ledgers/bench/trial-balance?consistency=follower" | jq --exit-status .totals.debits_posted; }
-has_caught_up() { [[ $(debits 2) == "$(debits 1)" ]]; }
+expect_alive() { kill -0 "${PIDS[$1]}" 2>/dev/null || die "node $1 has ended: $(tail --lines=5 "$WORK/node$1.log")"; }
+has_caught_up() { expect_alive 1 && expect_alive 2 && [[ $(debits 2) == "$(debits 1)" ]]; }
 
 cleanup() {
   local running node
@@ -71,9 +72,10 @@ post() {
     die "the load has failed: $(tail --lines=5 "$WORK/$1.json" "$WORK/node1.log")"
 }
 
+posted() { jq --slurp 'map(.ops) | add' "$WORK"/*.json; }
+
 check_node() {
   local limit budget peak
-  kill -0 "${PIDS[$1]}" 2>/dev/null || die "node $1 has ended: $(tail --lines=5 "$WORK/node$1.log")"
   limit=$(metric "$1" quorate_memory_limit_bytes) budget=$(($(metric "$1" quorate_memory_budget_bytes) >> 20))
   peak=$(awk '/^VmHWM:/ { print int($2 / 1024) }' "/proc/${PIDS[$1]}/status")
   check_row "node $1 has found a limit of, MiB" "$((limit >> 20))" "${limit:-0} == $LIMIT"
@@ -89,12 +91,14 @@ start 2
 "$BIN" node add --endpoint "$(url 1)" --replica "$(member 2)" >/dev/null
 backup_bytes=$(curl --silent --show-error --fail "$(url 1)/v1/backup?timeout=60s" | wc --bytes)
 wait "$posting"
+# A batch that has got 429 is not repeated, so further ones take its place.
+while (($(posted) < BATCHES)); do post "rest-$(posted)-$SECONDS" "$((BATCHES - $(posted)))"; done
 wait_until 600 has_caught_up || die "node 2 has not caught up: $(tail --lines=5 "$WORK"/node[12].log)"
 
-posted=$(jq --slurp "(map(.ops) | add) * $BATCH" "$WORK"/{first,last}.json)
-errors=$(jq --slurp '[.[].errors | to_entries[] | select(.key | startswith("429") | not).value] | add // 0' "$WORK"/{first,last}.json)
+transfers=$(($(posted) * BATCH))
+errors=$(jq --slurp '[.[].errors | to_entries[] | select(.key | startswith("429") | not).value] | add // 0' "$WORK"/*.json)
 installed=$(metric 2 quorate_snapshots_installed_total)
-check_row "transfers" "$posted" "$posted == $BATCHES * $BATCH"
+check_row "transfers" "$transfers" "$transfers >= $BATCHES * $BATCH"
 check_row "  per second before the backup" "$(jq '.items_per_s | round' "$WORK/first.json")" 1
 check_row "  errors other than 429" "$errors" "$errors == 0"
 check_row "backup, MiB" "$((backup_bytes >> 20))" "$backup_bytes > 0"

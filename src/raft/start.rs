@@ -468,7 +468,7 @@ fn machine<S: StateStore + Clone>(
     marks: Marks,
 ) -> StateMachine {
     let flushed = FlushGate::of(&parts.log);
-    StateMachine::new(parts.state.clone(), flushed, snapshots, marks)
+    StateMachine::new(parts.state.clone(), flushed, snapshots, marks).reading(parts.log.clone())
 }
 
 /// Returns the vote gate. It is closed after a restart, unless this node has never saved a vote or is the only voter.

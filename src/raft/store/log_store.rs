@@ -19,7 +19,7 @@ use quorate_storage::{LogEntry, LogId, crash, now};
 use tokio::sync::oneshot;
 
 use crate::core::{Counters, RaftEntry, RaftLogId, RaftVote, Types, blocking, convert};
-use crate::store::StateStore;
+use crate::store::{StateStore, backlog};
 
 /// Maximum size, in bytes, of the entries that are read at once for a peer. A read may exceed this limit by one entry of at most
 /// 4 MiB. The request to the peer still fits into a frame.
@@ -78,12 +78,26 @@ impl LogStore {
 
     /// Reads the entries of `range`. If some of them must be read from the disk, this happens on a blocking thread.
     async fn read(&self, range: Range<u64>, bytes_max: u64) -> io::Result<Vec<RaftEntry>> {
-        let entries = if self.log.is_cached(range.clone()) {
-            self.log.read(range, bytes_max)?
-        } else {
-            let log = self.log.clone();
-            blocking::io(move || log.read(range, bytes_max)).await?
-        };
+        let entries = self.read_stored(range, bytes_max).await?;
+        entries.into_iter().map(to_raft).collect()
+    }
+
+    async fn read_stored(&self, range: Range<u64>, bytes_max: u64) -> io::Result<Vec<LogEntry>> {
+        if self.log.is_cached(range.clone()) {
+            return self.log.read(range, bytes_max);
+        }
+        let log = self.log.clone();
+        blocking::io(move || log.read(range, bytes_max)).await
+    }
+
+    /// Reads the first entries of `range` for the state machine, without their commands if the [`backlog`] is long.
+    async fn read_to_apply(&self, range: Range<u64>) -> io::Result<Vec<RaftEntry>> {
+        let mut entries = self.read_stored(range, APPLY_BYTES_MAX).await?;
+        if let Some(state) = &self.state
+            && backlog::is_long(&self.log, state.applied().log_id)
+        {
+            entries.iter_mut().for_each(backlog::strip);
+        }
         entries.into_iter().map(to_raft).collect()
     }
 
@@ -261,7 +275,7 @@ impl Pieces {
         if self.left.is_empty() {
             return None;
         }
-        let read = self.store.read(self.left.clone(), APPLY_BYTES_MAX).await;
+        let read = self.store.read_to_apply(self.left.clone()).await;
         let first = match read {
             Ok(piece) => {
                 self.left.start += piece.len() as u64;

@@ -1,5 +1,6 @@
 //! Implements the storage that openraft needs: log, state machine and snapshots.
 
+mod backlog;
 pub mod digest_marks;
 pub mod flush_gate;
 pub mod log_store;

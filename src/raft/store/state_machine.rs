@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use futures_util::stream::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
+use quorate_storage::log::Log;
 use quorate_storage::{LogEntry, LogId, crash, snapshot, watch};
 
-use crate::core::{
-    RaftEntry, RaftLogId, RaftSnapshotMeta, RaftStoredMembership, Types, blocking, convert,
-};
+use crate::core::{RaftLogId, RaftSnapshotMeta, RaftStoredMembership, Types, blocking, convert};
+use crate::store::backlog::Refill;
 use crate::store::{FlushGate, Marks, RaftSnapshot, SnapshotData, Snapshots, StateStore, meta_of};
 
 /// A chunk of entries is full once it has this number of bytes. A full chunk is applied before more entries are collected.
@@ -25,6 +25,8 @@ pub struct StateMachine {
     snapshots: Snapshots,
     marks: Marks,
     applied: watch::Sender<Option<LogId>>,
+    /// The source of the commands of a long backlog. A state machine in a test can have none.
+    log: Option<Log>,
 }
 
 /// Snapshot builder for openraft.
@@ -60,7 +62,14 @@ impl StateMachine {
             snapshots,
             marks,
             applied,
+            log: None,
         }
+    }
+
+    /// Lets the state machine read the commands of a [long backlog](super::backlog) from `log`.
+    pub fn reading(self, log: Log) -> StateMachine {
+        let log = Some(log);
+        StateMachine { log, ..self }
     }
 
     /// Returns a receiver for the id of the last applied entry. When the receiver gets an entry, new views of the state already
@@ -102,8 +111,7 @@ impl StateMachine {
 }
 
 impl Chunk {
-    fn push(&mut self, entry: RaftEntry, responder: Option<ApplyResponder<Types>>) {
-        let entry = convert::entry(entry);
+    fn push(&mut self, entry: LogEntry, responder: Option<ApplyResponder<Types>>) {
         self.bytes += entry.body.len();
         self.entries.push(entry);
         self.responders.push(responder);
@@ -142,7 +150,7 @@ impl RaftStateMachine<Types> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
     {
-        let mut chunk = Chunk::default();
+        let (mut chunk, mut refill) = (Chunk::default(), Refill::new(self.log.clone()));
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             let id = convert::log_id(entry.log_id);
@@ -150,7 +158,7 @@ impl RaftStateMachine<Types> for StateMachine {
                 self.apply_chunk(std::mem::take(&mut chunk)).await?;
                 self.flushed.wait(id).await?;
             }
-            chunk.push(entry, responder);
+            chunk.push(refill.restore(convert::entry(entry)).await?, responder);
         }
         self.apply_chunk(chunk).await
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use openraft::entry::RaftEntry as _;
 use openraft::storage::{IOFlushed, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -50,6 +50,39 @@ fn put(term: u64, index: u64, key: &str) -> RaftEntry {
         convert::raft_log_id(id(term, index)),
         Commands(bytes.into()),
     )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_backlog_waits_without_its_commands_and_gives_the_same_state() {
+    let root = tempfile::tempdir().unwrap();
+    let open = |name: &str| State::open(&root.path().join(name), state_options()).unwrap();
+    let (state, expected) = (open("state"), open("expected"));
+    let log = Log::start(ModelDisk::default(), UUID, log_options()).unwrap();
+    let mut store = LogStore::new(log.clone(), state.clone());
+    let (mut entries, value) = (Vec::new(), vec![7; 60_000]);
+    for index in 0..600 {
+        let bytes = entry::assemble(&[testing::put(&format!("k{index}"), &value)], index);
+        let log_id = convert::raft_log_id(id(1, index));
+        let entry = if index % 100 == 0 {
+            blank(1, index)
+        } else {
+            RaftEntry::new_normal(log_id, Commands(bytes.into()))
+        };
+        store.blocking_append([entry.clone()]).await.unwrap();
+        entries.push(convert::entry(entry));
+    }
+    expected.apply(&entries).unwrap();
+
+    // Openraft collects the whole stream before it applies the first entry.
+    let waiting = store.entries_stream(0..600).await;
+    let waiting: Vec<RaftEntry> = waiting.map(Result::unwrap).collect().await;
+    let size = |entry: &RaftEntry| convert::entry(entry.clone()).body.len();
+    assert_eq!(waiting.iter().map(size).sum::<usize>(), 0);
+    let mut machine = machine_on(&log, state.clone(), root.path()).reading(log.clone());
+    let waiting = waiting.into_iter().map(|entry| Ok((entry, None)));
+    machine.apply(stream::iter(waiting)).await.unwrap();
+    assert_eq!(state.applied().log_id, Some(id(1, 599)));
+    assert_eq!(state.applied().digest, expected.applied().digest);
 }
 
 /// What a crash left: the log holds T1-4 and, from another leader, uncommitted entries up to T1-8 on the disk. A new leader's
