@@ -20,6 +20,7 @@ mod client;
 mod closes;
 mod cluster;
 mod dates;
+mod described;
 mod disputes;
 mod downloads;
 mod etcd;

@@ -22,6 +22,8 @@ use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle};
 use tokio::time::timeout;
 
+use crate::described::assert_described;
+
 thread_local! {
     /// Whether the test on this thread has left nodes running.
     static HAS_LEFT_NODES: Cell<bool> = const { Cell::new(false) };
@@ -326,7 +328,7 @@ impl Nodes {
         }
     }
 
-    /// Asks a node; whatever cannot be asked fails the test.
+    /// Asks a node; whatever cannot be asked fails the test, and so does an answer that the OpenAPI document lacks.
     #[track_caller]
     pub(crate) fn ask<'a>(
         &'a self,
@@ -339,7 +341,9 @@ impl Nodes {
         let body = body.into();
         async move {
             let sent = self.try_ask(id, method, target, headers, body).await;
-            sent.unwrap_or_else(|error| panic!("{method} {target}: {error}"))
+            let answer = sent.unwrap_or_else(|error| panic!("{method} {target}: {error}"));
+            assert_described(method, target, answer.status, &answer.headers);
+            answer
         }
     }
 

@@ -1,20 +1,11 @@
-//! The description of the API, held against the API.
+//! The description of the API, held against the API. Each request here also passes the check in `described.rs`.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use crate::nodes::{Answer, Nodes, run};
+use crate::nodes::{Nodes, run};
 
-/// Headers that belong to HTTP itself.
-const UNDESCRIBED: [&str; 6] = [
-    "content-type",
-    "content-length",
-    "date",
-    "allow",
-    "cache-control",
-    "vary",
-];
 const METHODS: [&str; 6] = ["GET", "HEAD", "POST", "PUT", "DELETE", "PATCH"];
 
 /// The document, and every path with its operations.
@@ -39,50 +30,6 @@ fn filled(path: &str) -> String {
         .replace("{file}", "app.js")
 }
 
-#[track_caller]
-fn assert_described(what: &str, document: &Value, operation: &Value, answer: &Answer) {
-    let responses = &operation["responses"];
-    let mut response = &responses[answer.status.to_string()];
-    if response.is_null() && answer.status >= 400 {
-        response = &responses["default"];
-    }
-    if let Some(target) = response["$ref"].as_str() {
-        response = document
-            .pointer(target.trim_start_matches('#'))
-            .expect("it leads somewhere");
-    }
-    assert!(
-        response.is_object(),
-        "{what}: {} is not described: {answer:?}",
-        answer.status
-    );
-    let described: BTreeSet<String> = response["headers"]
-        .as_object()
-        .expect("headers")
-        .keys()
-        .map(|name| name.to_ascii_lowercase())
-        .collect();
-    for name in answer.headers.keys() {
-        let name = name.as_str();
-        assert!(
-            described.contains(name) || UNDESCRIBED.contains(&name),
-            "{what}: the header {name} is not described"
-        );
-    }
-    if answer.status != 304 && !what.starts_with("HEAD") {
-        let media = answer
-            .header("content-type")
-            .split(';')
-            .next()
-            .unwrap_or_default();
-        assert!(
-            response["content"][media].is_object(),
-            "{what}: {} in {media} is not described",
-            answer.status
-        );
-    }
-}
-
 #[test]
 fn every_path_takes_the_methods_that_are_described_and_no_other() {
     run(async {
@@ -101,9 +48,8 @@ fn every_path_takes_the_methods_that_are_described_and_no_other() {
                 let answer = nodes.ask(1, method, &target, &[], "").await;
                 // HEAD stands for GET without the body.
                 let described = method.to_lowercase().replace("head", "get");
-                if let Some(operation) = operations.get(&described) {
+                if operations.contains_key(&described) {
                     allowed.insert(method.to_owned());
-                    assert_described(&what, &document, operation, &answer);
                     if answer.status == 404 && method != "HEAD" {
                         assert_ne!(answer.problem().1, "not_found", "{what}");
                     }
@@ -130,7 +76,7 @@ fn every_path_takes_the_methods_that_are_described_and_no_other() {
 fn every_example_of_a_body_is_understood() {
     run(async {
         let nodes = Nodes::formed(1).await;
-        let (document, paths) = document(&nodes).await;
+        let (_, paths) = document(&nodes).await;
         let bank = json!({ "id": "bank", "ledger": "usd" });
         let mut met = 0;
         // What later examples need comes first.
@@ -151,7 +97,6 @@ fn every_example_of_a_body_is_understood() {
             }
             let answer = nodes.post(1, path, example).await;
             assert!(answer.status < 300, "{path}: {answer:?}");
-            assert_described(&format!("POST {path}"), &document, operation, &answer);
             met += 1;
         }
         let bodies = paths.iter().filter(|(_, item)| {
@@ -201,7 +146,7 @@ fn every_get_may_be_asked_without_the_body() {
     run(async {
         let nodes = Nodes::formed(1).await;
         nodes.put(1, "/v1/kv/some/key", &[], "value").await;
-        let (document, paths) = document(&nodes).await;
+        let (_, paths) = document(&nodes).await;
         for (path, operations) in &paths {
             if !operations.contains_key("get") {
                 continue;
@@ -215,12 +160,6 @@ fn every_get_may_be_asked_without_the_body() {
             for name in ["content-type", "etag", "quorate-index", "kv-version"] {
                 assert_eq!(head.header(name), get.header(name), "{path} {name}");
             }
-            assert_described(
-                &format!("HEAD {path}"),
-                &document,
-                &operations["get"],
-                &head,
-            );
         }
         nodes.end().await;
     });

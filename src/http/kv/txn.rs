@@ -100,6 +100,7 @@ pub fn routes() -> Routes {
             renew,
             of_lease("renewLease", "Renew a lease", renewals)
                 .waits()
+                .sends(&["Quorate-Index"])
                 .answers::<Indexed<LeaseBody>>(200, "The time to live has begun again."),
         )
         .route(

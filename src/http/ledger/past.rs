@@ -42,6 +42,7 @@ fn describe(operation: Operation) -> Operation {
     operation
         .query("at", at, schema::moment())
         .query("at_index", at_index, schema::digits())
+        .sends(&["Quorate-Metadata-Index"])
 }
 
 /// Reads the parameters `at` and `at_index`, and the time zone of the first.

@@ -75,15 +75,18 @@ fn about_steps() -> Operation {
         other postings of their transactions, the oldest first. Each step leads to the same list. \
         An expiry shows as the status of the hold. A refused transfer has no steps. Steps that the \
         token may not read are left out. As CSV, the list always has the layout `spreadsheet`.";
-    about_list("listSteps", "List the steps of a payment", description)
-        .path("id", "A step or a transaction.", schema::transfer_id())
-        .sends(&["Quorate-Complete-From"])
+    about_list("listSteps", "List the steps of a payment", description).path(
+        "id",
+        "A step or a transaction.",
+        schema::transfer_id(),
+    )
 }
 
 /// Describes the pages and formats that all these lists have.
 fn about_list(id: &'static str, summary: &'static str, description: &'static str) -> Operation {
     let operation = Operation::new(id, "transfers", summary, description);
     spreadsheet::describe(operation.reads().pages().makes(MADE))
+        .sends(&["Quorate-Complete-From"])
         .answers_also::<SearchPage<TransferBody>>(
             200,
             "A page of transfers as JSON, or all transfers as CSV or NDJSON.",

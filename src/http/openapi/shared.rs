@@ -41,6 +41,7 @@ const PROBLEM_HEADERS: &[&str] = &[
     "Accept-Encoding",
     "ETag",
     "Idempotency-Replayed",
+    "Quorate-Metadata-Index",
     "Quorate-Refused-Earlier",
     "Retry-After",
     "Upgrade",
