@@ -156,11 +156,13 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     };
     let (permit, report) = Report::begin(app, terms, query, cutoff, page).await?;
     app.take_turn(call).await?;
+    // The warning would tell a token with a prefix when a foreign ledger was created.
+    let sees_all = call.caller.prefixes(Scope::Ledger, Access::Read).is_none();
     let warning = match &report.query.ledger {
-        Some(id) => {
+        Some(id) if sees_all => {
             backdated::warning(app, Subject::Ledger(id), report.cutoff.first_time()).await?
         }
-        None => None,
+        _ => None,
     };
     if is_spreadsheet {
         let answer = sheet::answer(call, permit.download(), report).await?;
