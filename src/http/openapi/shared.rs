@@ -26,6 +26,7 @@ pub const ALL_HEADERS: &[&str] = &[
     "Quorate-Commit-Index",
     "Quorate-Session",
     "Server-Timing",
+    "Quorate-End-Mark",
 ];
 
 /// Headers of every answer to a read.
@@ -91,6 +92,10 @@ const HEADERS: &[(&str, &str)] = &[
          `apply`. A read has `readindex` (until a majority confirmed the leader), `wait` (until the node had applied enough) and \
          `read`. A forwarded request has `leader`, the time at the leader, and `forward`, which includes the way to it. `total` \
          is the whole time at the node that received the request. Browsers show these times.",
+    ),
+    (
+        "Quorate-End-Mark",
+        "A random text that follows the last byte of a complete body. Only a successful `GET` that sent `Quorate-End-Mark: 1` has it.",
     ),
     (
         "Quorate-Index",
