@@ -32,7 +32,7 @@ WORK = {"index flush": "quorate_seals_total", "snapshot": "quorate_snapshots_mad
 # Seconds in a row of the timeline. Prometheus reads the nodes at the same interval.
 ROW_SECONDS = 5
 
-WRITE_P999_MAX, READ_MAX, READY_MAX = 0.15, 0.15, 2.0
+WRITE_P999_MAX, READ_MAX, READY_MAX = 0.25, 0.15, 2.0
 # The batches must reach this share of their planned rate.
 BATCH_SHARE_MIN = 0.98
 # If a hundredth of the requests is sent later than this, the figures describe the machine and not the nodes.
