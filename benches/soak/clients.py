@@ -20,7 +20,7 @@ ROUNDS, STUDENT = 12, 2.2
 CLIENTS = {
     "Python": (["venv/bin/python", "client_load.py", "blocking"], 0.25),
     "Python, asyncio": (["venv/bin/python", "client_load.py", "asyncio"], 0.25),
-    "TypeScript": (["node", "client_load.mjs"], 0.7),
+    "TypeScript": (["node", "client_load.mjs"], 0.75),
 }
 BURST_CALLS = 5000
 
