@@ -1,4 +1,4 @@
-//! `quorate books import` with the files of another database, and what an ordinary import says about the columns that it leaves out.
+//! Tests `quorate books import` with the files of another database, and the warning of an ordinary import about dropped columns.
 
 mod forms;
 mod random;

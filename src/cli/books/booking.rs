@@ -141,7 +141,7 @@ pub struct Stated {
     pub remaining: Option<u128>,
 }
 
-/// What the later rows have left of a posting.
+/// The state of a posting after the later rows that refer to it, such as captures and refunds.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Rest {
     /// What can still be captured or refunded.

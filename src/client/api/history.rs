@@ -1,4 +1,4 @@
-//! What an event of the ledger has changed, in the feed and in the history of an account or a payment.
+//! The values before and after a change of the ledger. The feed and the history of an account or a payment share these types.
 
 use std::collections::BTreeMap;
 

@@ -19,7 +19,7 @@ pub fn routes() -> Routes {
             "getIdentity",
             "tokens",
             "Get the name and the permissions of the sender",
-            "Each node answers from its own state. A node that requires no tokens names nobody, and lists all scopes.",
+            "The asked node answers from its own copy of the tokens. If it requires no token, every client has all scopes and no name.",
         )
         .answers::<Identity>(200, "The sender of this request."),
     )

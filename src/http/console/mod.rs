@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `app.js` | the frame of the console, with the choice of the page and of the node |
 //! | `api.js`, `watch.js` | requests to the nodes; the regular requests for the state of the cluster |
-//! | `identity.js` | who is signed in, and what the pages may offer |
+//! | `identity.js` | the name and the scopes of the token, which decide the actions that the pages offer |
 //! | `clients.js`, `faults.js` | the clients of the playground; the faults of the laboratory |
 //! | `signal.js` | lets the pages follow this data |
 //! | `parts.js`, `chart.js` | elements that several pages use |

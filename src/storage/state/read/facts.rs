@@ -47,7 +47,7 @@ pub struct Fact {
     pub effect: Effect,
 }
 
-/// What a record does to its object.
+/// The change that one record of the journal makes to a ledger, an account or a transfer.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub enum Effect {
