@@ -8,17 +8,13 @@ use bytes::Bytes;
 use quorate_client::api::cluster::Joining;
 use quorate_net::laboratory::Laboratory;
 use quorate_net::tls::NodeTls;
-use quorate_raft::Written;
-use quorate_storage::state::{At, Reading};
+use quorate_raft::{Consensus, RaftHandle};
 use tokio::sync::watch;
-use tokio::time::timeout_at;
 
 use crate::access::AccessRules;
-use crate::core::error::no_turn;
 use crate::core::peers::{Addressee, Peers};
-pub use crate::core::reading::blocking;
 use crate::core::{
-    ApiError, Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, Share, Turn, deadline,
+    ApiError, Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, StateAccess,
 };
 use crate::listener::Phase;
 use crate::meter::Meter;
@@ -28,9 +24,9 @@ use crate::watch::hub::Hub;
 
 /// State that all handlers share.
 #[derive(Clone)]
-pub struct App {
+pub struct App<R = RaftHandle> {
     /// Access to consensus and to the replicated state.
-    pub raft: quorate_raft::RaftHandle,
+    pub raft: R,
     /// Progress of this node's shutdown.
     pub phase: watch::Receiver<Phase>,
     /// Maximum time without contact with the leader. On the leader, maximum time without an acknowledgement by a majority. After
@@ -57,11 +53,33 @@ pub struct App {
 }
 
 impl App {
+    /// Returns the settings for handlers, which read the state only through a [`StateAccess`].
+    pub(crate) fn without_state(self) -> App<Consensus> {
+        App {
+            raft: self.raft.without_state(),
+            phase: self.phase,
+            silence_max: self.silence_max,
+            limits: self.limits,
+            memory_budget_bytes: self.memory_budget_bytes,
+            request_log: self.request_log,
+            access: self.access,
+            urls: self.urls,
+            etcd_url: self.etcd_url,
+            tls: self.tls,
+            joining: self.joining,
+            laboratory: self.laboratory,
+        }
+    }
+}
+
+impl<R> App<R> {
     /// Returns the progress of this node's shutdown.
     pub fn phase(&self) -> Phase {
         *self.phase.borrow()
     }
+}
 
+impl App<Consensus> {
     /// Describes the problem that keeps this node, or its leader, from serving writes. Every probe reports it.
     pub(crate) fn obstacle(&self) -> Option<String> {
         let problem = self.raft.health().obstacle;
@@ -85,7 +103,8 @@ impl App {
 
 /// [`App`], together with the shared state that the HTTP layer creates itself.
 pub struct Served {
-    pub app: App,
+    pub app: App<Consensus>,
+    pub state: Arc<StateAccess>,
     /// The commit from which the program was built, if it is known.
     pub commit: Option<&'static str>,
     pub meter: Meter,
@@ -132,34 +151,16 @@ impl Served {
         })
     }
 
-    /// Waits for a turn to read, but only until the deadline of `call`.
-    pub async fn turn(&self, call: &ClientRequest) -> Result<Turn> {
-        let turn = timeout_at(deadline(call).into(), self.budget.turn()).await;
-        turn.map_err(|_| no_turn())
-    }
-
-    /// Lets the rest of the handler of `call` run in a turn. A handler calls this before it reads an amount of data that the client
-    /// chooses, and after it has waited for other nodes.
-    pub async fn take_turn(&self, call: &ClientRequest) -> Result<()> {
-        let turn = self.turn(call).await?;
-        call.drawn.lock().turn = Some(turn);
-        // The service enters the turn when it next polls the handler.
-        tokio::task::yield_now().await;
-        Ok(())
-    }
-
-    /// Takes the share for the answer out of `call`. It is empty, unless the request has waited for memory.
-    pub fn answer_share(&self, call: &ClientRequest) -> Share {
-        let share = call.drawn.lock().answer.take();
-        share.unwrap_or_else(|| self.budget.share())
-    }
-
     /// Waits until this node can serve a read that meets `terms` from its own state.
     ///
     /// # Errors
     /// If this node cannot serve the read. If the error is [`ApiError::NotLeader`], the caller returns it,
     /// and the read is forwarded to the leader.
-    pub async fn permit(&self, terms: ReadTerms) -> Result<Permitted> {
+    pub async fn permit<'c>(
+        &self,
+        call: &'c ClientRequest,
+        terms: ReadTerms,
+    ) -> Result<Permitted<'c>> {
         let asked = Instant::now();
         // The future of the general function is large, and most reads do not need it.
         let permit = match terms.has_only_level() {
@@ -167,31 +168,19 @@ impl Served {
             false => Box::pin(self.raft.read_with(&terms.of_raft())).await,
         };
         match permit {
-            Ok(permit) => Ok(Permitted::new(&self.raft, terms.level, permit, asked)),
+            Ok(permit) => {
+                let reader = self.state.reader_for(call, terms.deadline);
+                Ok(Permitted::new(reader, terms.level, permit, asked))
+            }
             Err(error) => Err(terms.refused(self.raft.standing().node, error)),
         }
-    }
-
-    /// Reads the ledger as the write `written` has left it. If the request is a repetition, this node can have forgotten that
-    /// state, and the result names the present one. See [`blocking_unless`] for `is_small`.
-    pub async fn read_after<T: Send + 'static>(
-        &self,
-        written: &Written,
-        is_small: bool,
-        read: impl FnMut(&Reading<'_>) -> Result<T, quorate_machine::Fault> + Send + 'static,
-    ) -> Result<At<T>> {
-        let (view, index) = (self.raft.view(), written.index);
-        blocking_unless(is_small && !written.replayed, move || {
-            view.read(Some(index), read)
-        })
-        .await
     }
 }
 
 impl std::ops::Deref for Served {
-    type Target = App;
+    type Target = App<Consensus>;
 
-    fn deref(&self) -> &App {
+    fn deref(&self) -> &App<Consensus> {
         &self.app
     }
 }
@@ -199,15 +188,35 @@ impl std::ops::Deref for Served {
 /// The shared state, in the form that the router passes to the handlers.
 pub type Shared = Arc<Served>;
 
-/// Runs `read` on this thread if it `is_small`, and as [`blocking`] does otherwise. Two changes of
-/// thread cost more than a few reads of single transfers. If one of these must wait for the disk,
-/// the storage moves the other tasks of this thread away first.
-pub async fn blocking_unless<T: Send + 'static>(
-    is_small: bool,
-    read: impl FnOnce() -> Result<T, quorate_machine::Fault> + Send + 'static,
-) -> Result<T> {
-    if is_small {
-        return Ok(read()?);
+#[cfg(test)]
+mod tests {
+    use std::any::{type_name, type_name_of_val};
+
+    use super::*;
+
+    /// The compiler uses the methods of this trait only if `Consensus` has none of these names.
+    trait Missing {
+        fn view(&self) -> Absent {
+            Absent
+        }
+
+        fn applied_page(&self, _: u64, _: Option<u64>) -> Absent {
+            Absent
+        }
     }
-    blocking(read).await
+
+    struct Absent;
+
+    impl Missing for Consensus {}
+
+    fn result_of<T>(_: impl Fn(&Served) -> T) -> &'static str {
+        type_name::<T>()
+    }
+
+    #[test]
+    fn handlers_cannot_reach_the_state_through_consensus() {
+        let absent = type_name_of_val(&Absent);
+        assert_eq!(result_of(|app| app.raft.view()), absent);
+        assert_eq!(result_of(|app| app.raft.applied_page(0, None)), absent);
+    }
 }

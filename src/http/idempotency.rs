@@ -41,8 +41,8 @@ use crate::access::{Access, Need, Scope};
 use crate::app::{Served, Shared};
 use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
 use crate::core::{
-    ACKS, ApiError, ClientRequest, Code, Params, Place, Problems, READ_PARAMS, Response, Result,
-    Rules, created_status, describe_refusal,
+    ACKS, ApiError, ClientRequest, Code, Cost, Params, Place, Problems, READ_PARAMS, Response,
+    Result, Rules, created_status, describe_refusal,
 };
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -192,11 +192,13 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         params.wrong("key", detail);
     }
     params.problems.finish()?;
-    let permit = app.permit(terms).await?;
+    let permit = app.permit(call, terms).await?;
     let wanted = without_quotes(&key).to_owned();
     let quoted = format!("\"{wanted}\"");
     let (stored, shown) = permit
-        .single(move |view| view.first_answer(&[&wanted, &quoted]))
+        .single(Cost::Short, move |view| {
+            view.first_answer(&[&wanted, &quoted])
+        })
         .await?;
     let held = stored.map(|stored| held(key.clone(), &stored));
     Response::found(held, Code::IdempotencyKeyNotFound, &key, &shown)
@@ -310,7 +312,7 @@ pub fn write_if<'c>(
 
 /// Waits until all voters have the write `written` on disk, but not longer than until `deadline`. Records the result in `call`.
 async fn wait_for_all(
-    raft: quorate_raft::RaftHandle,
+    raft: quorate_raft::Consensus,
     call: &ClientRequest,
     written: Written,
     deadline: Instant,

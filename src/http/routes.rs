@@ -9,10 +9,10 @@ use axum::http::{HeaderValue, Method, header};
 use quorate_machine::id::is_key;
 use quorate_raft::{ReadError, ReadLevel};
 
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
 use crate::core::{
-    ApiError, ClientRequest, Code, Matched, Repeat, Result, Rules, choose_media, deadline,
+    ApiError, ClientRequest, Code, Cost, Matched, Repeat, Result, Rules, choose_media, deadline,
 };
 use crate::input::check_content;
 use crate::meter::Meter;
@@ -232,8 +232,10 @@ async fn find_quoted_key(app: &Shared, call: &ClientRequest) -> Result<()> {
             ReadError::Timeout => ApiError::new(Code::WriteTimeout, error.to_string()),
             other => other.into(),
         })?;
-    let (view, key) = (app.raft.view(), sent.to_owned());
-    let found = blocking(move || view.answer(&key)).await?;
+    let (reader, key) = (app.state.reader(), sent.to_owned());
+    let found = reader
+        .read(Cost::Short, move |view| Ok(view.answer(&key)?))
+        .await?;
     call.key_has_quotes
         .store(found.value.is_some(), Ordering::Relaxed);
     Ok(())

@@ -38,8 +38,8 @@ use crate::admin::pages::render;
 use crate::app::{App, Served, Shared};
 use crate::core::peers::Peers;
 use crate::core::{
-    ApiError, Budget, ClientRequest, LENGTH_HEADER, Limits, Repeat, Response, Result, Share, Turn,
-    values,
+    ApiError, Budget, ClientRequest, LENGTH_HEADER, Limits, Repeat, Response, Result, Share,
+    StateAccess, Turn, values,
 };
 use crate::input::discard_body;
 use crate::listener::{ConnectionLimits, Endless, Phase, Remote};
@@ -101,10 +101,12 @@ impl ClientService {
             Peers::new(pool.connecting_within(silence_max))
         };
         let peers = new_peers();
+        let budget = Budget::new(app.limits.bodies_bytes_max);
         let app = Arc::new(Served {
-            budget: Budget::new(app.limits.bodies_bytes_max),
+            state: StateAccess::new(app.raft.clone(), budget.clone()),
+            budget,
             watches: Quota::new("watches", &app.limits, connections),
-            app,
+            app: app.without_state(),
             commit,
             meter,
             peers,
@@ -124,7 +126,7 @@ impl ClientService {
             etcd_from,
             load: Arc::new(LoadLimits::new(app.limits.clone(), app.raft.clone())),
             calls,
-            gate: Arc::new(Gate::new(app.raft.clone(), app.access, app.urls.clone())),
+            gate: Arc::new(Gate::new(&app)),
             app,
         }
     }

@@ -1,7 +1,7 @@
 //! Applies a log entry to the state.
 
 use crate::authors::{AuthorList, AuthorsRecord};
-use crate::commands::{Command, ModIndex, Reviser, Touched, cluster_version, timers};
+use crate::commands::{Command, ModIndex, NewTransfer, Reviser, Touched, cluster_version, timers};
 use crate::record::Record;
 use crate::reply::{Rejection, Reply};
 use crate::store::{Fault, Store};
@@ -79,9 +79,9 @@ impl<'a> DecodedEntry<'a> {
         })
     }
 
-    /// Calls `each` with the id of each transfer that the entry asks for.
+    /// Calls `each` with each transfer that the entry asks for.
     #[inline]
-    pub fn transfer_ids(&self, mut each: impl FnMut(&'a str)) {
+    pub fn transfers(&self, mut each: impl FnMut(&NewTransfer<'a>)) {
         for (_, command) in &self.commands {
             let command = if let Command::Keyed(once) = command {
                 &*once.command
@@ -89,9 +89,9 @@ impl<'a> DecodedEntry<'a> {
                 command
             };
             if let Command::Transfers(batch) = command {
-                batch.iter().for_each(|new| each(new.id));
+                batch.iter().for_each(&mut each);
             } else if let Command::Postings(postings) = command {
-                postings.iter().for_each(|new| each(new.transfer.id));
+                postings.iter().for_each(|new| each(&new.transfer));
             }
         }
     }
@@ -168,7 +168,7 @@ pub fn apply_decoded<S: Store>(
         } else {
             Record::Authors
         };
-        store.append(&record(AuthorsRecord(&list)))?;
+        store.append_record(&record(AuthorsRecord(&list)))?;
     }
     touched.assert_balanced(store);
     Ok(Outcome {

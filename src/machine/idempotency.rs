@@ -195,7 +195,7 @@ pub(super) fn forget<S: Store>(store: &mut S, time_ns: u64, commands: u32) -> Re
     let max = FORGET_MIN.saturating_add(commands);
     for old in store.oldest_answers(until_ns, max)? {
         let OldReply { key, at, .. } = &old;
-        store.append(&Record::AnswerForgotten(ForgottenRecord { key, at: *at }))?;
+        store.append_record(&Record::AnswerForgotten(ForgottenRecord { key, at: *at }))?;
     }
     Ok(())
 }
@@ -239,7 +239,7 @@ pub(super) fn remember<S: Store>(
     time_ns: u64,
     reply: &Reply,
 ) -> Result<(), Fault> {
-    store.append(&Record::Answered(ReplyRecord {
+    store.append_record(&Record::Answered(ReplyRecord {
         key: once.key,
         fingerprint: once.fingerprint,
         time_ns,

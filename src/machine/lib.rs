@@ -3,7 +3,7 @@
 //! The same entry applied to the same state always gives the same state, replies and digest on every node. The code
 //! here therefore reads no clock, draws no random number, iterates no hash map, does no I/O, does not await and uses no
 //! floats. Every change is written as a [`Record`], and a node derives the whole state from these records (see
-//! [`Store::append`]). A node therefore gets the same state whether it applies an entry for the first time, reads the
+//! [`Store::append_record`]). A node therefore gets the same state whether it applies an entry for the first time, reads the
 //! records again after a restart, or rebuilds the state from all records.
 //!
 //! Data flow: `raft` passes the bytes of one [`entry`] to [`apply()`]. Each of the [`commands`] is executed on a [`Store`],
@@ -31,6 +31,7 @@ pub mod decimal;
 pub mod digest;
 pub mod entry;
 pub mod escaped;
+mod fault;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod id;
@@ -41,6 +42,7 @@ pub mod metadata;
 pub mod mutants;
 pub mod position;
 pub mod record;
+pub mod released;
 pub mod reply;
 pub mod row_write;
 pub mod rows;

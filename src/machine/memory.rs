@@ -24,6 +24,7 @@ use super::store::{
 };
 use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
+use crate::released::ReleasedRecord;
 
 /// A [`Store`] in memory. A clone is an independent copy. If two stores are equal, they have the
 /// same state and the same log.
@@ -174,6 +175,18 @@ impl Memory {
         &mut self,
         index: u64,
         time_ns: u64,
+        records: &[ReleasedRecord<'_>],
+    ) -> Result<(), String> {
+        let records = Vec::from_iter(records.iter().copied().map(Record::from));
+        self.follow_records(index, time_ns, &records)
+    }
+
+    /// Does the same as [`Memory::follow`] for the form of a record that the state machine uses.
+    #[doc(hidden)]
+    pub fn follow_records(
+        &mut self,
+        index: u64,
+        time_ns: u64,
         records: &[Record<'_>],
     ) -> Result<(), String> {
         if index <= self.applied || time_ns <= self.time_ns {
@@ -184,7 +197,7 @@ impl Memory {
             if !self.fits(record) {
                 return Err(format!("the state before it contradicts {record:?}"));
             }
-            self.append(record).map_err(|fault| fault.what)?;
+            self.append_record(record).map_err(|fault| fault.what)?;
         }
         self.finish(time_ns);
         Ok(())
@@ -194,9 +207,7 @@ impl Memory {
     fn fits(&self, record: &Record<'_>) -> bool {
         match record {
             Record::Row(..) => true,
-            Record::KvPut(_) | Record::KvWas(_) | Record::KvDeleted { .. } | Record::ByteKey(_) => {
-                record.of_key().is_some_and(|record| self.fits_key(record))
-            }
+            Record::Key(change) => self.fits_key(*change),
             Record::LedgerCreated(new) => {
                 new.number == self.ledger_count() + 1 && !self.ledger_numbers.contains_key(new.id)
             }
@@ -311,20 +322,16 @@ impl Memory {
             | Record::LedgerRow(..)
             | Record::Window(_)
             | Record::Cut { .. } => {}
-            Record::KvPut(_) | Record::KvWas(_) | Record::KvDeleted { .. } | Record::ByteKey(_) => {
-                match record.of_key() {
-                    Some(KeyRecord::Put(put)) => {
-                        let row = (put.meta, Bytes::copy_from_slice(put.value));
-                        self.kv.insert(put.key.to_vec(), row);
-                    }
-                    Some(KeyRecord::Deleted { key, .. }) => {
-                        self.kv
-                            .remove(key)
-                            .expect("only a key that exists is deleted");
-                    }
-                    Some(KeyRecord::Was(_)) | None => {}
-                }
+            Record::Key(KeyRecord::Put(put)) => {
+                let row = (put.meta, Bytes::copy_from_slice(put.value));
+                self.kv.insert(put.key.to_vec(), row);
             }
+            Record::Key(KeyRecord::Deleted { key, .. }) => {
+                self.kv
+                    .remove(key)
+                    .expect("only a key that exists is deleted");
+            }
+            Record::Key(KeyRecord::Was(_)) => {}
             Record::LedgerCreated(new) => {
                 let ledger = Ledger {
                     scale: new.scale,
@@ -534,7 +541,11 @@ impl Store for Memory {
             .collect())
     }
 
-    fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
+    fn append(&mut self, record: &ReleasedRecord<'_>) -> Result<Position, Fault> {
+        self.append_record(&(*record).into())
+    }
+
+    fn append_record(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
         let (index, records) = self.open.as_mut().expect("an entry is open");
         let number =
             u32::try_from(records.len()).expect("records of an entry are counted in a u32");

@@ -50,19 +50,8 @@ use crate::row_write::RowWrite;
 /// One row of the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Record<'a> {
-    /// A key was written.
-    KvPut(KvPutRecord<'a>),
-    /// A key was removed.
-    KvDeleted {
-        /// The key.
-        key: &'a str,
-        /// Revision of the removal, or 0 if revisions have not begun.
-        revision: u64,
-        /// Modification index of the removed value. It is zero if revisions have not begun.
-        was: ModIndex,
-    },
-    /// The next change of a key replaces this value.
-    KvWas(KvPutRecord<'a>),
+    /// A key was written or removed, or its old value was copied.
+    Key(KeyRecord<'a>),
     /// An auxiliary row got this key and value, or was removed.
     Row(&'a [u8], Option<&'a [u8]>),
     /// A ledger was created.
@@ -101,22 +90,6 @@ pub enum Record<'a> {
     LedgerAuthors(AuthorsRecord<'a>),
     /// The same as [`Record::Row`], as a part of the books.
     LedgerRow(&'a [u8], Option<&'a [u8]>),
-    /// The same as the first three variants, for a key that is not UTF-8. [`Record::of_key`] reads all four.
-    ByteKey(KeyRecord<'a>),
-}
-
-impl<'a> From<KeyRecord<'a>> for Record<'a> {
-    #[inline]
-    fn from(record: KeyRecord<'a>) -> Record<'a> {
-        let Ok(key) = str::from_utf8(record.key()) else {
-            return Record::ByteKey(record);
-        };
-        match record {
-            KeyRecord::Put(put) => Record::KvPut(put.with_key(key)),
-            KeyRecord::Deleted { revision, was, .. } => Record::KvDeleted { key, revision, was },
-            KeyRecord::Was(old) => Record::KvWas(old.with_key(key)),
-        }
-    }
 }
 
 const PUT: u8 = 1;
@@ -153,9 +126,7 @@ impl<'a> Record<'a> {
     pub fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Record::Transfer(transfer) => transfer.encode(push(TRANSFER, out)),
-            Record::KvPut(_) | Record::KvDeleted { .. } | Record::KvWas(_) | Record::ByteKey(_) => {
-                encode_key(self.of_key().expect("the record is about a key"), out);
-            }
+            Record::Key(change) => encode_key(*change, out),
             Record::LedgerAuthors(authors) => {
                 push(LEDGER_AUTHORS, out).extend_from_slice(authors.0)
             }
@@ -182,24 +153,13 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Returns the record if it is about a key, whether that is text or not.
-    #[doc(hidden)]
+    /// Returns the record if it is about a key.
     #[inline]
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "most records are about no key"
-    )]
     pub fn of_key(&self) -> Option<KeyRecord<'a>> {
-        Some(match *self {
-            Record::KvPut(put) => KeyRecord::Put(put.with_key(put.key.as_bytes())),
-            Record::KvDeleted { key, revision, was } => {
-                let key = key.as_bytes();
-                KeyRecord::Deleted { key, revision, was }
-            }
-            Record::KvWas(old) => KeyRecord::Was(old.with_key(old.key.as_bytes())),
-            Record::ByteKey(record) => record,
-            _ => return None,
-        })
+        if let Record::Key(change) = self {
+            return Some(*change);
+        }
+        None
     }
 
     /// Returns the transfer in the record of a transfer or a step.
@@ -281,10 +241,7 @@ impl<'a> Record<'a> {
         };
         match self {
             Record::Transfer(_)
-            | Record::KvPut(_)
-            | Record::KvDeleted { .. }
-            | Record::KvWas(_)
-            | Record::ByteKey(_)
+            | Record::Key(_)
             | Record::LedgerCreated(_)
             | Record::AccountCreated(_)
             | Record::Ended(_)
@@ -317,8 +274,8 @@ impl<'a> Record<'a> {
             CHANGED => Record::Changed(ChangeRecord::decode(&mut reader)?),
             CREDIT_LIMIT => Record::CreditLimit(CreditLimitRecord::decode(&mut reader)?),
             AUTHORS => Record::Authors(AuthorsRecord::decode(reader.remainder())?),
-            PUT => KeyRecord::Put(KvPutRecord::decode(&mut reader)?).into(),
-            DELETED => Record::from(KeyRecord::Deleted {
+            PUT => Record::Key(KeyRecord::Put(KvPutRecord::decode(&mut reader)?)),
+            DELETED => Record::Key(KeyRecord::Deleted {
                 key: reader.remainder(),
                 revision: 0,
                 was: ModIndex::default(),
@@ -326,14 +283,14 @@ impl<'a> Record<'a> {
             REVISED_PUT => {
                 let put = KvPutRecord::decode_revised(&mut reader)?;
                 check_revision(put.meta.revisions.modified)?;
-                KeyRecord::Put(put).into()
+                Record::Key(KeyRecord::Put(put))
             }
-            REVISED_DELETED => Record::from(KeyRecord::Deleted {
+            REVISED_DELETED => Record::Key(KeyRecord::Deleted {
                 revision: check_revision(reader.u64("revision")?)?,
                 was: ModIndex::decode(&mut reader)?,
                 key: reader.remainder(),
             }),
-            WAS => KeyRecord::Was(KvPutRecord::decode_revised(&mut reader)?).into(),
+            WAS => Record::Key(KeyRecord::Was(KvPutRecord::decode_revised(&mut reader)?)),
             ROW_SET => {
                 let len = reader.u16("key length")?;
                 Record::Row(reader.take(len.into(), "key")?, Some(reader.remainder()))

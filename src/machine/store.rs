@@ -14,116 +14,10 @@ use super::record::{Position, Record};
 use crate::commands::hold_state::Referred;
 use crate::commands::timers::{self, Clock, Upcoming};
 use crate::commands::{Left, left_row_key, parse_pending};
+pub use crate::fault::{Archived, Fault, FaultKind};
 use crate::mutants::{self, Mutant};
+use crate::released::ReleasedRecord;
 use crate::row_write::RowKey;
-
-/// A failure of the storage: I/O has failed, stored bytes are invalid, or a period file is missing.
-/// `Fault::kind` says what the caller must do.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{what}")]
-pub struct Fault {
-    /// Description of the fault. It names the affected object.
-    pub what: String,
-    /// True if stored data is damaged. A retry would then fail again.
-    pub is_damage: bool,
-    /// Set if a read needs a period file that this node cannot reach. This is no reason to stop, because applying entries needs no such
-    /// file.
-    pub archived: Option<Box<Archived>>,
-}
-
-/// The kind of a [`Fault`], which tells the caller how to react.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FaultKind<'a> {
-    /// The node must stop. Its data may be intact, so the next start can succeed.
-    Fatal,
-    /// The node must stop, and its data must be repaired, because a retry would fail again.
-    Corrupt,
-    /// Only this read fails, because it needs a missing period file. The node continues.
-    Archived(&'a Archived),
-    /// Only this read fails, because a period file cannot be read at the moment. A retry may succeed.
-    Unavailable(&'a Archived),
-}
-
-/// A period file that a node cannot reach.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Archived {
-    /// Path of the file below a folder for periods, such as `2026-03/000123.ledger`.
-    pub file: String,
-    /// BLAKE3 hash of the file.
-    pub hash: [u8; 32],
-    /// Log times of the first and of the last record in the file, in nanoseconds since 1970.
-    pub times_ns: [u64; 2],
-}
-
-impl From<Archived> for Fault {
-    fn from(archived: Archived) -> Fault {
-        let fault = Fault::new(format!("period file {} is missing", archived.file));
-        Fault {
-            archived: Some(Box::new(archived)),
-            ..fault
-        }
-    }
-}
-
-/// Beginning of the description of a [`FaultKind::Unavailable`]. [`Fault`] is released with all its fields, so
-/// it cannot get one for this kind.
-const UNAVAILABLE: &str = "cannot read period file";
-
-/// Description of [`Fault::overtaken`].
-const OVERTAKEN: &str = "writes have replaced the state faster than it was read";
-
-impl Fault {
-    /// Creates the fault for a read whose state the node has forgotten. Only this read fails.
-    #[doc(hidden)]
-    pub fn overtaken() -> Fault {
-        Fault::new(OVERTAKEN)
-    }
-
-    /// Returns whether this is [`Fault::overtaken`].
-    #[doc(hidden)]
-    pub fn is_overtaken(&self) -> bool {
-        self.what == OVERTAKEN
-    }
-
-    /// Creates the fault for a period file that may exist, but cannot be read because of `error`.
-    #[doc(hidden)]
-    pub fn unavailable(archived: Archived, error: impl std::fmt::Display) -> Fault {
-        Fault {
-            what: format!("{UNAVAILABLE} {}: {error}", archived.file),
-            ..Fault::from(archived)
-        }
-    }
-
-    /// Creates a fault with the description `what`, which begins in lower case and has no full stop at the end.
-    pub fn new(what: impl Into<String>) -> Fault {
-        Fault {
-            what: what.into(),
-            is_damage: false,
-            archived: None,
-        }
-    }
-
-    /// Creates a fault that was caused by damaged data on the disk. `what` has the same form as in [`Fault::new`].
-    pub fn damage(what: impl Into<String>) -> Fault {
-        Fault {
-            is_damage: true,
-            ..Fault::new(what)
-        }
-    }
-
-    /// Returns what the caller must do.
-    #[doc(hidden)]
-    pub fn kind(&self) -> FaultKind<'_> {
-        if self.is_damage {
-            return FaultKind::Corrupt;
-        }
-        match self.archived.as_deref() {
-            Some(file) if self.what.starts_with(UNAVAILABLE) => FaultKind::Unavailable(file),
-            Some(file) => FaultKind::Archived(file),
-            None => FaultKind::Fatal,
-        }
-    }
-}
 
 /// A ledger, without its id and asset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -365,7 +259,7 @@ pub trait Store {
         Ok(())
     }
     /// Does the same as [`Store::kv_value`] for a key of any bytes. A store that takes
-    /// [`Record::ByteKey`] must replace this method and the next one.
+    /// such keys must replace this method and the next one.
     fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault> {
         str::from_utf8(key).map_or(Ok(None), |key| self.kv_value(key, len_max))
     }
@@ -424,10 +318,17 @@ pub trait Store {
 
     /// Journals `record` as the next record of this entry, and makes the changes that it describes. Returns the
     /// position of the record.
-    fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault>;
+    fn append(&mut self, record: &ReleasedRecord<'_>) -> Result<Position, Fault>;
+    /// Does the same as [`Store::append`] for the form of a record that the state machine uses. A store can replace this
+    /// method to save the conversion.
+    #[doc(hidden)]
+    fn append_record(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
+        self.append(&(*record).into())
+    }
     /// Journals a record that only sets or removes this auxiliary row.
     fn set_row(&mut self, (key, value): RowChange) -> Result<(), Fault> {
-        self.append(&Record::Row(&key, value.as_deref())).map(drop)
+        self.append_record(&Record::Row(&key, value.as_deref()))
+            .map(drop)
     }
     /// Returns the number of records that this entry has journaled so far, as a mark for [`Store::undo_to`].
     /// The state machine returns only to its latest mark.
@@ -543,24 +444,4 @@ fn move_balance(held: &mut Balance, ledger: &mut Ledger, from: Balance, to: Bala
     ledger.debits = total(ledger.debits, from.debits, to.debits);
     ledger.credits = total(ledger.credits, from.credits, to.credits);
     *held = to;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_constructor_of_a_fault_gives_its_own_kind() {
-        assert_eq!(Fault::new("a write").kind(), FaultKind::Fatal);
-        assert_eq!(Fault::damage("a row").kind(), FaultKind::Corrupt);
-        let period = Archived {
-            file: "2026-03/000123.ledger".to_owned(),
-            hash: [0; 32],
-            times_ns: [1, 2],
-        };
-        assert_eq!(
-            Fault::from(period.clone()).kind(),
-            FaultKind::Archived(&period)
-        );
-    }
 }

@@ -10,6 +10,7 @@ use std::io::Write;
 
 use quorate_storage::backup;
 use quorate_storage::state::PeriodFiles;
+use quorate_storage::state::State;
 use tokio::sync::OwnedMutexGuard;
 
 use crate::core::{DiskLevel, blocking, epoch};
@@ -92,7 +93,7 @@ impl<W: Write> Write for Watching<'_, W> {
     }
 }
 
-impl RaftHandle {
+impl<A> RaftHandle<State, A> {
     /// Makes a backup of everything that this node has applied so far, with these period `files`. The backup reads the whole state while the node continues
     /// to serve requests.
     ///

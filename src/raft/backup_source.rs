@@ -10,6 +10,7 @@ use openraft::async_runtime::WatchReceiver;
 use quorate_machine::{BackupCommand, BackupKeyId, BackupPolicy, Command, Fault, since};
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::PeriodFiles;
+use quorate_storage::state::ReadFault;
 use quorate_storage::{Applied, LogEntry, now, now_ns};
 use tokio::runtime::Handle;
 
@@ -168,7 +169,12 @@ impl BackupSource {
         for period in view.periods() {
             let path = period.name();
             let name = path.rsplit('/').next().unwrap_or_default();
-            if is_wanted(name) && view.find_period(&period)?.is_none() {
+            if is_wanted(name)
+                && view
+                    .find_period(&period)
+                    .map_err(ReadFault::released)?
+                    .is_none()
+            {
                 absent.push(name.to_owned());
             }
         }

@@ -1,6 +1,7 @@
 //! Interface of the consensus layer to the layers above it: writes, reads, status and administration.
 
 use std::collections::BTreeMap;
+use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -50,14 +51,30 @@ const CLOSE_MAX: Duration = Duration::from_secs(10);
 const PASS_MAX: Duration = Duration::from_secs(1);
 
 /// Handle to the consensus layer of this node. All clones refer to the same node.
-pub struct RaftHandle<S = State> {
+pub struct RaftHandle<S = State, A = WithState> {
     pub(crate) node: Arc<Node<S>>,
+    pub(crate) access: PhantomData<A>,
 }
 
-impl<S> Clone for RaftHandle<S> {
-    fn clone(&self) -> RaftHandle<S> {
+/// Marks a handle through which the state can be read.
+#[derive(Debug)]
+#[doc(hidden)]
+pub enum WithState {}
+
+/// Marks a handle that lacks these reads. This is the *typestate* pattern: the compiler refuses them.
+#[derive(Debug)]
+#[doc(hidden)]
+pub enum WithoutState {}
+
+/// A handle for code that must read the state in another way. It has all other methods.
+#[doc(hidden)]
+pub type Consensus = RaftHandle<State, WithoutState>;
+
+impl<S, A> Clone for RaftHandle<S, A> {
+    fn clone(&self) -> RaftHandle<S, A> {
         RaftHandle {
             node: self.node.clone(),
+            access: PhantomData,
         }
     }
 }
@@ -98,7 +115,7 @@ pub struct Node<S> {
     pub audit_queue: AuditQueue,
 }
 
-impl<S: StateStore + Clone> RaftHandle<S> {
+impl<S: StateStore + Clone, A> RaftHandle<S, A> {
     /// Writes `command`. Returns its reply once the command is committed and this node has applied it.
     ///
     /// This is not an `async fn`, so that the command is encoded and queued during the call itself. The caller can therefore drop
@@ -107,7 +124,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         &self,
         command: &Command<'_>,
         deadline: Instant,
-    ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S> {
+    ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S, A> {
         self.write_as(None, command, deadline)
     }
 
@@ -118,7 +135,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
         author: Option<&str>,
         command: &Command<'_>,
         deadline: Instant,
-    ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S> {
+    ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S, A> {
         let author = match author {
             Some(_) if self.cluster_version() < since::AUTHORS => None,
             author => author,
@@ -547,7 +564,7 @@ impl<S: StateStore + Clone> RaftHandle<S> {
     }
 }
 
-impl RaftHandle {
+impl<A> RaftHandle<State, A> {
     /// Returns whether this node has received an entry of a cluster. The first entry contains the members.
     pub fn has_entries(&self) -> bool {
         self.node.log.state().last.is_some()
@@ -560,12 +577,6 @@ impl RaftHandle {
         self.node.log.bytes_from(from)
     }
 
-    /// Returns a view of the state that includes all log entries that this node has applied so far.
-    #[inline]
-    pub fn view(&self) -> state::View {
-        self.node.state.view()
-    }
-
     /// Records an administrative request to this node and its outcome in the audit file. See [`quorate_storage::audit`]. `object`
     /// is the record, as the text of a JSON object. If the disk fails or hangs, the record is logged instead, because the request
     /// has already been executed.
@@ -575,6 +586,23 @@ impl RaftHandle {
         let adding = self.node.audit_queue.add(limit, move || dir.audit(&line));
         if let Err(error) = adding.await {
             tracing::error!(%error, line = object, "the audit file takes no line");
+        }
+    }
+}
+
+impl RaftHandle {
+    /// Returns a view of the state that includes all log entries that this node has applied so far.
+    #[inline]
+    pub fn view(&self) -> state::View {
+        self.node.state.view()
+    }
+
+    /// Returns a handle to the same node that cannot read the state.
+    #[doc(hidden)]
+    pub fn without_state(&self) -> Consensus {
+        RaftHandle {
+            node: self.node.clone(),
+            access: PhantomData,
         }
     }
 

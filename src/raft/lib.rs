@@ -70,7 +70,7 @@ pub use wire::{
 
 pub use backup::{Backup, BackupError};
 pub use backup_source::{BackupSnapshot, BackupSource};
-pub use handle::RaftHandle;
+pub use handle::{Consensus, RaftHandle, WithState, WithoutState};
 pub use recovery::recover::{Remains, Restored, finish_restore, restore};
 pub use start::{start, start_with};
 

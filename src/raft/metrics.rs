@@ -20,7 +20,7 @@ use crate::handle::RaftHandle;
 use crate::health::fitness;
 use crate::store::Snapshots;
 
-impl RaftHandle {
+impl<A> RaftHandle<State, A> {
     /// Returns the metrics of this node. A leader that has been silent for longer than `silence_max` counts as missing.
     /// `certificate_left` is the time until the certificate of this node expires. This reads files, so it must not run on an async
     /// thread.

@@ -5,6 +5,7 @@
 //! such as the context for requests of peers, the batcher, the read barriers and the watchdogs. Finally, the core starts to run.
 //! The node does not stand for election before its vote gate is open.
 
+use std::marker::PhantomData;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -450,7 +451,8 @@ where
     };
     node.raft.run();
     let node = Arc::new(node);
-    Ok((RaftHandle { node }, context))
+    let access = PhantomData;
+    Ok((RaftHandle { node, access }, context))
 }
 
 /// Opens the snapshots beside the state. They must be on the same file system as the state, because checkpoints consist of hard

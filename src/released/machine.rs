@@ -13,9 +13,10 @@ pub use quorate_machine::ReplyRecord as AnswerRecord;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `quorate_machine::StoredReply`")]
 pub use quorate_machine::StoredReply as Answer;
+pub use quorate_machine::released::ReleasedRecord as Record;
 pub use quorate_machine::{
     Account, Archived, Exceeded, Fault, ForgottenRecord, KeyedCommand, Ledger, Memory, Outcome,
-    Position, Record, Rejection, Replayed, Reply, RowChange, Store, TransferResult, apply,
+    Position, Rejection, Replayed, Reply, RowChange, Store, TransferResult, apply,
 };
 
 pub mod commands {
@@ -90,7 +91,8 @@ pub mod metadata {
 }
 
 pub mod record {
-    pub use quorate_machine::record::{Position, Record};
+    pub use quorate_machine::record::Position;
+    pub use quorate_machine::released::ReleasedRecord as Record;
 }
 
 pub mod reply {

@@ -12,8 +12,8 @@ use quorate_machine::postings::{Posting, PostingTerms, Share, Tie};
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, Change, ChangeOf, ChangeRecord, Changed, Command,
     CreditLimitRecord, EndedRecord, Expect, ForgottenRecord, Freeze, FreezeCommand, KEY_LEN_MAX,
-    KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, Memory, ModIndex,
-    NewAccount, NewLedger, NewTransfer, Position, Record, ReplyRecord, Step, StepRecord,
+    KeyRecord, KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, Memory,
+    ModIndex, NewAccount, NewLedger, NewTransfer, Position, Record, ReplyRecord, Step, StepRecord,
     TransferRecord,
 };
 
@@ -361,8 +361,8 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
     let refusal = u16::from(1 + numbers.small[1] % 5);
     let (created, modified) = (mod_index(numbers, 0), mod_index(numbers, 1));
     vec![
-        Record::KvPut(KvPutRecord {
-            key: &texts.key,
+        Record::Key(KeyRecord::Put(KvPutRecord {
+            key: texts.key.as_bytes(),
             value: &texts.value,
             meta: KvMeta {
                 created,
@@ -371,12 +371,12 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
                 revisions: Default::default(),
             },
             was: Default::default(),
-        }),
-        Record::KvDeleted {
-            key: &texts.key,
+        })),
+        Record::Key(KeyRecord::Deleted {
+            key: texts.key.as_bytes(),
             revision: 0,
             was: Default::default(),
-        },
+        }),
         Record::LedgerCreated(LedgerRecord {
             number: numbers.code,
             id: &ids[0],

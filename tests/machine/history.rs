@@ -14,7 +14,7 @@ pub(crate) fn assert_rebuilds(store: &Memory) {
     for (index, records) in entries {
         let records = records.into_iter().map(Record::decode);
         let records: Vec<Record<'_>> = records.collect::<Result<_, _>>().expect("they are records");
-        copy.follow(index, copy.time_ns() + 1, &records)
+        copy.follow_records(index, copy.time_ns() + 1, &records)
             .expect("the records fit their state");
     }
     assert_eq!(

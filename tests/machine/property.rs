@@ -10,9 +10,9 @@ use quorate_machine::store::{
     CLOSED, HAS_CREDIT_LIMIT, HAS_METADATA, HELD, mark_key, parse_amount,
 };
 use quorate_machine::{
-    AccountRef, Change, ChangeOf, Command, Expect, KeyedCommand, KvDelete, KvMeta, KvPut, Memory,
-    NewAccount, NewLedger, NewTransfer, Position, Record, Rejection, Reply, Step, Store,
-    TransferResult, account_pair_key, changed_pair_key, entry, metadata_key, parse_metadata,
+    AccountRef, Change, ChangeOf, Command, Expect, KeyRecord, KeyedCommand, KvDelete, KvMeta,
+    KvPut, Memory, NewAccount, NewLedger, NewTransfer, Position, Record, Rejection, Reply, Step,
+    Store, TransferResult, account_pair_key, changed_pair_key, entry, metadata_key, parse_metadata,
     parse_pending,
 };
 
@@ -632,7 +632,7 @@ fn how_commands_are_gathered_into_entries_does_not_matter() {
                 .filter(|bytes| {
                     !matches!(
                         Record::decode(bytes),
-                        Ok(Record::KvPut(_) | Record::Answered(_))
+                        Ok(Record::Key(KeyRecord::Put(_)) | Record::Answered(_))
                     )
                 })
                 .collect();

@@ -24,10 +24,10 @@ use std::path::{Path, PathBuf};
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::reply::{Existence, fields};
 use quorate_machine::{
-    AccountRecord, AccountRef, Balance, ChangeOf, Command, Expect, ForgottenRecord, KeyedCommand,
-    KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX, Memory, ModIndex,
-    NewAccount, NewLedger, NewTransfer, Record, Rejection, Reply, ReplyRecord, Step, Store,
-    TransferRecord, TransferResult, entry,
+    AccountRecord, AccountRef, Balance, ChangeOf, Command, Expect, ForgottenRecord, KeyRecord,
+    KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX,
+    Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Record, Rejection, Reply, ReplyRecord,
+    Step, Store, TransferRecord, TransferResult, entry,
 };
 
 use crate::history::assert_rebuilds;
@@ -421,10 +421,11 @@ fn show_record(record: &Record<'_>) -> String {
         Record::Changed(change) => format!("{:?}: {} to {}", change.of, change.old, change.new),
         Record::CreditLimit(limit) => format!("{limit:?}"),
         Record::Ended(ended) => format!("hold {} expired", ended.hold),
-        Record::KvPut(KvPutRecord { key, meta, .. }) => {
+        Record::Key(KeyRecord::Put(KvPutRecord { key, meta, .. })) => {
+            let key = key.escape_ascii();
             format!("put {key} at {} version {}", meta.modified, meta.version)
         }
-        Record::KvDeleted { key, .. } => format!("deleted {key}"),
+        Record::Key(KeyRecord::Deleted { key, .. }) => format!("deleted {}", key.escape_ascii()),
         Record::LedgerCreated(LedgerRecord {
             number,
             id,
@@ -461,8 +462,7 @@ fn show_record(record: &Record<'_>) -> String {
         Record::StoodStill { total_ns } => format!("stood still for {total_ns} ns"),
         Record::Window(_)
         | Record::Cut { .. }
-        | Record::KvWas(_)
-        | Record::ByteKey(_)
+        | Record::Key(KeyRecord::Was(_))
         | Record::Row(..)
         | Record::LedgerRow(..)
         | Record::LedgerAuthors(_)

@@ -1,4 +1,4 @@
-//! Files that import each other can only be understood together. A cycle has to be small and stay within one folder.
+//! Files that import each other can only be understood together, so there are no such cycles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,11 +6,8 @@ use crate::names::is_product;
 use crate::source::Source;
 use crate::{assert_clean, project};
 
-/// Most files in one cycle, without those in [`COMMANDS`].
-const CYCLE_MAX: usize = 5;
-
 /// Each file here contains all about one group of commands. It uses the store, and the store takes the records of all
-/// commands, so these files are always in one cycle.
+/// commands, so these files are always in one cycle. No other cycle may exist without them.
 const COMMANDS: &str = "src/machine/commands/";
 
 /// A path from the folder `src`, such as `raft::handle::RaftHandle`.
@@ -245,25 +242,17 @@ fn folder<'a>(path: &'a str, sources: &[Source]) -> &'a str {
     }
 }
 
-fn large_cycles(sources: &[Source]) -> Vec<String> {
+fn files_in_a_circle(sources: &[Source]) -> Vec<String> {
     let house = House::new(sources);
-    let product = sources.iter().filter(|source| is_product(&source.path));
-    let arrows = product
-        .map(|source| (source.path.as_str(), house.imports(source)))
-        .collect();
-    let mut complaints = Vec::new();
-    for mut cycle in cycles(&arrows) {
-        cycle.retain(|path| !path.starts_with(COMMANDS));
-        let folders: BTreeSet<&str> = cycle.iter().map(|path| folder(path, sources)).collect();
-        if cycle.len() > CYCLE_MAX || folders.len() > 1 {
-            complaints.push(format!(
-                "{} files import each other: {}",
-                cycle.len(),
-                cycle.join(" ")
-            ));
-        }
-    }
-    complaints
+    let counts = |source: &&Source| is_product(&source.path) && !source.path.starts_with(COMMANDS);
+    let arrows = sources
+        .iter()
+        .filter(counts)
+        .map(|source| (source.path.as_str(), house.imports(source)));
+    let circles = cycles(&arrows.collect()).into_iter();
+    circles
+        .map(|circle| format!("these files import each other: {}", circle.join(" ")))
+        .collect()
 }
 
 /// Parts of the source that are divided into folders by purpose.
@@ -314,8 +303,8 @@ fn folders_within_a_layer_have_an_order() {
 }
 
 #[test]
-fn files_that_import_each_other_are_few_and_neighbours() {
-    assert_clean(&large_cycles(&project()));
+fn no_files_import_each_other() {
+    assert_clean(&files_in_a_circle(&project()));
     let file = |path, text| Source::new(path, text);
     let circle = [
         file("src/raft/lib.rs", "mod a;\nmod b;\npub use b::list::B;"),
@@ -326,6 +315,6 @@ fn files_that_import_each_other_are_few_and_neighbours() {
             "fn f() -> crate::a::A {}\npub struct B;",
         ),
     ];
-    assert_eq!(large_cycles(&circle).len(), 1);
-    assert_clean(&large_cycles(&circle[..3]));
+    assert_eq!(files_in_a_circle(&circle).len(), 1);
+    assert_clean(&files_in_a_circle(&circle[..3]));
 }

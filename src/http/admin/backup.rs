@@ -17,11 +17,11 @@ use quorate_client::SendError;
 use quorate_client::answer::parsed;
 use quorate_client::api::schema;
 use quorate_raft::{Backup, BackupError, ReadLevel};
-use quorate_storage::state::PeriodFiles;
+use quorate_storage::state::{At, PeriodFiles};
 use tokio::sync::mpsc;
 
 use crate::access::BACKUP;
-use crate::app::{Served, Shared, blocking};
+use crate::app::{Served, Shared};
 use crate::core::peers::Addressee;
 use crate::core::{
     ApiError, BYTES, ClientRequest, Code, INDEX, Permitted, Problem, READ_PARAMS, ReadTerms,
@@ -118,14 +118,18 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
 
 /// Waits until the state of this node is recent enough for `terms`. A leader that runs the first release of the program cannot
 /// report its read index. In this case, this node sends the leader a normal read, and uses the log index in the response.
-async fn permit(app: &Served, call: &ClientRequest, terms: ReadTerms) -> Result<Permitted> {
+async fn permit<'c>(
+    app: &Served,
+    call: &'c ClientRequest,
+    terms: ReadTerms,
+) -> Result<Permitted<'c>> {
     let deadline = terms.deadline;
     let mut why = String::new();
     for attempt in 0..ATTEMPTS {
         if attempt > 0 {
             tokio::time::sleep(PAUSE * attempt).await;
         }
-        let leader = match app.permit(terms).await {
+        let leader = match app.permit(call, terms).await {
             Err(ApiError::NotLeader { leader, .. }) => leader,
             permit => return permit,
         };
@@ -144,7 +148,7 @@ async fn permit(app: &Served, call: &ClientRequest, terms: ReadTerms) -> Result<
         if app.raft.wait_applied(index, deadline).await {
             let permit = app.raft.permit_any().confirmed();
             return Ok(Permitted::new(
-                &app.raft,
+                app.state.reader_for(call, terms.deadline),
                 terms.level,
                 permit,
                 call.received,
@@ -254,13 +258,11 @@ async fn applied_log(app: &Shared, call: &ClientRequest) -> Result {
     let permit = match terms.level {
         // Applied entries never change, so a node can export them without a leader, and even while it is recovering.
         ReadLevel::Follower => {
-            Permitted::new(&app.raft, terms.level, app.raft.permit_any(), call.received)
+            let reader = app.state.reader_for(call, terms.deadline);
+            Permitted::new(reader, terms.level, app.raft.permit_any(), call.received)
         }
-        ReadLevel::Leader | ReadLevel::Lease => app.permit(terms).await?,
+        ReadLevel::Leader | ReadLevel::Lease => app.permit(call, terms).await?,
     };
-    app.take_turn(call).await?;
-    let index = app.raft.view().index();
-    let raft = app.raft.clone();
-    let page = blocking(move || raft.applied_page(from, to)).await?;
-    Ok(Response::bytes(BYTES, page.into()).read(&permit.up_to(index)))
+    let At { index, value } = permit.reader().applied_page(from, to).await?;
+    Ok(Response::bytes(BYTES, value.into()).read(&permit.up_to(index)))
 }

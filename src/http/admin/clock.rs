@@ -13,8 +13,10 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use crate::access::{ADMIN, READ_CLUSTER};
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Place, Repeat, Response, Result, Rules};
+use crate::app::Shared;
+use crate::core::{
+    ApiError, ClientRequest, Code, Place, Repeat, Response, Result, Rules, blocking,
+};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::openapi::Operation;
@@ -97,7 +99,7 @@ async fn advance(app: &Shared, call: &ClientRequest) -> Result {
     let step = read_object(&call.body, read_step)?;
     // Only the leader moves the clock, because only it can end what becomes due.
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    let target_ns = blocking(move || Ok(move_clock(step))).await??;
+    let target_ns = blocking(move || move_clock(step)).await?;
     let Some(index) = app.raft.end_all_due(target_ns, deadline).await else {
         let detail = "the clock has moved, but not all that is due has ended yet. To wait for that, advance it by 1ms";
         return Err(ApiError::new(Code::CommitTimeout, detail));

@@ -233,7 +233,7 @@ fn backup_body(status: BackupStatus) -> BackupBody {
 /// leader. Operators need this endpoint most at these times.
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
-    let index = app.raft.view().index();
+    let index = app.state.index();
     let mut cluster = ClusterBody {
         joining: app.joining(),
         backup: app.raft.backup_status().map(backup_body),
@@ -265,7 +265,7 @@ async fn init(app: &Shared, call: &ClientRequest) -> Result {
         .await
         .map_err(|_| ApiError::new(Code::CommitTimeout, "the cluster is still being formed"))?
         .expect("forming a cluster does not panic")?;
-    let index = app.raft.view().index();
+    let index = app.state.index();
     let (status, result) = match formed {
         Initialized::Formed => (StatusCode::CREATED, Formed::Now),
         Initialized::Already => (StatusCode::OK, Formed::Before),
@@ -549,7 +549,7 @@ async fn change_members(app: &Shared, change: MemberChange, deadline: Instant) -
     // The change runs in a separate task, so that a client that disconnects cannot interrupt it halfway.
     let changing = tokio::spawn(async move { raft.change_members(change, deadline).await });
     let changed = changing.await.expect("changing members does not panic")?;
-    let index = app.raft.view().index();
+    let index = app.state.index();
     let (result, at, status) = match changed {
         Changed::Now(at) if is_addition => (Effect::Changed, Some(at), StatusCode::CREATED),
         Changed::Now(at) => (Effect::Changed, Some(at), StatusCode::OK),

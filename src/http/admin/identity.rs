@@ -3,10 +3,11 @@
 use quorate_client::api::tokens::{Identity, Permission};
 use quorate_machine::ACCESS_KEY;
 use quorate_machine::calendar::rfc3339;
+use quorate_storage::state::View;
 
 use crate::access::{AccessList, Need};
-use crate::app::{Shared, blocking};
-use crate::core::{ClientRequest, Response, Result, Rules};
+use crate::app::Shared;
+use crate::core::{ClientRequest, Cost, Response, Result, Rules};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -43,13 +44,12 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     }))
 }
 
-/// Returns the time from which the token `name` is no longer valid. The access list can be long, so reading it needs a turn.
+/// Returns the time from which the token `name` is no longer valid. The access list can be long.
 async fn expiry(app: &Shared, name: String) -> Result<Option<u64>> {
-    let view = app.raft.view();
-    let read = blocking(move || {
+    let read = move |view: &View| {
         let row = view.kv(ACCESS_KEY)?.value;
         let list = row.and_then(|row| AccessList::read(&row.value));
         Ok(list.and_then(|list| list.tokens.get(&name)?.expires_ns))
-    });
-    app.budget.run_if(true, read).await
+    };
+    app.state.reader().read(Cost::Long, read).await
 }

@@ -21,10 +21,10 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement
 use utoipa::openapi::{InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder};
 
 use crate::access::{Access, AccessList, Need, Scope};
-use crate::app::{App, Served, Shared, blocking};
+use crate::app::{Served, Shared};
 use crate::core::{
     ApiError, ClientRequest, Code, JSON, Limits, Outcome, Params, Place, Response, Result, Rules,
-    TEXT, choose_media,
+    TEXT, blocking, choose_media,
 };
 use crate::listener::Phase;
 use crate::openapi::{Operation, forms, shared};
@@ -239,7 +239,12 @@ fn excluded(params: &mut Params<'_>) -> Vec<String> {
 }
 
 /// Runs one of the [`OPTIONAL`] checks. Returns the reason if the check fails.
-fn unready(check: &str, app: &App, status: &Status, obstacle: Option<Problem>) -> Option<String> {
+fn unready(
+    check: &str,
+    app: &Served,
+    status: &Status,
+    obstacle: Option<Problem>,
+) -> Option<String> {
     let (fails, why) = match check {
         "serving" => (app.phase() > Phase::Serving, "this node is stopping"),
         "member" => return not_a_member(app, status),
@@ -255,7 +260,7 @@ fn unready(check: &str, app: &App, status: &Status, obstacle: Option<Problem>) -
 }
 
 /// Returns the reason if this node does not belong to a cluster.
-fn not_a_member(app: &App, status: &Status) -> Option<String> {
+fn not_a_member(app: &Served, status: &Status) -> Option<String> {
     let why = "this node does not belong to a cluster yet";
     status.members.is_empty().then(|| match app.joining() {
         Some(joining) => format!("{why}: it waits for {}", joining.waits_for),
@@ -297,7 +302,7 @@ pub const METRICS_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 async fn metrics(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     let app = app.clone();
-    let text = blocking(move || metrics_page(&app)).await?;
+    let text = blocking(move || Ok(metrics_page(&app)?)).await?;
     Ok(Response::bytes(METRICS_FORMAT, text.into()))
 }
 
@@ -348,7 +353,7 @@ pub fn metrics_page(app: &Served) -> Result<String, Fault> {
 
 /// Returns the name and the remaining seconds of each token that expires.
 fn token_validities(app: &Served) -> Result<Vec<([String; 1], u64)>, Fault> {
-    let row = app.raft.view().kv(ACCESS_KEY)?.value;
+    let row = app.state.point(|view| view.kv(ACCESS_KEY))?.value;
     let list = row.and_then(|row| AccessList::read(&row.value));
     let (tokens, now) = (list.unwrap_or_default().tokens.into_iter(), now_ns());
     let left = |end_ns: u64| Duration::from_nanos(end_ns.saturating_sub(now)).as_secs();

@@ -14,8 +14,8 @@ use utoipa::openapi::Object;
 use crate::access::READ_CLUSTER;
 use crate::admin::cluster::percent;
 use crate::admin::health::{problems, state, tolerance};
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Response, Result, Rules};
+use crate::app::Shared;
+use crate::core::{ApiError, ClientRequest, Response, Result, Rules, blocking};
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -60,10 +60,9 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
     if status.role != Role::Leader {
         return Err(ApiError::not_leader(status.leader));
     }
-    let raft = app.raft.clone();
+    let (raft, index) = (app.raft.clone(), app.state.index());
     // `log_bytes_after` reads the sizes of log files, so it may wait for the disk.
     blocking(move || {
-        let index = raft.view().index();
         let members = status.members.iter().map(|member| {
             let bytes = raft.log_bytes_after(member.matched);
             member_lag((&status, &health), member, bytes)
@@ -190,7 +189,7 @@ impl ConsistencyView {
 /// Answers with this node's own data, so that the endpoint also works without a leader.
 async fn show_consistency(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
-    let index = app.raft.view().index();
+    let index = app.state.index();
     let view = ConsistencyView::new(app.raft.consistency(), Instant::now(), index);
     Ok(Response::json(&view).index(index))
 }

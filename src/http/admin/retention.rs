@@ -15,8 +15,8 @@ use quorate_storage::state::{At, Period, Retention, View};
 use serde_json::json;
 
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, BYTES, ClientRequest, Code, Repeat, Response, Result, Rules};
+use crate::app::Shared;
+use crate::core::{ApiError, BYTES, ClientRequest, Code, Cost, Repeat, Response, Result, Rules};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::openapi::Operation;
@@ -156,14 +156,14 @@ fn read(fields: &mut Fields<'_, '_>) -> Window {
 }
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
-    let permit = app.permit(call.only_read_terms()?).await?;
+    let permit = app.permit(call, call.only_read_terms()?).await?;
     let read = |view: &View| {
         view.history().map(|value| At {
             index: value.index,
             value,
         })
     };
-    let (retention, shown) = permit.single(read).await?;
+    let (retention, shown) = permit.single(Cost::Short, read).await?;
     Ok(Response::json(&retention_body(retention)).read(&shown))
 }
 
@@ -171,11 +171,11 @@ async fn set(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = call.body_deadline()?;
     let window = read_object(&call.body, read)?;
     let written = app.raft.write(&Command::Window(window), deadline).await?;
-    let (view, index) = (app.raft.view(), written.index);
-    let retention = blocking(move || view.history()).await?;
+    let reader = app.state.reader();
+    let retention = reader.read(Cost::Short, |view| Ok(view.history()?)).await?;
     let retention = Retention {
         window,
-        index,
+        index: written.index,
         ..retention
     };
     Ok(Response::json(&retention_body(retention)))
@@ -183,8 +183,8 @@ async fn set(app: &Shared, call: &ClientRequest) -> Result {
 
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
-    let view = app.raft.view();
-    let periods = blocking(move || {
+    let reader = app.state.reader();
+    let periods = reader.read(Cost::Short, |view| {
         let described = |period: Period| {
             Ok(PeriodFile {
                 number: period.number,
@@ -208,8 +208,8 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
 async fn send(app: &Shared, call: &ClientRequest) -> Result {
     call.refuse_range()?;
     call.no_params()?;
-    let (view, number) = (app.raft.view(), call.path_tail("/v1/periods/")?);
-    let mut periods = view.periods().into_iter();
+    let (reader, number) = (app.state.reader(), call.path_tail("/v1/periods/")?);
+    let mut periods = reader.point(View::periods).into_iter();
     let period = periods.find(|period| number.parse() == Ok(period.number));
     let absent = || {
         ApiError::new(
@@ -218,8 +218,8 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         )
     };
     let period = period.ok_or_else(absent)?;
-    let open = move || view.open_period(&period);
-    let pieces = stream::try_unfold(blocking(open).await?, |file| async move {
+    let open = reader.read(Cost::Short, move |view| Ok(view.open_period(&period)?));
+    let pieces = stream::try_unfold(open.await?, |file| async move {
         let read = move || {
             let mut piece = Vec::new();
             (&file).take(PIECE_LEN).read_to_end(&mut piece)?;

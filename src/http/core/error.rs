@@ -12,10 +12,11 @@ use quorate_client::api::problem::{InvalidPart, ProblemBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::reply::fields;
 use quorate_machine::{
-    Archived, Exceeded, Fault, FaultKind, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX,
-    TXN_WORK_MAX, TransferResult, idempotency,
+    Archived, Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
+    TransferResult, idempotency,
 };
 use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
+use quorate_storage::state::ReadFault;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -339,34 +340,44 @@ impl From<MemberError> for ApiError {
     }
 }
 
+impl From<ReadFault> for ApiError {
+    fn from(fault: ReadFault) -> ApiError {
+        match fault {
+            ReadFault::Store(fault) => fault.into(),
+            ReadFault::Archived(archived) => {
+                let Archived {
+                    file,
+                    hash,
+                    times_ns: [first_ns, last_ns],
+                } = *archived;
+                let (from, to) = (rfc3339(first_ns), rfc3339(last_ns + 1));
+                let detail = format!(
+                    "the transfers from {from} until before {to} are in the period file {file}, which this node cannot reach"
+                );
+                let problem = Problem::new(Code::HistoryArchived, detail);
+                let problem = problem.with("file", file).with("hash", hex::encode(hash));
+                problem.with("from", from).with("to", to).into()
+            }
+            ReadFault::Unavailable(ref archived, _) => {
+                tracing::warn!("{fault}");
+                let file = &archived.file[..];
+                let detail = format!("this node cannot read the period file {file} at the moment");
+                Problem::new(Code::HistoryUnavailable, detail)
+                    .with("file", file)
+                    .into()
+            }
+            // Such a read is repeated, so its error is logged only if it reaches a client. It may follow a write, whose outcome must stay open.
+            ReadFault::Overtaken => ApiError::new(Code::Internal, fault.to_string()),
+            ReadFault::TimedOut => {
+                let detail = format!("{fault}: use a longer timeout, or ask for fewer accounts");
+                ApiError::new(Code::ReadTimeout, detail)
+            }
+        }
+    }
+}
+
 impl From<Fault> for ApiError {
     fn from(fault: Fault) -> ApiError {
-        if let FaultKind::Archived(Archived {
-            file,
-            hash,
-            times_ns: [first_ns, last_ns],
-        }) = fault.kind()
-        {
-            let (from, to) = (rfc3339(*first_ns), rfc3339(last_ns + 1));
-            let detail = format!(
-                "the transfers from {from} until before {to} are in the period file {file}, which this node cannot reach"
-            );
-            let problem = Problem::new(Code::HistoryArchived, detail);
-            let problem = problem
-                .with("file", &file[..])
-                .with("hash", hex::encode(hash));
-            return problem.with("from", from).with("to", to).into();
-        }
-        if let FaultKind::Unavailable(Archived { file, .. }) = fault.kind() {
-            tracing::warn!("{fault}");
-            let detail = format!("this node cannot read the period file {file} at the moment");
-            let problem = Problem::new(Code::HistoryUnavailable, detail);
-            return problem.with("file", &file[..]).into();
-        }
-        // Such a read is repeated, so its error is logged only if it reaches a client. It may follow a write, whose outcome must stay open.
-        if fault.is_overtaken() {
-            return ApiError::new(Code::Internal, fault.what);
-        }
         tracing::error!(%fault, "a read failed");
         // Only operators can use the cause, so it is logged and not sent to the client.
         ApiError::new(Code::Internal, "this node could not read its state")

@@ -8,6 +8,7 @@ pub mod limits;
 pub mod page;
 pub mod peers;
 pub mod read_terms;
+pub mod reader;
 pub mod reading;
 pub mod request;
 pub mod response;
@@ -28,7 +29,8 @@ pub use page::{LIMIT_DEFAULT, LIMIT_MAX, Range, list_params};
 pub use read_terms::{
     ON_STALE, READ_PARAMS, ROUTES, ReadTerms, SESSION, session_index_of, session_token,
 };
-pub use reading::{Download, EarlierState, Permitted};
+pub use reader::{Cost, ReadHandle, StateAccess, blocking};
+pub use reading::{Download, EarlierState, Permitted, Scan};
 pub use request::{
     BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
     TIME_ZONE, choose_media, deadline, halfway_to, parse_duration, values,

@@ -3,27 +3,23 @@
 //! A request gets one [`Permitted`], and one read uses it up. That read returns its data together with the [`Shown`] that the
 //! response needs. Only a [`Download`] shows the results of several reads.
 
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use quorate_machine::Fault;
-use quorate_raft::{Permit, RaftHandle, ReadLevel};
-use quorate_storage::state::{At, Reading, View};
+use quorate_raft::{Permit, ReadLevel};
+use quorate_storage::state::{At, ReadFault, Reading, View};
 
-use crate::core::budget::Turn;
+use crate::core::budget::Share;
 use crate::core::error::{ApiError, Code, Result};
+use crate::core::reader::{Cost, ReadHandle};
 use crate::core::shown::Shown;
 
 /// A read that this node may serve from its own state.
-#[derive(Debug)]
-pub struct Permitted(Download);
-
-/// A read of the ledger in parts, which waits for its client between them. It keeps no old values alive, so it can have to
-/// continue with a later state.
-#[derive(Clone, Debug)]
-pub struct Download {
-    view: View,
+pub struct Permitted<'c> {
+    reader: ReadHandle<'c>,
     earlier: Option<EarlierState>,
-    /// The state for the next part. `None` stands for the present one.
+    /// The state to read. `None` stands for the present one.
     index: Option<u64>,
     shown: Shown,
 }
@@ -39,14 +35,14 @@ pub enum EarlierState {
     Exact(u64),
 }
 
-impl Permitted {
+impl<'c> Permitted<'c> {
     /// Records that a read at level `requested` has just got `permit`, for which it has waited since `asked`.
     pub fn new(
-        raft: &RaftHandle,
+        reader: ReadHandle<'c>,
         requested: ReadLevel,
         permit: Permit,
         asked: Instant,
-    ) -> Permitted {
+    ) -> Permitted<'c> {
         let shown = Shown {
             index: 0,
             metadata_index: None,
@@ -54,135 +50,169 @@ impl Permitted {
             permit,
             waited: (asked, Instant::now()),
         };
-        Permitted(Download {
-            view: raft.view(),
+        Permitted {
+            reader,
             earlier: None,
             index: None,
             shown,
-        })
+        }
     }
 
     /// Makes the read show an `earlier` state, which may be old by now.
     #[must_use]
-    pub fn of(mut self, earlier: EarlierState) -> Permitted {
+    pub fn of(mut self, earlier: EarlierState) -> Permitted<'c> {
         let (EarlierState::Page(index) | EarlierState::Report(index) | EarlierState::Exact(index)) =
             earlier;
-        (self.0.earlier, self.0.index) = (Some(earlier), Some(index));
-        self.0.shown.permit = self.0.shown.permit.of_earlier_state();
+        (self.earlier, self.index) = (Some(earlier), Some(index));
+        self.shown.permit = self.shown.permit.of_earlier_state();
         self
     }
 
-    /// Reads the ledger at one log index on a thread for blocking work. `read` can be called more than once.
-    pub async fn ledger<T: Send + 'static>(
-        self,
-        read: impl FnMut(&Reading<'_>, &Shown) -> Result<T> + Send + 'static,
-    ) -> Result<(T, Shown)> {
-        blocking(move || Ok(self.ledger_here(read))).await?
+    /// Returns a permit for a preliminary read of the present, such as the search for the state to show.
+    pub fn preliminary(&self) -> Permitted<'c> {
+        Permitted {
+            reader: self.reader.clone(),
+            earlier: None,
+            index: None,
+            shown: self.shown.clone(),
+        }
     }
 
-    /// Does the same as [`Permitted::ledger`] on this thread.
-    pub fn ledger_here<T>(
-        mut self,
-        read: impl FnMut(&Reading<'_>, &Shown) -> Result<T>,
-    ) -> Result<(T, Shown)> {
-        Ok((self.0.part_here(read)?, self.0.shown))
-    }
-
-    /// Makes a single call to the storage that names its own state, such as a read of keys, on a thread for blocking work.
-    pub async fn single<T: Send + 'static>(
-        self,
-        read: impl FnOnce(&View) -> Result<At<T>, Fault> + Send + 'static,
-    ) -> Result<(T, Shown)> {
-        blocking(move || self.single_here(read)).await
-    }
-
-    /// Does the same as [`Permitted::single`] on this thread.
-    #[inline]
-    pub fn single_here<T>(
-        self,
-        read: impl FnOnce(&View) -> Result<At<T>, Fault>,
-    ) -> Result<(T, Shown), Fault> {
-        let At { index, value } = read(&self.0.view)?;
-        Ok((
-            value,
-            Shown {
-                index,
-                ..self.0.shown
-            },
-        ))
+    /// Returns the reader, for a response that names its state with [`Permitted::up_to`].
+    pub fn reader(&self) -> &ReadHandle<'c> {
+        &self.reader
     }
 
     /// Names the entry at which a copy of the log or of the whole state ends.
     pub fn up_to(self, index: u64) -> Shown {
         Shown {
             index,
-            ..self.0.shown
+            ..self.shown
         }
     }
 
-    /// Returns a permit for a preliminary read. That read can see another state than the main one.
-    pub fn for_attempt(&self) -> Permitted {
-        Permitted(self.0.clone())
+    /// Reads the ledger at one log index. `read` can be called more than once.
+    pub async fn ledger<T: Send + 'static>(
+        self,
+        cost: Cost,
+        mut read: impl FnMut(&Reading<'_>, &Shown) -> Result<T> + Send + 'static,
+    ) -> Result<(T, Shown)> {
+        let Permitted {
+            reader,
+            earlier,
+            index,
+            mut shown,
+        } = self;
+        let read = reader.read(cost, move |view| {
+            let found = view.read(index, |reading| {
+                Ok(name_state(&mut shown, earlier, reading.index())
+                    .and_then(|()| read(reading, &shown)))
+            });
+            match found {
+                Ok(found) => Ok((found.value?, shown)),
+                Err(fault @ ReadFault::Overtaken) => {
+                    Err(ApiError::new(Code::Overloaded, fault.to_string()))
+                }
+                Err(fault) => Err(fault.into()),
+            }
+        });
+        read.await
     }
 
-    pub fn download(self) -> Download {
-        self.0
+    /// Makes a call to the storage that names its own state, such as a read of keys.
+    pub async fn single<T: Send + 'static>(
+        self,
+        cost: Cost,
+        read: impl FnOnce(&View) -> Result<At<T>, Fault> + Send + 'static,
+    ) -> Result<(T, Shown)> {
+        let At { index, value } = self.reader.read(cost, |view| Ok(read(view)?)).await?;
+        Ok((value, self.up_to(index)))
+    }
+
+    /// Does the same as [`Permitted::single`] for a [`Cost::Point`], so `read` can borrow.
+    #[inline]
+    pub fn point<T, E>(
+        self,
+        read: impl FnOnce(&View) -> Result<At<T>, E>,
+    ) -> Result<(T, Shown), E> {
+        let At { index, value } = self.reader.point(read)?;
+        Ok((value, self.up_to(index)))
+    }
+
+    /// Begins a download with the scan that `begin` returns.
+    pub async fn download<S: Scan>(
+        self,
+        begin: impl FnMut(&Reading<'_>, &Shown) -> Result<S> + Send + 'static,
+    ) -> Result<Download<S>> {
+        let (reader, earlier) = (self.reader.clone(), self.earlier);
+        let (scan, shown) = self.ledger(Cost::Long, begin).await?;
+        Ok(Download {
+            _memory: reader.keep(scan.kept_bytes())?.map(Arc::new),
+            reader: reader.detached(),
+            timeout: reader.timeout(),
+            earlier,
+            shown,
+            scan,
+        })
     }
 }
 
-impl Download {
-    /// Reads the next part on a thread for blocking work. `read` can be called more than once.
+/// Lets `shown` name the state at `index`, which a read of the `earlier` state has got.
+fn name_state(shown: &mut Shown, earlier: Option<EarlierState>, index: u64) -> Result<()> {
+    (shown.index, shown.metadata_index) = match earlier {
+        Some(EarlierState::Exact(wanted)) if wanted != index => {
+            let detail =
+                format!("this node no longer has the holds and the metadata of log index {wanted}");
+            return Err(ApiError::new(Code::StateForgotten, detail));
+        }
+        Some(EarlierState::Report(past)) if past != index => (past, Some(index)),
+        _ => (index, None),
+    };
+    Ok(())
+}
+
+/// The place of a download in its list.
+pub trait Scan: Clone + Send + 'static {
+    /// Returns the memory that the scan keeps between its parts, in bytes. It must not grow later.
+    fn kept_bytes(&self) -> usize;
+}
+
+/// A read of the ledger in parts, which waits for its client between them. It keeps no old values alive, so it can have to
+/// continue with a later state.
+#[derive(Clone)]
+pub struct Download<S> {
+    reader: ReadHandle<'static>,
+    /// Time for each part. The time of the whole response depends on the client.
+    timeout: Option<Duration>,
+    earlier: Option<EarlierState>,
+    /// The state of the last part.
+    pub shown: Shown,
+    pub scan: S,
+    _memory: Option<Arc<Share>>,
+}
+
+impl<S: Scan> Download<S> {
+    /// Reads the next part. `read` can be called more than once, each time with the scan after the last part.
     pub async fn part<T: Send + 'static>(
         &mut self,
-        read: impl FnMut(&Reading<'_>, &Shown) -> Result<T> + Send + 'static,
-    ) -> Result<(T, Shown)> {
-        let mut moved = self.clone();
-        let (part, moved) = blocking(move || Ok((moved.part_here(read), moved))).await?;
-        *self = moved;
-        Ok((part?, self.shown.clone()))
-    }
-
-    /// Reads the next part on this thread.
-    pub fn part_here<T>(
-        &mut self,
-        mut read: impl FnMut(&Reading<'_>, &Shown) -> Result<T>,
+        read: impl Fn(&Reading<'_>, &mut S) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let found = self.view.read(self.index, |reading| {
-            let index = reading.index();
-            (self.shown.index, self.shown.metadata_index) = match self.earlier {
-                Some(EarlierState::Exact(wanted)) if wanted != index => {
-                    let detail = format!(
-                        "this node no longer has the holds and the metadata of log index {wanted}"
-                    );
-                    return Ok(Err(ApiError::new(Code::StateForgotten, detail)));
-                }
-                Some(EarlierState::Report(past)) if past != index => (past, Some(index)),
-                _ => (index, None),
-            };
-            Ok::<_, Fault>(read(reading, &self.shown))
-        });
-        let At { index, value } = match found {
-            Err(fault) if fault.is_overtaken() => {
-                return Err(ApiError::new(Code::Overloaded, fault.what));
-            }
-            found => found?,
+        let permit = Permitted {
+            reader: self
+                .reader
+                .clone()
+                .until(self.timeout.map(|timeout| Instant::now() + timeout)),
+            earlier: self.earlier,
+            index: self.shown.metadata_index.or(Some(self.shown.index)),
+            shown: self.shown.clone(),
         };
-        self.index = Some(index);
-        value
+        let start = self.scan.clone();
+        let part = permit.ledger(Cost::Long, move |reading, _| {
+            let mut scan = start.clone();
+            Ok((read(reading, &mut scan)?, scan))
+        });
+        let found;
+        ((found, self.scan), self.shown) = part.await?;
+        Ok(found)
     }
-}
-
-/// Runs `read` on a thread for blocking work, because `read` may wait for the disk.
-pub async fn blocking<T: Send + 'static>(
-    read: impl FnOnce() -> Result<T, Fault> + Send + 'static,
-) -> Result<T> {
-    // The read continues if its client disconnects, so it must keep the turn.
-    let turn = Turn::current();
-    let read = move || {
-        let _turn = turn;
-        read()
-    };
-    Ok(quorate_raft::run_blocking(read)
-        .await
-        .expect("a read does not panic")?)
 }

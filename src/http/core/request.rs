@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
-use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, header};
@@ -24,7 +24,7 @@ use quorate_net::tls::names::Owner;
 use quorate_raft::{ReadLevel, WriteStages};
 
 use crate::access::{Access, Caller, Need, Scope};
-use crate::core::budget::Drawn;
+use crate::core::budget::{Budget, Drawn, Purpose, Share};
 use crate::core::error::{ApiError, Code, Place, Problem, Problems, Result};
 use crate::core::headers::{
     CONSISTENCY_HEADER, FORWARDED_HEADER, LEVELS, REQUEST_ID, SENDER_HEADER, TIMEOUT_HEADER, Timing,
@@ -140,6 +140,22 @@ impl ClientRequest {
             return Err(share.budget().exhausted().into());
         }
         Ok(())
+    }
+
+    /// Takes out the share for the response. It is empty, unless the request has waited for memory.
+    pub fn answer_share(&self, budget: &Arc<Budget>) -> Share {
+        let share = self.drawn.lock().answer.take();
+        share.unwrap_or_else(|| budget.share())
+    }
+
+    /// Returns a share of `bytes` for the response to a read. After an error, the service waits for that memory and starts again.
+    pub fn cover_answer(&self, budget: &Arc<Budget>, bytes: usize) -> Result<Share> {
+        let mut share = self.answer_share(budget);
+        if share.cover(bytes, Purpose::Read) {
+            return Ok(share);
+        }
+        self.drawn.lock().answer = Some(share);
+        Err(budget.exhausted().into())
     }
 
     /// Returns whether the request is a read (GET or HEAD), which changes nothing.

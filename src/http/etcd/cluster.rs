@@ -26,8 +26,8 @@ use super::method::{
     known, unsigned,
 };
 use crate::access::{Access, AccessList, Scope, Tokens};
-use crate::app::{Shared, blocking};
-use crate::core::{ClientRequest, Result, deadline};
+use crate::app::Shared;
+use crate::core::{ClientRequest, Cost, Result, deadline};
 
 /// The version of etcd whose behaviour a node has. Clients choose their calls by it, and kubeadm refuses a lower one.
 pub const VERSION: &str = "3.5.24";
@@ -104,8 +104,10 @@ impl ReadMethod for StatusRequest {
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         let revision = catch_up(app, call, ReadLevel::Follower).await?.revision;
-        let (standing, view) = (app.raft.standing(), app.raft.view());
-        let bytes = blocking(move || view.disk_bytes()).await?.cast_signed();
+        let (standing, reader) = (app.raft.standing(), app.state.reader());
+        let bytes = reader
+            .read(Cost::Short, |view| Ok(view.disk_bytes()?.cast_signed()))
+            .await?;
         let status = app.raft.status();
         let mut errors = Vec::new();
         if status.leader_missing(app.silence_max).is_some() {
@@ -123,7 +125,7 @@ impl ReadMethod for StatusRequest {
             leader: standing.leader.map_or(0, |(id, _)| id),
             raft_index: standing.committed_index.unwrap_or(0),
             raft_term: standing.term,
-            raft_applied_index: app.raft.view().index(),
+            raft_applied_index: app.state.index(),
             errors,
             is_learner: status
                 .members
@@ -151,13 +153,12 @@ impl ReadMethod for HashKvRequest {
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         call.check_access(Scope::Keys, Access::Read, "")?;
         let counter = catch_up(app, call, ReadLevel::Follower).await?;
-        app.take_turn(call).await?;
-        let view = app.raft.view();
+        let reader = app.state.reader_for(call, deadline(call));
         let at = match unsigned(self.revision) {
             0 => counter.revision,
             asked => asked,
         };
-        let hash = blocking(move || {
+        let hash = reader.read(Cost::Long, move |view| {
             // With 0, the answer for a store without keys would lack the field.
             let mut hash = 1;
             let scanned =
@@ -238,7 +239,7 @@ impl ReadMethod for AuthenticateRequest {
             ));
         }
         let revision = catch_up(app, call, ReadLevel::Leader).await?.revision;
-        let row = app.raft.view().kv(ACCESS_KEY)?.value;
+        let row = app.state.point(|view| view.kv(ACCESS_KEY))?.value;
         let list = row
             .and_then(|row| AccessList::read(&row.value))
             .unwrap_or_default();

@@ -16,7 +16,7 @@ use super::method::{
 };
 use crate::access::{Access, Scope};
 use crate::app::Shared;
-use crate::core::{ClientRequest, Result};
+use crate::core::{ClientRequest, Cost, Result};
 use crate::kv::leases::{Keys, find_lease};
 
 /// Shortest time to live that etcd grants with its default settings, in seconds.
@@ -93,7 +93,7 @@ impl ReadMethod for LeaseTimeToLiveRequest {
         } else {
             Keys::Omitted
         };
-        let (found, _) = find_lease(app, call, permit, self.id.cast_unsigned(), keys).await?;
+        let (found, _) = find_lease(call, permit, self.id.cast_unsigned(), keys).await?;
         let ended = LeaseTimeToLiveResponse {
             header: header(app, found.revision),
             id: self.id,
@@ -119,9 +119,8 @@ impl ReadMethod for LeaseLeasesRequest {
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
         call.check_access(Scope::Keys, Access::Read, "")?;
         let permit = permit(app, call, ReadLevel::Leader).await?;
-        app.take_turn(call).await?;
         let (found, _) = permit
-            .single(|view| view.first_leases(LEASES_MAX + 1))
+            .single(Cost::Long, |view| view.first_leases(LEASES_MAX + 1))
             .await?;
         let leases = Vec::from_iter(found.value.iter().map(|id| LeaseStatus {
             id: id.cast_signed(),

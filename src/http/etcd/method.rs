@@ -1,5 +1,7 @@
 //! What the methods have in common. Each is a trait implementation on the type of its request.
 
+use std::time::Instant;
+
 use quorate_etcd::{KeyValue, Message, ResponseHeader};
 use quorate_machine::{Counter, KeyCommand, KeyRange, KeyResult, KeyRow, Rejection, Reply};
 use quorate_raft::{Permit, ReadLevel, ReadTerms};
@@ -151,19 +153,24 @@ pub fn header(app: &Served, revision: u64) -> Option<ResponseHeader> {
 
 /// Waits until this node can serve a read at `level`. Returns the counter of revisions.
 pub async fn catch_up(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Counter> {
-    wait_for_level(app, call, level).await?;
+    wait_for_level(app, level, deadline(call)).await?;
     counter(app)
 }
 
 /// Does the same as [`catch_up`] for a read that has its own revision.
-pub async fn permit(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Permitted> {
-    let permit = wait_for_level(app, call, level).await?;
+pub async fn permit<'c>(
+    app: &Shared,
+    call: &'c ClientRequest,
+    level: ReadLevel,
+) -> Result<Permitted<'c>> {
+    let deadline = deadline(call);
+    let permit = wait_for_level(app, level, deadline).await?;
     counter(app)?;
-    Ok(Permitted::new(&app.raft, level, permit, call.received))
+    let reader = app.state.reader_for(call, deadline);
+    Ok(Permitted::new(reader, level, permit, call.received))
 }
 
-async fn wait_for_level(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Permit> {
-    let deadline = deadline(call);
+async fn wait_for_level(app: &Shared, level: ReadLevel, deadline: Instant) -> Result<Permit> {
     let terms = ReadTerms {
         level,
         local: true,
@@ -178,10 +185,14 @@ async fn wait_for_level(app: &Shared, call: &ClientRequest, level: ReadLevel) ->
 }
 
 fn counter(app: &Shared) -> Result<Counter> {
-    app.raft.view().counter()?.value.ok_or_else(|| {
-        let detail = "keys have no revisions until the upgrade is finished: see `quorate status`";
-        ApiError::new(Code::UpgradePending, detail)
-    })
+    app.state
+        .point(|view| view.counter())?
+        .value
+        .ok_or_else(|| {
+            let detail =
+                "keys have no revisions until the upgrade is finished: see `quorate status`";
+            ApiError::new(Code::UpgradePending, detail)
+        })
 }
 
 /// Executes a command. Returns the log index of its entry, and the revision with the results unless the command was refused.

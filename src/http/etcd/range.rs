@@ -20,12 +20,14 @@ use quorate_storage::state::{View, When};
 
 use super::error::{refusal, too_large};
 use super::method::{
-    EtcdMethod, READ, ReadMethod, catch_up, header, key_range, key_value, known, required, unsigned,
+    EtcdMethod, READ, ReadMethod, header, key_range, key_value, known, permit, required, unsigned,
 };
 use crate::access::{Access, Scope};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
-use crate::core::{ApiError, ClientRequest, Code, Purpose, Result, Share, deadline};
+use crate::core::{
+    ApiError, ClientRequest, Code, Cost, Purpose, ReadHandle, Result, Share, deadline,
+};
 
 /// Maximum size of the rows of a range that is not read in pages, in bytes.
 const SHORT_BYTES_MAX: usize = 8 << 20;
@@ -86,19 +88,18 @@ impl ReadMethod for RangeRequest {
         } else {
             ReadLevel::Leader
         };
-        catch_up(app, call, level).await?;
+        let permit = permit(app, call, level).await?;
+        let reader = permit.reader();
         // A short range, such as the queue of a lock, must not wait behind long ones.
-        if let Some(message) = range.read_light(app).await? {
+        if let Some(message) = range.read_light(app, reader).await? {
             return Ok(FoundRange {
                 message,
                 pages: None,
             });
         }
-        app.take_turn(call).await?;
-        let (app, mut share) = (app.clone(), app.answer_share(call));
-        let (found, share) = blocking(move || Ok((range.scan(&app, &mut share), share))).await?;
-        call.drawn.lock().answer = Some(share);
-        found
+        let (app, later) = (app.clone(), reader.detached());
+        let scan = move |view: &View, share: &mut Share| range.scan(&app, view, share, later);
+        Box::pin(reader.collect(scan)).await
     }
 }
 
@@ -182,16 +183,21 @@ impl RangeQuery {
     }
 
     /// Reads the range, unless that is so much work that it needs a turn.
-    async fn read_light(&self, app: &Shared) -> Result<Option<RangeResponse>> {
+    async fn read_light(
+        &self,
+        app: &Shared,
+        reader: &ReadHandle<'_>,
+    ) -> Result<Option<RangeResponse>> {
         if self.when != When::Now {
             return Ok(None);
         }
         let Some(key) = self.keys.single() else {
             let (app, range) = (app.clone(), self.clone());
-            return blocking(move || Ok(range.scan_light(&app))).await?;
+            return reader
+                .read(Cost::Short, move |view| range.scan_light(&app, view))
+                .await;
         };
-        // For one key, the change of threads would cost more than the read.
-        let (row, revision) = app.raft.view().kv_with_revision(key)?;
+        let (row, revision) = reader.point(|view| view.kv_with_revision(key))?;
         let count = u64::from(row.is_some());
         let rows = Vec::from_iter(row.and_then(|row| self.keep(0, row)));
         let is_light = rows.iter().all(|row| row.value.len() <= SMALL_BYTES_MAX);
@@ -201,7 +207,7 @@ impl RangeQuery {
         }))
     }
 
-    fn scan_light(&self, app: &Shared) -> Result<Option<RangeResponse>> {
+    fn scan_light(&self, app: &Shared, view: &View) -> Result<Option<RangeResponse>> {
         let (mut rows, mut seen, mut bytes, mut is_light) = (Vec::new(), 0, 0, true);
         let each = &mut |row: KeyRow| {
             seen += 1;
@@ -211,10 +217,7 @@ impl RangeQuery {
             let wants_more = |last| self.wants_more(rows.len(), last);
             is_light && self.selection.limit > 0 && rows.last().is_none_or(wants_more)
         };
-        let scanned =
-            app.raft
-                .view()
-                .kv_scan_counted(&self.keys, When::Now, LIGHT_KEYS_MAX, each)?;
+        let scanned = view.kv_scan_counted(&self.keys, When::Now, LIGHT_KEYS_MAX, each)?;
         let counted = scanned.map_err(refusal)?.value;
         Ok(match counted.count {
             Some(count) if is_light => Some(RangeResponse {
@@ -227,7 +230,14 @@ impl RangeQuery {
 
     /// Reads the range, and counts its rows and their encoding in `share`. If they are too many, the
     /// scan continues without them, to find the length of the response or the memory to wait for.
-    fn scan(self, app: &Shared, share: &mut Share) -> Result<FoundRange> {
+    /// The reader `later` then gets them page by page.
+    fn scan(
+        self,
+        app: &Shared,
+        view: &View,
+        share: &mut Share,
+        later: ReadHandle<'static>,
+    ) -> Result<FoundRange> {
         let Selection {
             by, order, limit, ..
         } = self.selection;
@@ -237,7 +247,7 @@ impl RangeQuery {
         } else {
             (SORTED_BYTES_MAX, SORTED_BYTES_MAX, "a sorted range")
         };
-        let (view, mut rows) = (app.raft.view(), Some(Vec::new()));
+        let mut rows = Some(Vec::new());
         let (mut kept, mut bytes, mut encoded_len) = (0, 0, 0);
         let scanned = view.kv_scan_counted(&self.keys, self.when, u64::MAX, &mut |row| {
             let Some(row) = self.keep(kept, row) else {
@@ -282,7 +292,7 @@ impl RangeQuery {
         };
         let pages = is_long.then(|| {
             Box::new(Pages {
-                view,
+                reader: later,
                 rest: RangeQuery { when, ..self },
                 encoded_len,
             })
@@ -339,7 +349,7 @@ impl RangeQuery {
 
 /// The keys of a long range that are not sent yet.
 pub struct Pages {
-    view: View,
+    reader: ReadHandle<'static>,
     rest: RangeQuery,
     /// Their length in a [`RangeResponse`].
     pub encoded_len: usize,
@@ -355,7 +365,11 @@ impl Pages {
             if pages.encoded_len == 0 {
                 return Ok(None);
             }
-            match blocking(move || Ok((pages.next(), pages))).await {
+            let reader = pages.reader.clone();
+            match reader
+                .read(Cost::Long, move |view| Ok((pages.next(view), pages)))
+                .await
+            {
                 Ok((Some(page), pages)) => Ok(Some((page, pages))),
                 _ => Err(axum::Error::new(
                     "this node no longer has the state of the range",
@@ -366,19 +380,17 @@ impl Pages {
     }
 
     /// Reads the next page. Returns `None` unless its keys fit the length that was announced.
-    fn next(&mut self) -> Option<Vec<KeyValue>> {
+    fn next(&mut self, view: &View) -> Option<Vec<KeyValue>> {
         let (mut page, mut bytes, mut len) = (Vec::new(), 0, 0);
-        let scanned = self
-            .view
-            .scan_keys(&self.rest.keys, self.rest.when, &mut |row| {
-                if let Some(row) = self.rest.keep(0, row) {
-                    bytes += row_bytes(&row);
-                    let row = key_value(row);
-                    len += row.len_in_range();
-                    page.push(row);
-                }
-                bytes < PAGE_BYTES && len < self.encoded_len
-            });
+        let scanned = view.scan_keys(&self.rest.keys, self.rest.when, &mut |row| {
+            if let Some(row) = self.rest.keep(0, row) {
+                bytes += row_bytes(&row);
+                let row = key_value(row);
+                len += row.len_in_range();
+                page.push(row);
+            }
+            bytes < PAGE_BYTES && len < self.encoded_len
+        });
         scanned.ok()?.ok()?;
         self.rest.keys.from = KeyRange::key(&page.last()?.key).to;
         self.encoded_len = self.encoded_len.checked_sub(len)?;

@@ -14,6 +14,7 @@ use quorate_machine::{
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
+use tokio::time::timeout_at;
 
 use super::error::{TOO_LARGE, invalid, refusal};
 use super::method::{
@@ -23,7 +24,8 @@ use super::method::{
 use super::range::{Allowance, RangeQuery};
 use crate::access::{Access, Scope};
 use crate::app::Shared;
-use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::core::error::no_turn;
+use crate::core::{ApiError, ClientRequest, Code, Cost, Result, deadline};
 use crate::kv::txn::is_large;
 
 /// Maximum length of an encoded write, in bytes. It has room for a transaction around the longest key and value.
@@ -170,9 +172,8 @@ impl Request {
         }
     }
 
-    /// Returns the response to this request, whose result is the next one in `results`. With ranges of
-    /// the past, this must run in a turn.
-    fn response(&self, results: &mut Results) -> Result<Response> {
+    /// Returns the response to this request, whose result is the next one in `results`.
+    fn response(&self, view: &View, results: &mut Results) -> Result<Response> {
         let of_range = |message, results: &Results| {
             Response::ResponseRange(RangeResponse {
                 header: results.header(),
@@ -182,7 +183,7 @@ impl Request {
         if let Request::Range(range) = self
             && matches!(range.when, When::Revision(_))
         {
-            let recalled = range.recall(&results.view, &mut results.left)?;
+            let recalled = range.recall(view, &mut results.left)?;
             return Ok(of_range(recalled.map_err(refusal)?, results));
         }
         Ok(match (self, results.next()) {
@@ -220,7 +221,7 @@ impl Request {
             ) => {
                 let branch = if succeeded { success } else { failure };
                 let responses = branch.iter().map(|request| {
-                    let response = Some(request.response(results)?);
+                    let response = Some(request.response(view, results)?);
                     Ok(ResponseOp { response })
                 });
                 Response::ResponseTxn(TxnResponse {
@@ -260,21 +261,28 @@ impl Request {
         let (revision, results) = done.map_err(refusal)?;
         let has_changed = results.iter().any(is_change);
         let is_heavy = !past.is_empty() || is_large(&results);
-        let answer = async {
-            let response = self.response(&mut Results {
-                rest: results.into_iter(),
-                revision: revision - u64::from(has_changed),
-                last_revision: revision,
-                view: app.raft.view(),
-                left: Allowance::new(call),
-            })?;
+        let mut results = Results {
+            rest: results.into_iter(),
+            revision: revision - u64::from(has_changed),
+            last_revision: revision,
+            left: Allowance::new(call),
+        };
+        let response = if is_heavy {
+            let (reader, read) = (app.state.reader(), move |view: &View| {
+                self.response(view, &mut results)
+            });
+            Box::pin(reader.read(Cost::Long, read)).await
+        } else {
+            app.state.point(|view| self.response(view, &mut results))
+        };
+        let answer = response.and_then(|response| {
             let response = finish(response, header(app, revision));
             Ok(Applied::at(
                 index,
                 response.ok_or_else(|| ApiError::lost("key"))?,
             ))
-        };
-        match app.budget.run_if(is_heavy, answer).await {
+        });
+        match answer {
             // A refusal would tell the client that nothing has changed.
             Err(_) if has_changed => Err(ApiError::new(
                 Code::CommitTimeout,
@@ -318,7 +326,6 @@ struct Results {
     revision: u64,
     /// The revision after the transaction.
     last_revision: u64,
-    view: View,
     left: Allowance,
 }
 
@@ -344,13 +351,17 @@ impl Results {
 /// the branch is not known yet.
 async fn check_past(app: &Shared, call: &ClientRequest, past: &[&RangeQuery]) -> Result<()> {
     catch_up(app, call, ReadLevel::Leader).await?;
-    let turn = app.turn(call).await?;
-    let (view, mut left) = (app.raft.view(), Allowance::new(call));
+    let past = Vec::from_iter(past.iter().copied().cloned());
+    let (reader, mut left) = (app.state.reader(), Allowance::new(call));
     // The state machine refuses a missing revision, but only in the branch that applies.
-    turn.enter(|| {
+    let read = reader.read(Cost::Long, move |view| {
         past.iter()
-            .try_for_each(|range| range.recall(&view, &mut left).map(drop))
-    })
+            .try_for_each(|range| range.recall(view, &mut left).map(drop))
+    });
+    // The turn must not last while the write waits for other nodes, so this reader does not belong to the request.
+    timeout_at(deadline(call).into(), read)
+        .await
+        .map_err(|_| no_turn())?
 }
 
 fn compare(given: &quorate_etcd::Compare) -> Result<Compare> {

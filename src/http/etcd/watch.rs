@@ -18,8 +18,8 @@ use super::method::{
     EtcdMethod, READ, ReadMethod, catch_up, header, key_range, key_value, known, unsigned,
 };
 use crate::access::{Access, Caller, Scope};
-use crate::app::{Served, Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Purpose, Result, Share};
+use crate::app::{Served, Shared};
+use crate::core::{ApiError, ClientRequest, Code, Cost, Purpose, Result, Share, deadline};
 use crate::streams::{Holder, Lot};
 use crate::watch::hub::Event;
 use crate::watch::subscriber::{
@@ -98,7 +98,7 @@ fn compacted_before(app: &Served, revision: u64) -> WatchResponse {
 
 /// Returns the revision of this node.
 pub fn present(app: &Served) -> Result<At<u64>> {
-    let At { index, value } = app.raft.view().counter()?;
+    let At { index, value } = app.state.point(|view| view.counter())?;
     let value = value.map_or(1, |counter| counter.revision);
     Ok(At { index, value })
 }
@@ -140,12 +140,16 @@ impl ReadMethod for WatchCreateRequest {
             wants_deletes: !filters.contains(&FilterType::Nodelete),
             wants_fragments: self.fragment,
         };
-        if start == counter.compacted {
-            // The node may have to read the whole range.
-            app.take_turn(call).await?;
-        }
-        let (view, keys) = (app.raft.view(), range.clone());
-        let found = blocking(move || Start::find(&view, &keys, start)).await?;
+        // At this revision, the node may have to read the whole range.
+        let cost = if start == counter.compacted {
+            Cost::Long
+        } else {
+            Cost::Short
+        };
+        let (reader, keys) = (app.state.reader_for(call, deadline(call)), range.clone());
+        let found = reader
+            .read(cost, move |view| Ok(Start::find(view, &keys, start)?))
+            .await?;
         let first = if start < found.compacted {
             Some(compacted_before(app, found.compacted))
         } else if filter.wants_puts && !found.puts.is_empty() {
@@ -251,7 +255,12 @@ impl Watch {
             Ok(update) => Some(update),
             Err(ApiError::Problem(problem)) if problem.code == Code::HistoryCompacted => {
                 let app = &self.subscriber.app;
-                let compacted = app.raft.view().counter().ok()?.value?.compacted;
+                let compacted = app
+                    .state
+                    .point(|view| view.counter())
+                    .ok()?
+                    .value?
+                    .compacted;
                 (self.revision < compacted)
                     .then(|| Update::Response(compacted_before(app, compacted + 1)))
             }

@@ -7,8 +7,8 @@ use axum::http::StatusCode;
 use quorate_raft::{ReadLevel, ReadTerms};
 
 use crate::admin::pages::{METRICS_FORMAT, READ_METRICS, metrics_page, plain_text};
-use crate::app::{Served, Shared, blocking};
-use crate::core::{ClientRequest, Response, Result, Rules, TEXT, deadline};
+use crate::app::{Served, Shared};
+use crate::core::{ClientRequest, Response, Result, Rules, TEXT, blocking, deadline};
 use crate::listener::Phase;
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -132,7 +132,7 @@ async fn probe(app: &Served, call: &ClientRequest, checks: &[HealthCheck]) -> Re
 
 async fn metrics(app: &Shared, _: &ClientRequest) -> Result {
     let app = app.clone();
-    let native = blocking(move || metrics_page(&app)).await?;
+    let native = blocking(move || Ok(metrics_page(&app)?)).await?;
     Ok(Response::bytes(METRICS_FORMAT, aliases(&native).into()))
 }
 

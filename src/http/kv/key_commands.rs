@@ -4,9 +4,10 @@ use std::time::Instant;
 
 use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply, since};
 use quorate_raft::{WriteError, Written};
+use quorate_storage::state::View;
 
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::app::Shared;
+use crate::core::{ApiError, ClientRequest, Code, Cost, Result};
 use crate::idempotency::{Terms, write};
 use crate::kv::leases;
 
@@ -57,8 +58,8 @@ async fn wait_for_last_key(
         _ => false,
     };
     let counter = loop {
-        let view = app.raft.view();
-        let read = blocking(move || Ok((view.stored_lease(id)?, view.counter()?))).await;
+        let read = move |view: &View| Ok((view.stored_lease(id)?, view.counter()?));
+        let read = app.state.reader().read(Cost::Short, read).await;
         // The revocation is in effect, so no error may say that nothing was applied.
         let unfinished = || {
             WriteError::Unknown(

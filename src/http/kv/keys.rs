@@ -54,9 +54,9 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
     let (found, shown) = match at_index {
         None => app
-            .permit(terms)
+            .permit(call, terms)
             .await?
-            .single_here(|view| view.key(&key))?,
+            .point(|view| view.key(&key))?,
         Some(_) => {
             let query = PageQuery {
                 keys: KeyRange::key(&key),

@@ -11,8 +11,8 @@ use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, FoundLease, View};
 
 use crate::access::{Access, Caller, Scope};
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Permitted, Result, Shown};
+use crate::app::Shared;
+use crate::core::{ApiError, ClientRequest, Code, Cost, Permitted, Result, Shown};
 
 /// Maximum size of the keys that a read of a lease returns, in bytes.
 const LISTED_BYTES_MAX: usize = 16 << 20;
@@ -48,18 +48,18 @@ fn key_outside_scope() -> ApiError {
 /// # Errors
 /// If the sender may not read one of its keys. Its owner may still ask for the time that is left. Also if the keys are too many.
 pub async fn find_lease(
-    app: &Shared,
     call: &ClientRequest,
-    permit: Permitted,
+    permit: Permitted<'_>,
     id: u64,
     keys: Keys,
 ) -> Result<(FoundLease, Shown)> {
-    if keys == Keys::Listed {
-        app.take_turn(call).await?;
-    }
+    let cost = match keys {
+        Keys::Listed => Cost::Long,
+        Keys::Omitted => Cost::Short,
+    };
     let caller = call.caller.clone();
     let (found, shown) = permit
-        .single(move |view| read_lease(view, &caller, id, keys))
+        .single(cost, move |view| read_lease(view, &caller, id, keys))
         .await?;
     Ok((found?, shown))
 }
@@ -116,46 +116,47 @@ pub async fn sender(
         return Ok(Sender { name, may_use });
     }
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    let (view, caller) = (app.raft.view(), call.caller.clone());
+    let (reader, caller) = (app.state.reader(), call.caller.clone());
     // A revocation removes keys, so even the owner must have all of them in its scope.
     let removes_keys = matches!(command, KeyCommand::Revoke(_));
-    blocking(move || {
-        let mut checked = Vec::new();
-        for id in named {
-            let Some(lease) = view.stored_lease(id)?.value.filter(Lease::is_alive) else {
-                continue;
-            };
-            if lease.owner == Some(name) && !removes_keys {
-                continue;
+    reader
+        .read(Cost::Short, move |view| {
+            let mut checked = Vec::new();
+            for id in named {
+                let Some(lease) = view.stored_lease(id)?.value.filter(Lease::is_alive) else {
+                    continue;
+                };
+                if lease.owner == Some(name) && !removes_keys {
+                    continue;
+                }
+                let (mut has_keys, mut is_in_scope) = (false, true);
+                let found = view
+                    .scan_lease(id, &mut |key| {
+                        has_keys = true;
+                        is_in_scope = caller
+                            .check_start(Scope::Keys, Access::Write, leading_text(key))
+                            .is_ok();
+                        is_in_scope
+                    })?
+                    .value;
+                if found.value.is_none() {
+                    continue;
+                }
+                if !is_in_scope {
+                    return Err(key_outside_scope());
+                }
+                if !has_keys && lease.owner.is_some_and(|owner| owner != name) {
+                    return Err(ApiError::new(
+                        Code::Forbidden,
+                        "the lease belongs to another token",
+                    ));
+                }
+                checked.push(id);
             }
-            let (mut has_keys, mut is_in_scope) = (false, true);
-            let found = view
-                .scan_lease(id, &mut |key| {
-                    has_keys = true;
-                    is_in_scope = caller
-                        .check_start(Scope::Keys, Access::Write, leading_text(key))
-                        .is_ok();
-                    is_in_scope
-                })?
-                .value;
-            if found.value.is_none() {
-                continue;
-            }
-            if !is_in_scope {
-                return Ok(Err(key_outside_scope()));
-            }
-            if !has_keys && lease.owner.is_some_and(|owner| owner != name) {
-                return Ok(Err(ApiError::new(
-                    Code::Forbidden,
-                    "the lease belongs to another token",
-                )));
-            }
-            checked.push(id);
-        }
-        let may_use = OtherLeases::Only(checked);
-        Ok(Ok(Sender { name, may_use }))
-    })
-    .await?
+            let may_use = OtherLeases::Only(checked);
+            Ok(Sender { name, may_use })
+        })
+        .await
 }
 
 /// Returns the existing leases that `command` would use.

@@ -5,7 +5,9 @@ use quorate_storage::state::{At, View, When};
 
 use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
-use crate::core::{ApiError, ClientRequest, Code, EarlierState, Problem, ReadTerms, Result, Shown};
+use crate::core::{
+    ApiError, ClientRequest, Code, Cost, EarlierState, Problem, ReadTerms, Result, Shown,
+};
 use crate::kv::form::KeyForm;
 
 /// Maximum number of keys that one page leaves out.
@@ -67,25 +69,26 @@ impl PageQuery {
         call: &ClientRequest,
         terms: ReadTerms,
     ) -> Result<(PageRows, Shown)> {
-        let mut permit = app.permit(terms.after(self.at_index.unwrap_or(0))).await?;
+        let mut permit = app
+            .permit(call, terms.after(self.at_index.unwrap_or(0)))
+            .await?;
         if let Some(index) = self.at_index {
             permit = permit.of(EarlierState::Exact(index));
         } else {
             // A short list, such as the queue of a lock, must not wait behind long ones.
             let (query, bytes_max) = (self.clone(), SMALL_BYTES_MAX.min(app.limits.page_bytes_max));
             let attempt = permit
-                .for_attempt()
-                .single(move |view| query.scan(view, bytes_max));
+                .preliminary()
+                .single(Cost::Short, move |view| query.scan(view, bytes_max));
             if let (Ok(page), shown) = attempt.await?
                 && (page.continues_after.is_none() || page.rows.len() == self.limit)
             {
                 return Ok((page, shown));
             }
         }
-        app.take_turn(call).await?;
         let bytes_max = app.limits.page_bytes_max;
         let (page, shown) = permit
-            .single(move |view| self.scan(view, bytes_max))
+            .single(Cost::Long, move |view| self.scan(view, bytes_max))
             .await?;
         Ok((page?, shown))
     }

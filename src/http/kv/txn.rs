@@ -368,8 +368,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let mut params = call.params(&[&[ESCAPED], READ_PARAMS].concat());
     let (terms, form) = (call.read_terms(&mut params), KeyForm::read(&mut params));
     params.problems.finish()?;
-    let permit = app.permit(terms).await?;
-    let (found, shown) = find_lease(app, call, permit, id, Keys::Listed).await?;
+    let permit = app.permit(call, terms).await?;
+    let (found, shown) = find_lease(call, permit, id, Keys::Listed).await?;
     let absent = || ApiError::absent(Code::LeaseNotFound, &id.to_string(), &shown);
     let row = found.value.ok_or_else(absent)?;
     let lease = LeaseBody {

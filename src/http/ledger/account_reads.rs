@@ -4,7 +4,6 @@ mod sheet;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use quorate_client::api::answer::{Indexed, Page};
 use quorate_client::api::ledgers::AccountBody;
@@ -17,12 +16,12 @@ use quorate_storage::state::{
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, EarlierState, METADATA, Params, Permitted, READ_PARAMS, Range,
+    ClientRequest, Code, Cost, EarlierState, METADATA, Params, Permitted, READ_PARAMS, Range,
     ReadTerms, Response, Result, Rules, list_params,
 };
 use crate::ledger::backdated::{self, Subject};
-use crate::ledger::ledgers::{ACCOUNTS, account_body};
-use crate::ledger::past::{self, CUTOFF, Cutoff, Past, in_time};
+use crate::ledger::ledgers::{ACCOUNTS, account_body, check_ledger};
+use crate::ledger::past::{self, CUTOFF, Cutoff, Past};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -154,22 +153,31 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         metadata,
         standing,
     };
-    let (permit, report) = Report::begin(app, terms, query, cutoff, page).await?;
-    app.take_turn(call).await?;
-    // The warning would tell a token with a prefix when a foreign ledger was created.
-    let sees_all = call.caller.prefixes(Scope::Ledger, Access::Read).is_none();
-    let warning = match &report.query.ledger {
-        Some(id) if sees_all => {
-            backdated::warning(app, Subject::Ledger(id), report.cutoff.first_time()).await?
-        }
-        _ => None,
-    };
+    let (permit, mut report) = Report::begin(app, call, terms, query, cutoff, page).await?;
+    let (mut closed, mut warning) = (None, None);
+    if let Some(id) = report.query.ledger.clone() {
+        // The warning would tell a token with a prefix when a foreign ledger was created.
+        let sees_all = call.caller.prefixes(Scope::Ledger, Access::Read).is_none();
+        let time_ns = cutoff.first_time().filter(|_| sees_all);
+        // A ledger that is newer than the moment has an empty list, so it is looked up in the present.
+        let present = permit
+            .preliminary()
+            .ledger(Cost::Long, move |reading, shown| {
+                check_ledger(reading, Some(&id), shown)?;
+                let warning = backdated::warning(reading, Subject::Ledger(&id), time_ns)?;
+                Ok((cutoff.closed_state(reading, &id)?, warning))
+            });
+        ((closed, warning), _) = present.await?;
+    }
+    // A list that began before the close stays at its log index.
+    closed.take_if(|closed| page.is_some_and(|page| page != closed.index));
+    let permit = report.use_close(permit, closed);
     if is_spreadsheet {
-        let answer = sheet::answer(call, permit.download(), report).await?;
+        let answer = sheet::answer(permit, report, call.needs_length).await?;
         return Ok(answer.warn(warning));
     }
-    let read = permit.ledger(move |reading, shown| {
-        let page = report.page(reading, range.after.clone(), range.limit, terms.deadline)?;
+    let read = permit.ledger(Cost::Long, move |reading, shown| {
+        let page = report.page(reading, range.after.clone(), range.limit)?;
         let more = match report.past {
             Some(Past { index, .. }) => page.more.map(|id| format!("{index}:{id}")),
             None => page.more,
@@ -200,44 +208,32 @@ struct Report {
 
 impl Report {
     /// Waits until this node may read the list, and finds its state. `page` is the log index of the earlier pages.
-    async fn begin(
+    async fn begin<'c>(
         app: &Shared,
+        call: &'c ClientRequest,
         terms: ReadTerms,
         query: AccountQuery,
         cutoff: Cutoff,
         page: Option<u64>,
-    ) -> Result<(Permitted, Report)> {
-        let (mut permit, past) = past::permit(app, terms, cutoff.moment, page).await?;
-        let ledger = query.ledger.clone();
-        let mut report = Report {
-            query,
-            cutoff,
-            past,
-        };
-        if let Some(id) = ledger {
-            permit = report.use_close(permit, &id, page)?;
-        }
-        Ok((permit, report))
+    ) -> Result<(Permitted<'c>, Report)> {
+        let (permit, past) = past::permit(app, call, terms, cutoff.moment, page).await?;
+        Ok((
+            permit,
+            Report {
+                query,
+                cutoff,
+                past,
+            },
+        ))
     }
 
-    /// Lets the report show the state at the close of the ledger `id`, if one covers its days.
-    fn use_close(&mut self, permit: Permitted, id: &str, page: Option<u64>) -> Result<Permitted> {
-        // A ledger that is newer than the moment has an empty list, so it is looked up in the present.
-        let read = |view: &View| {
-            Ok(view
-                .ledger(id)?
-                .map(|row| row.map(|_| self.cutoff.closed_state(view, id))))
-        };
-        let (closed, present) = permit.for_attempt().single_here(read)?;
-        let closed =
-            closed.ok_or_else(|| ApiError::absent(Code::LedgerNotFound, id, &present))??;
-        // A list that began before the close stays at its log index.
-        let Some(closed) = closed.filter(|closed| page.is_none_or(|page| page == closed.index))
-        else {
-            return Ok(permit);
+    /// Lets the report show the `closed` state, if a close covers its days.
+    fn use_close<'c>(&mut self, permit: Permitted<'c>, closed: Option<Past>) -> Permitted<'c> {
+        let Some(closed) = closed else {
+            return permit;
         };
         self.past = Some(closed);
-        Ok(permit.of(EarlierState::Report(closed.index)))
+        permit.of(EarlierState::Report(closed.index))
     }
 
     /// Returns the field `final`. A list that selects by later metadata can change with it.
@@ -251,7 +247,6 @@ impl Report {
         reading: &Reading<'_>,
         after: Option<String>,
         limit: usize,
-        deadline: Instant,
     ) -> Result<AccountPage<AccountBody>> {
         let AccountPage { rows, more } = reading.accounts(&self.query, after, limit)?;
         let Some(past) = self.past else {
@@ -267,7 +262,7 @@ impl Report {
             ..account_body(row.into())
         };
         let mut balances = self.cutoff.select(reading.balances(past.index)?);
-        let rows = Vec::from_iter(balances.of(rows, &in_time(deadline))?.into_iter().map(body));
+        let rows = Vec::from_iter(balances.of(reading, rows)?.into_iter().map(body));
         Ok(AccountPage { rows, more })
     }
 }
@@ -280,10 +275,9 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     call.check_access(Scope::Ledger, Access::Read, &id)?;
     if cutoff.moment.is_none() {
-        let (account, shown) = app
-            .permit(terms)
-            .await?
-            .ledger_here(|reading, _| Ok(reading.account(&id)?))?;
+        let permit = app.permit(call, terms).await?;
+        let read = |view: &View| view.read(None, |reading| reading.account(&id));
+        let (account, shown) = permit.point(read)?;
         return Response::found(
             account.map(account_body),
             Code::AccountNotFound,
@@ -295,28 +289,32 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         ids: Some([id.to_string()].into()),
         ..AccountQuery::default()
     };
-    let (permit, mut report) = Box::pin(Report::begin(app, terms, query, cutoff, None)).await?;
-    app.take_turn(call).await?;
-    let (present, _) = permit.for_attempt().single_here(|view| view.account(&id))?;
-    let permit = match &present {
-        Some(account) => report.use_close(permit, &account.ledger, None)?,
-        None => permit,
-    };
-    let time_ns = report.cutoff.first_time();
-    let (mut page, shown) = permit
-        .ledger(move |reading, _| report.page(reading, None, 1, terms.deadline))
-        .await?;
+    let (permit, mut report) =
+        Box::pin(Report::begin(app, call, terms, query, cutoff, None)).await?;
+    let wanted = id.to_string();
+    let present = permit.preliminary().ledger(Cost::Long, move |reading, _| {
+        let Some(account) = reading.account(&wanted)? else {
+            return Ok(None);
+        };
+        let warning = backdated::warning(reading, Subject::Account(&wanted), cutoff.first_time())?;
+        Ok(Some((
+            cutoff.closed_state(reading, &account.row.ledger)?,
+            warning,
+        )))
+    });
+    let (closed, warning) = Box::pin(present).await?.0.unzip();
+    let permit = report.use_close(permit, closed.flatten());
+    let read = permit.ledger(Cost::Long, move |reading, _| report.page(reading, None, 1));
+    let (mut page, shown) = Box::pin(read).await?;
     let answer = Response::found(page.rows.pop(), Code::AccountNotFound, &id, &shown);
-    match answer {
-        Err(absent) if present.is_some() => {
+    match (answer, warning) {
+        (Err(absent), Some(warning)) => {
             let absent = absent.explained(format!("{id:?} did not exist yet at that moment"));
-            Err(
-                match backdated::warning(app, Subject::Account(&id), time_ns).await? {
-                    Some(_) => absent.hint("Its older books need by=date (--by date)"),
-                    None => absent,
-                },
-            )
+            Err(match warning {
+                Some(_) => absent.hint("Its older books need by=date (--by date)"),
+                None => absent,
+            })
         }
-        answer => answer,
+        (answer, _) => answer,
     }
 }

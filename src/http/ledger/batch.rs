@@ -9,17 +9,17 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, SkippedPosting, Summary};
 use quorate_client::api::schema;
 use quorate_interchange::{Amount, Dropped, Format, Options, Transfer, Unreadable};
-use quorate_machine::{Fault, Rejection, Reply, TransferResult, reply};
+use quorate_machine::{Rejection, Reply, TransferResult, reply};
 use quorate_raft::{ReadLevel, Written};
-use quorate_storage::state::View;
+use quorate_storage::state::{ReadFault, Reading};
 use serde_json::json;
 use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder, Object, ObjectBuilder};
 
 use crate::access::{Access, Need, Scope};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{
-    ApiError, BodyLimit, ClientRequest, Code, Limits, Place, Problem, Problems, Repeat, Response,
-    Result, Rules, ValidationErrors, too_many,
+    ApiError, BodyLimit, ClientRequest, Code, Cost, Limits, Place, Problem, Problems, Repeat,
+    Response, Result, Rules, ValidationErrors, too_many,
 };
 use crate::idempotency::{Terms, WRITE_PARAMS};
 use crate::input::fields::{self, Fields};
@@ -203,14 +203,15 @@ async fn swept_amounts(
     if wanted.is_empty() {
         return Ok(Vec::new());
     }
-    let view = app.raft.view();
-    blocking(move || {
-        wanted
-            .into_iter()
-            .map(|(place, at, id)| Ok((place, view.transfer_at(at, &id)?.value.amount)))
-            .collect()
-    })
-    .await
+    let (reader, cost) = (app.state.reader(), Cost::of_objects(wanted.len()));
+    reader
+        .ledger(cost, move |reading| {
+            let amount = |(place, at, id): &(_, _, String)| {
+                Ok((*place, reading.transfer_at(*at, id)?.amount))
+            };
+            wanted.iter().map(amount).collect()
+        })
+        .await
 }
 
 /// Returns the places of the postings of each transaction in `drafts`.
@@ -687,32 +688,35 @@ async fn in_their_ledgers(
     if transfers.iter().all(|transfer| transfer.ledger.is_none()) {
         return Ok(transfers);
     }
-    // After this read, `view` contains every account that was created before the request arrived.
+    // After this read, the state contains every account that was created before the request arrived.
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    let view = app.raft.view();
-    let (transfers, wrong) = blocking(move || {
-        let mut wrong = Unreadable::default();
-        for transfer in &transfers {
-            if let Some(detail) = other_ledger(&view, transfer)? {
-                wrong.add(quorate_interchange::Problem::new(transfer.line, detail));
+    let (reader, cost) = (app.state.reader(), Cost::of_objects(transfers.len()));
+    let read = reader.read(cost, move |view| {
+        let wrong = view.read(None, |reading| {
+            let mut wrong = Unreadable::default();
+            for transfer in &transfers {
+                if let Some(detail) = other_ledger(reading, transfer)? {
+                    wrong.add(quorate_interchange::Problem::new(transfer.line, detail));
+                }
             }
-        }
-        Ok((transfers, wrong))
-    })
-    .await?;
+            Ok::<_, ReadFault>(wrong)
+        })?;
+        Ok((transfers, wrong.value))
+    });
+    let (transfers, wrong) = read.await?;
     match wrong.count {
         0 => Ok(transfers),
         _ => Err(refused_file(&wrong)),
     }
 }
 
-fn other_ledger(view: &View, transfer: &Transfer) -> Result<Option<String>, Fault> {
+fn other_ledger(reading: &Reading<'_>, transfer: &Transfer) -> Result<Option<String>, ReadFault> {
     let Some(ledger) = &transfer.ledger else {
         return Ok(None);
     };
     for id in [&transfer.debit_account, &transfer.credit_account] {
         // If the account does not exist, the transfer is refused later, when it is applied.
-        if let Some(account) = view.account(id)?.value
+        if let Some(account) = reading.account(id)?.map(|account| account.row)
             && account.ledger != *ledger
         {
             let own = account.ledger;

@@ -8,16 +8,16 @@ use quorate_client::api::ledgers::AccountBody;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::{
-    ALL_POSTINGS, Change, ChangeOf, Command, Fault, METADATA_LEN_MAX, METADATA_PAIRS_MAX,
-    Rejection, Reply, TRANSACTION_METADATA_MAX, id,
+    ALL_POSTINGS, Change, ChangeOf, Command, METADATA_LEN_MAX, METADATA_PAIRS_MAX, Rejection,
+    Reply, TRANSACTION_METADATA_MAX, id,
 };
 use quorate_raft::Written;
-use quorate_storage::state::{At, TransferRow};
+use quorate_storage::state::{At, ReadFault, TransferRow};
 use serde_json::json;
 
 use crate::access::{Access, Scope, WRITE_LEDGER};
 use crate::app::Shared;
-use crate::core::{ApiError, ClientRequest, Code, Repeat, Response, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Code, Cost, Repeat, Response, Result, Rules};
 use crate::idempotency::{Terms, write};
 use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
@@ -159,8 +159,9 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let found = find_writable(app, call, &terms, &id).await?;
     let (at, first) = (found[0].position, found[0].id.clone());
     let written = change_postings(app, call, &terms, found, &metadata).await?;
-    let read = app.read_after(&written, false, move |reading| {
-        Details::default().bodies(reading, vec![reading.transfer_at(at, &first)?])
+    let reader = app.state.reader();
+    let read = reader.ledger_after(&written, Cost::Short, move |reading| {
+        Ok(Details::default().bodies(reading, vec![reading.transfer_at(at, &first)?])?)
     });
     let At { index, mut value } = read.await?;
     let transfer = TransferBody {
@@ -188,8 +189,9 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     let written = change_postings(app, call, &terms, found, &metadata).await?;
     let warning = dates::warning([(&*id, &*metadata)]);
     let answer = async move {
-        let read = app.read_after(&written, false, move |reading| {
-            Details::default().bodies(reading, postings(reading, &id)?)
+        let reader = app.state.reader();
+        let read = reader.ledger_after(&written, Cost::Short, move |reading| {
+            Ok(Details::default().bodies(reading, postings(reading, &id)?)?)
         });
         let At { index, value } = read.await?;
         let transaction = transaction_body(value, index);
@@ -215,7 +217,7 @@ async fn find_writable(
     found.iter().try_for_each(|row| check_writable(call, row))?;
     let unknown = found.iter().find(|row| row.lacks_metadata);
     match unknown.and_then(|row| row.archived.clone()) {
-        Some(archived) => Err(Fault::from(*archived).into()),
+        Some(archived) => Err(ReadFault::Archived(archived).into()),
         None => Ok(found),
     }
 }

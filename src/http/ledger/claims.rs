@@ -6,6 +6,7 @@ use quorate_machine::disputes::DisputeCommand;
 use quorate_machine::{Command, Position, since};
 
 use crate::app::Shared;
+use crate::core::Cost;
 use crate::core::Result;
 use crate::ledger::facts::Facts;
 
@@ -19,7 +20,9 @@ pub async fn recall(app: &Shared, mut payments: Vec<Position>, deadline: Instant
     }
     let facts = Facts::new(app, deadline);
     let start = facts
-        .read(true, |history| history.start_of_version(since::DISPUTES))
+        .read(Cost::Point, |history| {
+            history.start_of_version(since::DISPUTES)
+        })
         .await?;
     payments.retain(|payment| start.is_some_and(|start| payment.index < start));
     payments.sort_unstable();
@@ -27,7 +30,7 @@ pub async fn recall(app: &Shared, mut payments: Vec<Position>, deadline: Instant
     if payments.is_empty() {
         return Ok(());
     }
-    let read = facts.read(false, move |history| {
+    let read = facts.read(Cost::Short, move |history| {
         let mut claims = Vec::new();
         for payment in &payments {
             claims.extend(history.unlisted_claims(*payment)?);

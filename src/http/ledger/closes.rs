@@ -22,16 +22,15 @@ use serde_json::json;
 use tokio::time::timeout_at;
 
 use crate::access::{Access, Need, READ_LEDGER, Scope};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Place, Repeat, Response, Result, Rules, halfway_to,
+    ApiError, ClientRequest, Code, Cost, Place, Repeat, Response, Result, Rules, halfway_to,
 };
 use crate::idempotency::{Terms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::dates::{ZONE_WANTED, day_schema, read_zone};
 use crate::ledger::ledgers::LEDGERS;
-use crate::ledger::past::in_time;
 use crate::listener::Phase;
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -146,8 +145,10 @@ fn other_zone(id: &str, closes: &Closes) -> String {
 }
 
 async fn closes_of(app: &Shared, id: &str) -> Result<Closes> {
-    let (view, wanted) = (app.raft.view(), id.to_owned());
-    let closes = blocking(move || view.closes(&wanted)).await?;
+    let (reader, wanted) = (app.state.reader(), id.to_owned());
+    let closes = reader
+        .read(Cost::Short, move |view| Ok(view.closes(&wanted)?))
+        .await?;
     closes.ok_or_else(|| ApiError::new(Code::LedgerNotFound, format!("{id:?} does not exist")))
 }
 
@@ -166,10 +167,10 @@ fn body(id: &str, closes: &Closes) -> LedgerClose {
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?;
-    let permit = app.permit(call.only_read_terms()?).await?;
+    let permit = app.permit(call, call.only_read_terms()?).await?;
     let wanted = id.to_string();
     let (closes, shown) = permit
-        .single(move |view| {
+        .single(Cost::Short, move |view| {
             // Ledgers are never removed, so an absence also holds for an earlier index.
             let (before, value) = (view.index(), view.closes(&wanted)?);
             let index = value.as_ref().map_or(before, |closes| closes.index);
@@ -206,9 +207,13 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     dating.fix(zone.starts(rules, once(before)).into_iter().flatten());
 
     // Once an entry lies in the first open day, no later transfer can get a closed day from the clock.
-    let (view, start_ns) = (app.raft.view(), dating.start_ns(before));
+    let (reader, start_ns) = (app.state.reader(), dating.start_ns(before));
     app.raft.pass(start_ns, deadline).await;
-    let first_entry = blocking(move || view.entry_since(start_ns)).await?.value;
+    let first_entry = reader
+        .ledger(Cost::Short, move |reading| {
+            Ok(reading.entry_since(start_ns)?)
+        })
+        .await?;
     let first_entry = first_entry.ok_or_else(|| {
         wrong(
             "before",
@@ -267,9 +272,12 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
 
 /// Refuses a new close that could not be completed, as far as this is known at the time `until`.
 async fn check_files(app: &Shared, closes: Closes, before: Day, until: Instant) -> Result<()> {
-    let view = app.raft.view();
-    let checked = blocking(move || Ok(view.check_close(&closes, before, &in_time(until)))).await?;
-    match checked {
+    let reader = app.state.reader().until(Some(until));
+    // The check takes no turn, because a wait behind long reads would use up its time.
+    let check = reader.read(Cost::Short, move |view| {
+        Ok(view.check_close(&closes, before)?)
+    });
+    match check.await {
         // A ledger that is too large for the check could otherwise never be closed.
         Err(ApiError::Problem(problem)) if matches!(problem.code, Code::ReadTimeout) => Ok(()),
         Err(ApiError::Problem(mut problem)) => {
@@ -322,20 +330,20 @@ async fn add_up(app: &Shared, closes: &Closes, close: &Close) -> Result<()> {
     let (mut after, mut open_from) = (None::<String>, end_of(close.index));
     loop {
         let (node, closes, close) = (app.clone(), closes.clone(), close.clone());
-        let part = blocking(move || {
-            let proceed = || {
-                (node.phase() <= Phase::Serving)
-                    .then_some(())
-                    .ok_or_else(|| {
-                        ApiError::from(WriteError::NotReady("the node is stopping".to_owned()))
-                    })
-            };
-            Ok(node
-                .raft
-                .view()
-                .add_up_close(&closes, &close, after.as_deref(), &proceed))
-        })
-        .await??;
+        // Only one close is added up at a time. It takes no turn, so that readers cannot delay it for ever.
+        let reader = app.state.reader();
+        let part = reader
+            .read(Cost::Short, move |view| {
+                let proceed = || {
+                    (node.phase() <= Phase::Serving)
+                        .then_some(())
+                        .ok_or_else(|| {
+                            ApiError::from(WriteError::NotReady("the node is stopping".to_owned()))
+                        })
+                };
+                view.add_up_close(&closes, &close, after.as_deref(), &proceed)
+            })
+            .await?;
         for rows in part.rows.chunks(ROWS_AT_ONCE) {
             propose(CloseCommand::Store(rows.to_vec())).await?;
         }

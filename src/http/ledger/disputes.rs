@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::access::{Access, FORCE_LEDGER, Scope};
 use crate::app::Shared;
-use crate::core::{ApiError, ClientRequest, Code, Repeat, Response, Result, Rules};
+use crate::core::{ApiError, ClientRequest, Code, Cost, Repeat, Response, Result, Rules};
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
@@ -89,9 +89,10 @@ async fn lose(app: &Shared, call: &ClientRequest) -> Result {
         }
         _ => return Err(ApiError::refused(&written)),
     }
-    let read = app.read_after(&written, false, move |reading| {
+    let reader = app.state.reader();
+    let read = reader.ledger_after(&written, Cost::Short, move |reading| {
         let row = |posting: &Recorded| reading.transfer_at(posting.position, &posting.id);
-        Details::ALL.bodies(reading, found.iter().map(row).collect::<Result<_, _>>()?)
+        Ok(Details::ALL.bodies(reading, found.iter().map(row).collect::<Result<_, _>>()?)?)
     });
     let bodies = read.await?;
     Ok(Response::json(&transaction_body(bodies.value, bodies.index)).written(&written))

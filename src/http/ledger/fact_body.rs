@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use quorate_client::api::history::{self, FieldValues, ObjectChange};
 use quorate_client::api::ledgers::Limits;
 use quorate_client::api::transfers::ArchivedIn;
+use quorate_machine::Freeze;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::kinds::{Dispute, Status};
-use quorate_machine::{Fault, Freeze};
-use quorate_storage::state::{Effect, Fact, Known, NewPosting, Object, Reading, Release};
+use quorate_storage::state::{
+    Effect, Fact, Known, NewPosting, Object, ReadFault, Reading, Release,
+};
 
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::transfer_row::transfer_body;
@@ -23,13 +25,16 @@ const ACCOUNT: &str = "account";
 const TRANSFER: &str = "transfer";
 
 /// Returns `facts` as responses show them.
-pub fn fact_bodies(reading: &Reading<'_>, facts: Vec<Fact>) -> Result<Vec<history::Fact>, Fault> {
+pub fn fact_bodies(
+    reading: &Reading<'_>,
+    facts: Vec<Fact>,
+) -> Result<Vec<history::Fact>, ReadFault> {
     let (mut scales, mut bodies) = (BTreeMap::new(), Vec::with_capacity(facts.len()));
     for fact in facts {
         let ledger = &fact.object.ledger;
         if !scales.contains_key(ledger) {
-            let unit = reading.unit(ledger)?;
-            scales.insert(ledger.clone(), unit.map_or(0, |(_, scale)| scale));
+            let row = reading.ledger(ledger)?;
+            scales.insert(ledger.clone(), row.map_or(0, |row| row.scale));
         }
         let mut draft = Draft {
             body: history::Fact::default(),

@@ -8,12 +8,12 @@ use std::time::Instant;
 
 use quorate_machine::disputes::Claim;
 use quorate_machine::notes::Note;
-use quorate_machine::{Fault, Position, Step};
+use quorate_machine::{Position, Step};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{Reading, SimpleHold};
+use quorate_storage::state::{ReadFault, Reading, SimpleHold};
 
-use crate::app::{Shared, blocking, blocking_unless};
-use crate::core::{ClientRequest, Code, Limits, Problem, Result};
+use crate::app::Shared;
+use crate::core::{ClientRequest, Code, Cost, Limits, Problem, Result};
 use crate::ledger::references::{
     READ_MAX, Referable, RowDetail, read_named, read_simple_holds, referable,
 };
@@ -108,15 +108,16 @@ impl<'a> Facts<'a> {
         Ok(found.into_iter().map(recorded).collect())
     }
 
-    /// Calls `read`, on this thread if it `is_small`.
+    /// Calls `read` with what has been recorded.
     pub async fn read<T: Send + 'static>(
         self,
-        is_small: bool,
-        mut read: impl FnMut(&History<'_>) -> Result<T, Fault> + Send + 'static,
+        cost: Cost,
+        mut read: impl FnMut(&History<'_>) -> Result<T, ReadFault> + Send + 'static,
     ) -> Result<T> {
-        let view = self.app.raft.view();
-        let read = move || view.read(None, |reading| read(&History(reading)));
-        Ok(blocking_unless(is_small, read).await?.value)
+        let reader = self.app.state.reader();
+        reader
+            .ledger(cost, move |reading| Ok(read(&History(reading))?))
+            .await
     }
 
     /// Returns the present state, but only during an upgrade that has not reached `version`. The leaders of older releases
@@ -130,18 +131,18 @@ impl<'a> Facts<'a> {
 pub struct History<'a>(&'a Reading<'a>);
 
 impl History<'_> {
-    pub fn transfer(&self, id: &str) -> Result<Option<Recorded>, Fault> {
+    pub fn transfer(&self, id: &str) -> Result<Option<Recorded>, ReadFault> {
         let found = referable(self.0, Vec::from_iter(self.0.transfer(id)?))?;
         Ok(found.into_iter().next().map(Recorded::from))
     }
 
     /// Returns the log index at which the cluster reached `version`.
-    pub fn start_of_version(&self, version: u8) -> Result<Option<u64>, Fault> {
+    pub fn start_of_version(&self, version: u8) -> Result<Option<u64>, ReadFault> {
         self.0.start_of_version(version)
     }
 
     /// Returns the chargebacks and the repayments of `payment` that the state machine has not listed.
-    pub fn unlisted_claims(&self, payment: Position) -> Result<Vec<Claim>, Fault> {
+    pub fn unlisted_claims(&self, payment: Position) -> Result<Vec<Claim>, ReadFault> {
         self.0.unlisted_claims(payment)
     }
 }
@@ -154,11 +155,13 @@ impl Upgrade<'_> {
     /// Calls `read` with a state that has all acknowledged writes.
     pub async fn read<T: Send + 'static>(
         self,
-        read: impl FnMut(&Reading<'_>) -> Result<T, Fault> + Send + 'static,
+        mut read: impl FnMut(&Reading<'_>) -> Result<T, ReadFault> + Send + 'static,
     ) -> Result<T> {
         let Facts { app, deadline } = self.0;
         app.raft.read(ReadLevel::Leader, deadline).await?;
-        let view = app.raft.view();
-        Ok(blocking(move || view.read(None, read)).await?.value)
+        let reader = app.state.reader();
+        reader
+            .ledger(Cost::Short, move |reading| Ok(read(reading)?))
+            .await
     }
 }

@@ -10,7 +10,7 @@ use quorate_storage::state::{HistoryPage, HistoryQuery, Order, Reading};
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Range, Response, Result, Rules, Shown, list_params,
+    ApiError, ClientRequest, Code, Cost, Range, Response, Result, Rules, Shown, list_params,
 };
 use crate::ledger::fact_body::fact_bodies;
 use crate::ledger::ledgers::ACCOUNTS;
@@ -106,9 +106,10 @@ async fn answer(
     params.problems.finish()?;
     // Facts never change, so the log index of the first page only says where the list ends.
     let (first_page, after) = begin.flatten().unzip();
-    let permit = app.permit(terms.after(first_page.unwrap_or(0))).await?;
-    app.take_turn(call).await?;
-    let read = permit.ledger(move |reading, shown| {
+    let permit = app
+        .permit(call, terms.after(first_page.unwrap_or(0)))
+        .await?;
+    let read = permit.ledger(Cost::Long, move |reading, shown| {
         let last = first_page.unwrap_or(reading.index());
         let query = HistoryQuery {
             order,

@@ -18,7 +18,7 @@ use serde_json::json;
 use crate::access::{Access, Need, READ_ALL_LEDGERS, Scope, WRITE_LEDGER};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Place, Range, Repeat, Response, Result, Rules, Shown,
+    ApiError, ClientRequest, Code, Cost, Place, Range, Repeat, Response, Result, Rules, Shown,
     list_params,
 };
 use crate::idempotency::write;
@@ -103,10 +103,9 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
     let (id, url) = (&draft.id, format!("{LEDGERS}{}", draft.id));
     let pending = write(app, call, &terms, draft.command());
     let written = pending.await.map_err(|error| error.check(|| url.clone()))?;
-    let view = app.raft.view();
-    let found = view.ledger(id)?.value.map(|row| ledger_body(&view, row));
+    let found = app.state.point(|view| find_ledger(view, id))?.value;
     let sent_zone = draft.zone.map(|zone| zone.name().to_owned());
-    match (&written.reply, found.transpose()?) {
+    match (&written.reply, found) {
         (&Reply::Ledger { existence, totals }, Some(mut value)) => {
             // The stored ledger may already show later writes, so its totals come from the reply to this write.
             value.ledger.totals = totals.into();
@@ -152,10 +151,19 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
     }
 }
 
-/// Returns a ledger as responses show it. This call may wait for the disk.
-pub fn ledger_body(view: &View, row: LedgerRow) -> Result<LedgerBody, Fault> {
+/// Returns the ledger `id` with its totals and its time zone in one state.
+fn find_ledger(view: &View, id: &str) -> Result<At<Option<LedgerBody>>> {
+    let At { index, value } = view.ledger(id)?;
+    view.read(Some(index), |reading| {
+        let body = value.clone().map(|row| ledger_body(reading, row));
+        Ok(body.transpose()?)
+    })
+}
+
+/// Returns a ledger as responses show it.
+pub fn ledger_body(reading: &Reading<'_>, row: LedgerRow) -> Result<LedgerBody, Fault> {
     Ok(LedgerBody {
-        time_zone: view.time_zone(&row.id)?,
+        time_zone: reading.time_zone(&row.id)?,
         ledger: Ledger::from(row),
     })
 }
@@ -220,19 +228,18 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.read_terms(&mut params);
     let range = Range::read(&mut params, "ledgers", &[]);
     params.problems.finish()?;
-    let permit = app.permit(terms).await?;
-    app.take_turn(call).await?;
+    let permit = app.permit(call, terms).await?;
     let (after, limit) = (range.after.clone(), range.limit + 1);
-    let (rows, shown) = permit
-        .single(move |view| {
-            let At { index, value } = view.ledgers(after.as_deref(), limit)?;
-            let bodies = value.into_iter().map(|row| ledger_body(view, row));
-            Ok(At {
-                index,
-                value: bodies.collect::<Result<Vec<_>, _>>()?,
-            })
+    // The stored totals exist only for the present, so they decide about the state.
+    let read = permit.reader().read(Cost::Long, move |view| {
+        let At { index, value } = view.ledgers(after.as_deref(), limit)?;
+        view.read(Some(index), |reading| {
+            let bodies = value.iter().map(|row| ledger_body(reading, row.clone()));
+            Ok(bodies.collect::<Result<Vec<_>, _>>()?)
         })
-        .await?;
+    });
+    let At { index, value: rows } = read.await?;
+    let shown = permit.up_to(index);
     let page = range.page(
         shown.index(),
         rows,
@@ -245,12 +252,8 @@ async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
 async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?;
     let terms = call.only_read_terms()?;
-    let permit = app.permit(terms).await?;
-    let (body, shown) = permit.single_here(|view| {
-        let At { index, value } = view.ledger(&id)?;
-        let value = value.map(|row| ledger_body(view, row)).transpose()?;
-        Ok(At { index, value })
-    })?;
+    let permit = app.permit(call, terms).await?;
+    let (body, shown) = permit.point(|view| find_ledger(view, &id))?;
     Response::found(body, Code::LedgerNotFound, &id, &shown)
 }
 
@@ -411,8 +414,9 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
                     refused.explained(format!("Ledger {ledger} does not exist"))
                 }
                 Rejection::ExistsWithDifferentFields { fields } => {
-                    match app.raft.view().account(&id)?.value {
-                        Some(row) => {
+                    let read = |view: &View| view.read(None, |reading| reading.account(&id));
+                    match app.state.point(read)?.value {
+                        Some(AccountWithCredit { row, .. }) => {
                             refused.explained(differences(&row, &new, credit_limit, fields))
                         }
                         None => refused,
@@ -433,7 +437,11 @@ pub async fn account_after(
 ) -> Result<At<AccountWithCredit>> {
     let id = id.to_owned();
     let At { index, value } = app
-        .read_after(written, true, move |reading| reading.account(&id))
+        .state
+        .reader()
+        .ledger_after(written, Cost::Point, move |reading| {
+            Ok(reading.account(&id)?)
+        })
         .await?;
     let value = value.ok_or_else(|| ApiError::lost("account"))?;
     Ok(At { index, value })
@@ -547,7 +555,7 @@ fn limits(fields: &mut Fields<'_, '_>) -> Limits {
 /// Checks that the ledger in the filter of a list exists. A misspelt id must not look like an empty ledger.
 pub fn check_ledger(reading: &Reading<'_>, id: Option<&str>, shown: &Shown) -> Result<()> {
     match id {
-        Some(id) if reading.unit(id)?.is_none() => {
+        Some(id) if reading.ledger(id)?.is_none() => {
             Err(ApiError::absent(Code::LedgerNotFound, id, shown))
         }
         _ => Ok(()),

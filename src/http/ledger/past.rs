@@ -1,17 +1,17 @@
 //! Reads of the past. Every transfer has recorded the balances after it, so an answer can show the state after any log entry.
 
-use std::time::Instant;
-
 use quorate_client::api::schema;
 use quorate_machine::Fault;
 use quorate_machine::day::Day;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::zone::Zone;
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, BalanceReader, Span, View};
+use quorate_storage::state::{BalanceReader, Reading, Span};
 
 use crate::app::Shared;
-use crate::core::{ApiError, Code, EarlierState, Params, Permitted, ReadTerms, Result, TIME_ZONE};
+use crate::core::{
+    ClientRequest, Cost, EarlierState, Params, Permitted, ReadTerms, Result, TIME_ZONE,
+};
 use crate::ledger::dates::{self, BY};
 use crate::openapi::Operation;
 
@@ -58,17 +58,18 @@ fn moment(params: &mut Params<'_>) -> Option<Moment> {
 
 /// Waits until this node can serve a read that meets `terms`, and finds the past state at `moment`, if the request names one. `page`
 /// is the log index of the earlier pages of the same list, if there are any.
-pub async fn permit(
+pub async fn permit<'c>(
     app: &Shared,
+    call: &'c ClientRequest,
     terms: ReadTerms,
     moment: Option<Moment>,
     page: Option<u64>,
-) -> Result<(Permitted, Option<Past>)> {
+) -> Result<(Permitted<'c>, Option<Past>)> {
     let index = match moment {
         Some(Moment::After(index)) => index,
         _ => page.unwrap_or(0),
     };
-    let permit = app.permit(terms.after(index)).await?;
+    let permit = app.permit(call, terms.after(index)).await?;
     let Some(moment) = moment else {
         return Ok((permit, None));
     };
@@ -81,7 +82,7 @@ pub async fn permit(
 /// because a snapshot can replace that one at any time.
 pub async fn find(
     app: &Shared,
-    permit: &Permitted,
+    permit: &Permitted<'_>,
     terms: ReadTerms,
     moment: Moment,
     page: Option<u64>,
@@ -96,18 +97,15 @@ pub async fn find(
     if terms.level == ReadLevel::Leader {
         app.raft.pass(time_ns, terms.deadline).await;
     }
-    let search = permit.for_attempt().single(move |view| {
-        let At { index, value } = view.entry_since(time_ns)?;
-        let end = value
-            .map(|later| view.last_ledger_entry(later - 1))
+    let search = permit.preliminary().ledger(Cost::Long, move |reading, _| {
+        let later = reading.entry_since(time_ns)?;
+        let end = later
+            .map(|later| reading.last_ledger_entry(later - 1))
             .transpose()?;
-        let index = page.or(end).unwrap_or(index);
+        let index = page.or(end).unwrap_or(reading.index());
         // An entry after the earlier pages may still have belonged to the moment.
         let is_final = end.is_some_and(|end| end <= index);
-        Ok(At {
-            index,
-            value: Past { index, is_final },
-        })
+        Ok(Past { index, is_final })
     });
     Ok(search.await?.0)
 }
@@ -116,7 +114,7 @@ pub async fn find(
 pub const CUTOFF: [&str; 4] = ["at", "at_index", BY, TIME_ZONE];
 
 /// Selects the transfers that count for the balances of many accounts.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct Cutoff {
     /// The state to read. `None` stands for the present one.
     pub moment: Option<Moment>,
@@ -171,11 +169,11 @@ impl Cutoff {
     }
 
     /// Returns the [`closed_state`] for the span.
-    pub fn closed_state(&self, view: &View, ledger: &str) -> Result<Option<Past>, Fault> {
+    pub fn closed_state(&self, reading: &Reading<'_>, ledger: &str) -> Result<Option<Past>, Fault> {
         let Some(Span::Before { to, zone } | Span::Dates { to, zone, .. }) = self.span else {
             return Ok(None);
         };
-        closed_state(view, ledger, to, zone)
+        closed_state(reading, ledger, to, zone)
     }
 
     /// Limits `reader` to the transfers that count.
@@ -190,12 +188,12 @@ impl Cutoff {
 /// Returns the state at the first close of `ledger` that covers the days before `to`. A report of that state never
 /// changes, not even by new accounts.
 pub fn closed_state(
-    view: &View,
+    reading: &Reading<'_>,
     ledger: &str,
     to: Day,
     zone: Option<Zone>,
 ) -> Result<Option<Past>, Fault> {
-    let closes = view.closes(ledger)?;
+    let closes = reading.closes(ledger)?;
     let close = closes
         .iter()
         .flat_map(|closes| closes.usable(zone))
@@ -204,15 +202,4 @@ pub fn closed_state(
         index: close.index,
         is_final: true,
     }))
-}
-
-/// Returns a check that ends a long read at `deadline`, so that its turn becomes free.
-pub fn in_time(deadline: Instant) -> impl Fn() -> Result<()> {
-    move || {
-        if Instant::now() < deadline {
-            return Ok(());
-        }
-        let detail = "the balances were not added up in time: use a longer timeout, or ask for fewer accounts";
-        Err(ApiError::new(Code::ReadTimeout, detail))
-    }
 }

@@ -6,14 +6,14 @@ use std::time::Instant;
 
 use quorate_machine::id::{POSTINGS_MAX, named_transfer, posting};
 use quorate_machine::notes::Note;
-use quorate_machine::{Fault, refusal};
+use quorate_machine::refusal;
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{Reading, SimpleHold, TransferRow};
+use quorate_storage::state::{ReadFault, Reading, SimpleHold, TransferRow, View};
 
-use crate::app::{Shared, blocking, blocking_unless};
-use crate::core::Result;
+use crate::app::Shared;
+use crate::core::{Cost, Result};
 
-/// Maximum number of names, and of postings of one name, that are read without a turn.
+/// Maximum number of postings of one name that are read without a turn.
 const LIGHT_MAX: usize = 32;
 /// Maximum number of postings in all transactions that one request refers to.
 pub const READ_MAX: usize = 20_000;
@@ -40,12 +40,9 @@ pub async fn read_simple_holds(app: &Shared, ids: Vec<String>) -> Result<Vec<Opt
     if count == 0 {
         return Ok(Vec::new());
     }
-    let read = async move {
-        let view = app.raft.view();
-        let read = move || view.simple_holds(&Vec::from_iter(ids.iter().map(String::as_str)));
-        blocking_unless(count == 1, read).await
-    };
-    app.budget.run_if(count > LIGHT_MAX, read).await
+    let read =
+        move |view: &View| Ok(view.simple_holds(&Vec::from_iter(ids.iter().map(String::as_str)))?);
+    app.state.reader().read(Cost::of_objects(count), read).await
 }
 
 /// Reads the transfers that a write refers to by `names`. The result has an element for each name, which is empty if the transfer does not
@@ -69,33 +66,38 @@ pub async fn read_named(
     look_up(app, names, detail).await
 }
 
-/// Calls [`rows_of`] on another thread unless there is one name, and in a turn if there is much to read.
+/// Calls [`rows_of`]. The cost also depends on the size of the transactions, so a cheap attempt can have to give up.
 async fn look_up(
     app: &Shared,
     names: Arc<[String]>,
     detail: RowDetail,
 ) -> Result<Vec<Vec<Referable>>> {
-    if names.len() <= LIGHT_MAX {
-        let (view, names) = (app.raft.view(), names.clone());
-        let is_small = names.len() == 1;
+    let (reader, cost) = (app.state.reader(), Cost::of_objects(names.len()));
+    // Each name can stand for a transaction.
+    let cost = if names.len() > 1 {
+        cost.max(Cost::Short)
+    } else {
+        cost
+    };
+    if cost < Cost::Long {
+        let names = names.clone();
         let unless_long = move |reading: &Reading<'_>| {
             for name in names.iter() {
                 if reading.transfer(&posting(name, LIGHT_MAX + 1))?.is_some() {
                     return Ok(None);
                 }
             }
-            rows_of(reading, &names, detail).map(Some)
+            Ok(Some(rows_of(reading, &names, detail)?))
         };
-        let read = blocking_unless(is_small, move || view.read(None, unless_long));
-        if let Some(found) = read.await?.value {
+        if let Some(found) = reader.ledger(cost, unless_long).await? {
             return Ok(found);
         }
     }
-    let read = async move {
-        let view = app.raft.view();
-        blocking(move || view.read(None, |reading| rows_of(reading, &names, detail))).await
-    };
-    Ok(app.budget.run_if(true, read).await?.value)
+    reader
+        .ledger(Cost::Long, move |reading| {
+            Ok(rows_of(reading, &names, detail)?)
+        })
+        .await
 }
 
 /// Returns the result of [`read_named`] as far as this node has applied the log.
@@ -103,7 +105,7 @@ fn rows_of(
     reading: &Reading<'_>,
     names: &[String],
     detail: RowDetail,
-) -> Result<Vec<Vec<Referable>>, Fault> {
+) -> Result<Vec<Vec<Referable>>, ReadFault> {
     let ids: Vec<&str> = names.iter().map(|name| named_transfer(name)).collect();
     let firsts = match detail {
         RowDetail::Whole => ids.iter().map(|id| reading.transfer(id)).collect(),
@@ -138,7 +140,10 @@ fn rows_of(
 }
 
 /// Adds to `rows` what their records lack.
-pub fn referable(reading: &Reading<'_>, rows: Vec<TransferRow>) -> Result<Vec<Referable>, Fault> {
+pub fn referable(
+    reading: &Reading<'_>,
+    rows: Vec<TransferRow>,
+) -> Result<Vec<Referable>, ReadFault> {
     let complete = |(note, row)| {
         Ok(Referable {
             is_chargeback: reading.is_chargeback(&row, &note)?,
@@ -155,7 +160,7 @@ pub fn referable(reading: &Reading<'_>, rows: Vec<TransferRow>) -> Result<Vec<Re
 }
 
 /// Returns the postings of the transaction `id`. A transfer is a transaction with one posting. The result is empty if there is neither.
-pub fn postings(reading: &Reading<'_>, id: &str) -> Result<Vec<TransferRow>, Fault> {
+pub fn postings(reading: &Reading<'_>, id: &str) -> Result<Vec<TransferRow>, ReadFault> {
     let Some(first) = reading.transfer(id)? else {
         return Ok(Vec::new());
     };

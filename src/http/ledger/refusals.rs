@@ -7,8 +7,8 @@ use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Rejection, TransferResult};
 use quorate_raft::Written;
 
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Problem, Result};
+use crate::app::Shared;
+use crate::core::{ApiError, ClientRequest, Cost, Problem, Result};
 use crate::ledger::draft::{Draft, find_units};
 use crate::ledger::transfer_row::check_seen;
 
@@ -52,11 +52,11 @@ async fn differences(
     draft: &Draft<'_>,
     fields: u16,
 ) -> Result<Option<String>> {
-    let (view, id) = (app.raft.view(), draft.id.clone().into_owned());
-    let found = blocking(move || view.transfer(&id)).await?;
-    let seen = found
-        .value
-        .filter(|row| check_seen(&call.caller, row).is_ok());
+    let (reader, id) = (app.state.reader(), draft.id.clone().into_owned());
+    let found = reader
+        .ledger(Cost::Short, move |reading| Ok(reading.transfer(&id)?))
+        .await?;
+    let seen = found.filter(|row| check_seen(&call.caller, row).is_ok());
     Ok(seen.map(|row| draft.differences(&row, fields)))
 }
 
@@ -122,20 +122,21 @@ pub async fn find_earlier(
     {
         return Ok(vec![None; refused.len()]);
     }
-    let view = app.raft.view();
-    blocking(move || {
-        let first = |(id, rejection): (String, Rejection)| {
-            let Some(remembered) = rejection.remembered_as() else {
-                return Ok(None);
+    let (reader, cost) = (app.state.reader(), Cost::of_objects(refused.len()));
+    reader
+        .ledger(cost, move |reading| {
+            let first = |(id, rejection): &(String, Rejection)| {
+                let Some(remembered) = rejection.remembered_as() else {
+                    return Ok(None);
+                };
+                let row = reading.transfer(id)?;
+                let row = row.filter(|row| row.refusal == remembered && row.position.index < index);
+                Ok(row.map(|row| Earlier {
+                    at: rfc3339(row.time_ns),
+                    index: row.position.index,
+                }))
             };
-            let row = view.transfer(&id)?.value;
-            let row = row.filter(|row| row.refusal == remembered && row.position.index < index);
-            Ok(row.map(|row| Earlier {
-                at: rfc3339(row.time_ns),
-                index: row.position.index,
-            }))
-        };
-        refused.into_iter().map(first).collect()
-    })
-    .await
+            refused.iter().map(first).collect()
+        })
+        .await
 }

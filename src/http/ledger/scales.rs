@@ -7,16 +7,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use quorate_machine::Fault;
 use quorate_raft::ReadLevel;
-use quorate_storage::state::View;
+use quorate_storage::state::{ReadFault, Reading, View};
 
 use crate::access::{Access, Scope};
-use crate::app::{Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Result};
-
-/// Maximum number of transfers whose accounts are read on the thread of the request.
-const LIGHT_MAX: usize = 8;
+use crate::app::Shared;
+use crate::core::{ApiError, ClientRequest, Code, Cost, Result};
 
 /// The debit account and the credit account of a transfer.
 pub type AccountPair = [String; 2];
@@ -30,7 +26,12 @@ pub async fn of_ledger(app: &Shared, id: &str, deadline: Instant) -> Result<u8> 
                 format!("Ledger {id} does not exist"),
             )
         };
-        Ok(app.raft.view().ledger(id)?.value.ok_or_else(absent)?.scale)
+        Ok(app
+            .state
+            .point(|view| view.ledger(id))?
+            .value
+            .ok_or_else(absent)?
+            .scale)
     };
     confirm_failure(app, deadline, find).await
 }
@@ -39,7 +40,8 @@ pub async fn of_ledger(app: &Shared, id: &str, deadline: Instant) -> Result<u8> 
 pub async fn of_account(app: &Shared, id: &str, deadline: Instant) -> Result<u8> {
     let find = || async move {
         let absent = || ApiError::new(Code::AccountNotFound, format!("{id:?} does not exist"));
-        Ok(app.raft.view().account(id)?.value.ok_or_else(absent)?.scale)
+        let read = |view: &View| view.read(None, |reading| reading.account(id));
+        Ok(app.state.point(read)?.value.ok_or_else(absent)?.row.scale)
     };
     confirm_failure(app, deadline, find).await
 }
@@ -58,13 +60,11 @@ pub async fn of_transfers(
     }
     let transfers: &Arc<[AccountPair]> = &transfers.into();
     let find = || async move {
-        let (view, wanted) = (app.raft.view(), transfers.clone());
-        let scales = if transfers.len() <= LIGHT_MAX {
-            known_scales(&view, &wanted)?
-        } else {
-            let read = async move { blocking(move || known_scales(&view, &wanted)).await };
-            app.budget.run_if(true, read).await?
-        };
+        let (reader, wanted) = (app.state.reader(), transfers.clone());
+        let cost = Cost::of_objects(transfers.len());
+        let scales = reader
+            .ledger(cost, move |reading| Ok(known_scales(reading, &wanted)?))
+            .await?;
         let Some([debit, credit]) = transfers.get(scales.len()) else {
             return Ok(scales);
         };
@@ -77,14 +77,14 @@ pub async fn of_transfers(
 }
 
 /// Returns the scales of the `transfers` before the first one whose accounts are both missing.
-fn known_scales(view: &View, transfers: &[AccountPair]) -> Result<Vec<u8>, Fault> {
+fn known_scales(reading: &Reading<'_>, transfers: &[AccountPair]) -> Result<Vec<u8>, ReadFault> {
     let mut known = HashMap::new();
     let mut scales = Vec::with_capacity(transfers.len());
     'transfers: for accounts in transfers {
         for id in accounts {
             let scale = match known.get(id) {
                 Some(scale) => Some(*scale),
-                None => view.account(id)?.value.map(|row| row.scale),
+                None => reading.account(id)?.map(|account| account.row.scale),
             };
             if let Some(scale) = scale {
                 known.insert(id, scale);

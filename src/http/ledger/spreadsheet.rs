@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::record;
-use quorate_machine::{Fault, decimal};
-use quorate_storage::state::{Reading, TransferRow};
+use quorate_machine::decimal;
+use quorate_storage::state::{ReadFault, Reading, TransferRow};
 
 use crate::core::{ClientRequest, Code, JSON, Params, Result, choose_media};
 use crate::ledger::metadata::metadata_pairs;
@@ -128,7 +128,7 @@ impl TransferColumns {
         mut self,
         reading: &Reading<'_>,
         rows: Vec<TransferRow>,
-    ) -> Result<TransferColumns, Fault> {
+    ) -> Result<TransferColumns, ReadFault> {
         rows.iter().for_each(|row| self.metadata.add(&row.metadata));
         if !self.has_details {
             let bodies = Details::AUTHORS.bodies(reading, rows)?;
@@ -155,7 +155,7 @@ impl TransferColumns {
         reading: &Reading<'_>,
         wanted: Details,
         rows: Vec<TransferRow>,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, ReadFault> {
         let metadata = Vec::from_iter(rows.iter().map(|row| row.metadata.clone()));
         let bodies = wanted.bodies(reading, rows)?;
         let line = |(body, metadata): (TransferBody, String)| {
@@ -183,11 +183,11 @@ fn detail_cells(body: &TransferBody) -> [String; DETAIL_COLUMNS.len()] {
 fn transfer_cells(
     reading: &Reading<'_>,
     body: TransferBody,
-) -> Result<[String; TRANSFER_COLUMNS.len()], Fault> {
+) -> Result<[String; TRANSFER_COLUMNS.len()], ReadFault> {
     // A transfer that was refused for an unknown account has no asset.
     let (amount, asset) = reading
-        .unit(body.ledger.as_deref().unwrap_or_default())?
-        .map(|(asset, scale)| (decimal::format(body.amount, scale), asset))
+        .ledger(body.ledger.as_deref().unwrap_or_default())?
+        .map(|row| (decimal::format(body.amount, row.scale), row.asset))
         .unwrap_or_default();
     Ok([
         body.date.unwrap_or_default(),

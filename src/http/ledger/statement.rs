@@ -9,14 +9,13 @@ use quorate_client::api::transfers::StatementLine;
 use quorate_interchange::record;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::day::Day;
-use quorate_machine::{Balance, Fault, decimal};
-use quorate_storage::state::{AccountRow, Part, Reading, TransferRow, TransferScan};
+use quorate_machine::{Balance, decimal};
+use quorate_storage::state::{AccountRow, Part, ReadFault, Reading, TransferRow, TransferScan};
 
 use self::period::{Frame, StatementPeriod};
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
-use crate::core::{ClientRequest, JSON, Response, Result, Rules, Shown, TIME_ZONE};
-use crate::ledger::backdated::{self, Subject};
+use crate::core::{ClientRequest, Cost, JSON, Response, Result, Rules, Shown, TIME_ZONE};
 use crate::ledger::dates::{self, BY};
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
@@ -83,8 +82,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Ledger, Access::Read, &id)?;
     let (permit, frame) = Frame::find(app, call, &asked, id).await?;
     let (account, end) = (frame.account.clone(), frame.end);
-    let [(from_ns, _), (to_ns, _)] = asked.filter.limits();
-    let warning = backdated::warning(app, Subject::Account(&account.id), from_ns.or(to_ns)).await?;
+    let warning = frame.warning.clone();
     let [opening, closing] = [("opening", 0), ("closing", 1)].map(|(kind, side)| {
         let (time_ns, day) = asked.filter.limits()[side];
         line(&account, kind, time_ns, day, frame.balances[side])
@@ -119,7 +117,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         return Ok(list.answer(layout, call.needs_length).await?.warn(warning));
     }
     let limit = asked.range.limit;
-    let read = permit.ledger(move |reading, shown| {
+    let read = permit.ledger(Cost::Long, move |reading, shown| {
         let mut scan = scan(reading, shown)?;
         let Part { rows, more, .. } = scan.next(reading, limit)?;
         let mut lines = transfers(reading, &mut scan, &account, rows)?;
@@ -178,7 +176,7 @@ fn transfers(
     scan: &mut TransferScan,
     account: &AccountRow,
     rows: Vec<TransferRow>,
-) -> Result<Vec<StatementLine>, Fault> {
+) -> Result<Vec<StatementLine>, ReadFault> {
     let dated = scan.dates(reading, &rows)?.into_iter().zip(rows);
     Ok(dated
         .map(|(date, row)| transfer(account, row, date))

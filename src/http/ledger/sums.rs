@@ -7,17 +7,17 @@ use quorate_client::api::schema;
 use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody, net_credit};
 use quorate_interchange::record;
 use quorate_machine::{Balance, decimal, id};
-use quorate_storage::state::{AccountQuery, At, LedgerRow, Reading, TrialBalance};
+use quorate_storage::state::{AccountQuery, LedgerRow, Reading, TrialBalance};
 
 use crate::access::{Access, READ_ALL_LEDGERS, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Params, Permitted, Place, READ_PARAMS, ReadTerms, Response,
-    Result, Rules, Shown,
+    ApiError, ClientRequest, Code, Cost, EarlierState, Params, Place, READ_PARAMS, ReadTerms,
+    Response, Result, Rules, Shown,
 };
 use crate::ledger::backdated::{self, Subject};
 use crate::ledger::ledgers::LEDGERS;
-use crate::ledger::past::{self, CUTOFF, Cutoff, in_time};
+use crate::ledger::past::{self, CUTOFF, Cutoff};
 use crate::ledger::spreadsheet::{self, CSV, CSV_WITH_HEADER, JSON_OR_CSV, LAYOUT};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -104,11 +104,10 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
         is_final,
     };
     if cutoff.moment.is_none() {
-        let permit = app.permit(terms).await?;
-        app.take_turn(call).await?;
+        let permit = app.permit(call, terms).await?;
         let wanted = id.clone();
         let (trial, shown) = permit
-            .single(move |view| view.trial_balance(&wanted))
+            .single(Cost::Long, move |view| view.trial_balance(&wanted))
             .await?;
         let body = trial.map(|trial| body(trial, None));
         return Response::found(body, Code::LedgerNotFound, &id, &shown);
@@ -147,71 +146,66 @@ pub async fn add_up(
     terms: ReadTerms,
     id: &str,
     cutoff: Cutoff,
-    mut tree: Tree,
+    tree: Tree,
 ) -> Result<(Summed, Shown)> {
-    let (permit, past) = past::permit(app, terms, cutoff.moment, None).await?;
-    app.take_turn(call).await?;
-    check_ledger_seen(call, permit.for_attempt(), id).await?;
-    let warning = backdated::warning(app, Subject::Ledger(id), cutoff.first_time()).await?;
-    let wanted = id.to_owned();
-    let read = permit.single(move |view| {
-        let At { index, value } = view.ledger(&wanted)?;
-        let Some(ledger) = value else {
-            return Ok(At { index, value: None });
-        };
-        let past = cutoff.closed_state(view, &ledger.id)?.or(past);
-        let mut reader = cutoff.select(view.balances(past.map(|past| past.index))?);
-        let (prefix, proceed) = (tree.root.prefix.clone(), in_time(terms.deadline));
-        let added = reader.for_each(&ledger.id, &prefix, &proceed, |id, own| tree.add(id, own));
-        let sums = PrefixSums {
-            ledger: ledger.id.clone(),
-            asset: ledger.asset.clone(),
-            scale: ledger.scale,
-            is_final: past.map(|past| past.is_final),
-            total: tree.root.into_group(ledger.scale),
-        };
-        let (index, codes) = (reader.index(), reader.into_codes());
-        let value = Some(added.map(|()| Summed {
-            ledger,
-            sums,
-            codes,
-            warning,
-        }));
-        Ok(At { index, value })
+    let (mut permit, past) = past::permit(app, call, terms, cutoff.moment, None).await?;
+    let (id, prefixes) = (
+        id.to_owned(),
+        call.caller.prefixes(Scope::Ledger, Access::Read),
+    );
+    // The present state decides, because the sums may be those of a time before the ledger and its first account.
+    let present = permit
+        .preliminary()
+        .ledger(Cost::Long, move |reading, shown| {
+            if let Some(prefixes) = &prefixes {
+                check_ledger_seen(reading, prefixes, &id)?;
+            }
+            let absent = || ApiError::absent(Code::LedgerNotFound, &id, shown);
+            Ok((
+                reading.ledger(&id)?.ok_or_else(absent)?,
+                cutoff.closed_state(reading, &id)?.or(past),
+                backdated::warning(reading, Subject::Ledger(&id), cutoff.first_time())?,
+            ))
+        });
+    let ((ledger, past, warning), _) = present.await?;
+    if let Some(past) = past {
+        permit = permit.of(EarlierState::Report(past.index));
+    }
+    let read = permit.ledger(Cost::Long, move |reading, shown| {
+        let mut balances = cutoff.select(reading.balances(shown.index())?);
+        let (prefix, mut tree) = (tree.prefix(), Tree::new(tree.prefix(), tree.depth));
+        balances.for_each(reading, &ledger.id, prefix, |id, own| tree.add(id, own))?;
+        Ok(Summed {
+            sums: PrefixSums {
+                ledger: ledger.id.clone(),
+                asset: ledger.asset.clone(),
+                scale: ledger.scale,
+                is_final: past.map(|past| past.is_final),
+                total: tree.root.into_group(ledger.scale),
+            },
+            ledger: ledger.clone(),
+            codes: balances.into_codes(),
+            warning: warning.clone(),
+        })
     });
-    let (summed, shown) = read.await?;
-    let absent = || ApiError::absent(Code::LedgerNotFound, id, &shown);
-    Ok((summed.ok_or_else(absent)??, shown))
+    read.await
 }
 
-/// Checks that the client may read an account of the ledger `id`. Even empty sums show that a ledger exists, and its asset.
-async fn check_ledger_seen(call: &ClientRequest, permit: Permitted, id: &str) -> Result<()> {
-    let Some(prefixes) = call.caller.prefixes(Scope::Ledger, Access::Read) else {
-        return Ok(());
-    };
-    let ledger = id.to_owned();
-    let has_account = move |reading: &Reading<'_>| {
-        for prefix in &prefixes {
-            let query = AccountQuery {
-                ledger: Some(ledger.clone()),
-                prefix: prefix.clone(),
-                ..AccountQuery::default()
-            };
-            if !reading.accounts(&query, None, 1)?.rows.is_empty() {
-                return Ok(true);
-            }
+/// Checks that the ledger `id` has an account with one of the client's `prefixes`. Even empty sums show that a ledger exists,
+/// and its asset.
+fn check_ledger_seen(reading: &Reading<'_>, prefixes: &[String], id: &str) -> Result<()> {
+    for prefix in prefixes {
+        let query = AccountQuery {
+            ledger: Some(id.to_owned()),
+            prefix: prefix.clone(),
+            ..AccountQuery::default()
+        };
+        if !reading.accounts(&query, None, 1)?.rows.is_empty() {
+            return Ok(());
         }
-        Ok(false)
-    };
-    // The present state decides, because the sums may be those of a time before the first account.
-    let (is_seen, _) = permit
-        .single(move |view| view.read(None, has_account))
-        .await?;
-    let hidden = || {
-        let detail = format!("the token permits no account of a ledger {id:?}");
-        ApiError::new(Code::Forbidden, detail)
-    };
-    is_seen.then_some(()).ok_or_else(hidden)
+    }
+    let detail = format!("the token permits no account of a ledger {id:?}");
+    Err(ApiError::new(Code::Forbidden, detail))
 }
 
 /// The sums for a prefix and its groups, while accounts are being added.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use quorate_client::api::answer::SearchPage;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransactionBody;
-use quorate_machine::{Fault, Position, id};
-use quorate_storage::state::{Listed, Reading, TransferRow, TransferScan};
+use quorate_machine::{Position, id};
+use quorate_storage::state::{Listed, ReadFault, Reading, TransferRow, TransferScan};
 
 use crate::access::{Caller, READ_LEDGER};
 use crate::app::Shared;
@@ -108,14 +108,14 @@ impl StepSearch {
         &mut self,
         reading: &Reading<'_>,
         postings: &[TransferRow],
-    ) -> Result<Vec<TransferRow>, Fault> {
+    ) -> Result<Vec<TransferRow>, ReadFault> {
         let is_new =
             |first: &&TransferRow| first.refusal == 0 && !self.found.contains(&first.position);
         let Some(first) = postings.first().filter(is_new) else {
             return Ok(Vec::new());
         };
         let steps = match reading.steps(&[first.position], reading.index(), STEPS_MAX) {
-            Err(fault) if fault.archived.is_some() => None,
+            Err(fault) if fault.lacks_file() => None,
             steps => steps?,
         };
         let Some(steps) = steps else {
@@ -138,14 +138,14 @@ fn read_page(
     limit: usize,
     caller: &Caller,
     mut search: Option<StepSearch>,
-) -> Result<Found, Fault> {
+) -> Result<Found, ReadFault> {
     let (mut page, mut count) = (Found::default(), 0);
     let order = scan.query().order;
     loop {
         let wanted = limit - page.transactions.len();
         let matches = match scan.next(reading, wanted) {
             // The page ends before a missing period file, and the next one names it.
-            Err(fault) if fault.archived.is_some() && page.more.is_some() => return Ok(page),
+            Err(fault) if fault.lacks_file() && page.more.is_some() => return Ok(page),
             matches => matches?,
         };
         let is_short = matches.rows.len() < wanted;

@@ -20,7 +20,7 @@ use tokio::sync::MutexGuard;
 use crate::access::{Need, READ_LEDGER};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, BodyLimit, ClientRequest, Code, Place, Repeat, Response, Result, Rules,
+    ApiError, BodyLimit, ClientRequest, Code, Cost, Place, Repeat, Response, Result, Rules,
     ValidationErrors, created_status, location,
 };
 use crate::idempotency::Terms;
@@ -38,10 +38,6 @@ use crate::openapi::Operation;
 use crate::routes::Routes;
 
 pub const TRANSACTIONS: &str = "/v1/transactions/";
-/// Maximum number of postings whose answer is read on the thread of the request.
-const SMALL_POSTINGS_MAX: usize = 8;
-/// Maximum number of postings whose answer needs no turn.
-const LIGHT_POSTINGS_MAX: usize = 32;
 /// Maximum number of postings for which a step does not count as a large write.
 const QUICK_STEPS_MAX: usize = 256;
 /// Description of the refusal of a transaction whose id stands for more or fewer postings.
@@ -198,7 +194,7 @@ pub async fn post(
         }
     }
     let answer = posted(app, &chain, results, skipped, &written);
-    let is_heavy = chain.len() > LIGHT_POSTINGS_MAX;
+    let is_heavy = Cost::of_objects(chain.len()) == Cost::Long;
     Ok(location(app.budget.run_if(is_heavy, answer).await?, &url))
 }
 
@@ -236,8 +232,9 @@ async fn posted(
         .iter()
         .filter_map(TransferResult::position)
         .collect();
-    let is_small = positions.len() <= SMALL_POSTINGS_MAX;
-    let read = app.read_after(written, is_small, move |reading| {
+    let cost = Cost::of_objects(positions.len());
+    let reader = app.state.reader();
+    let read = reader.ledger_after(written, cost, move |reading| {
         let rows = reading.transfers_at(&positions)?;
         Ok((reading.notes(&rows)?, rows))
     });
@@ -310,10 +307,9 @@ fn in_posting(field: &str, place: usize, of: Option<&str>, error: ApiError) -> A
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(TRANSACTIONS)?.into_owned();
-    let permit = app.permit(call.only_read_terms()?).await?;
-    app.take_turn(call).await?;
+    let permit = app.permit(call, call.only_read_terms()?).await?;
     let (details, caller) = (Details::preferred_by(call), call.caller.clone());
-    let read = permit.ledger(move |reading, shown| {
+    let read = permit.ledger(Cost::Long, move |reading, shown| {
         let rows = postings(reading, &id)?;
         let absent = || ApiError::absent(Code::TransferNotFound, &id, shown);
         let first = rows.first().ok_or_else(absent)?;

@@ -7,14 +7,14 @@ use quorate_client::api::answer::SearchPage;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::{Fault, Position, id, position};
-use quorate_storage::state::{Listed, Reading, TransferQuery, TransferScan};
+use quorate_machine::{Position, id, position};
+use quorate_storage::state::{Listed, ReadFault, Reading, TransferQuery, TransferScan};
 use serde::Serialize;
 
 use crate::access::{Access, Caller, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, EarlierState, JSON, Params, Permitted, READ_PARAMS, Range,
+    ApiError, ClientRequest, Code, Cost, EarlierState, JSON, Params, Permitted, READ_PARAMS, Range,
     ReadTerms, Response, Result, Rules, Shown, choose_media, list_params,
 };
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
@@ -254,12 +254,11 @@ pub type Elements<T> = (Vec<T>, Option<Position>);
 
 impl Asked<Selection> {
     /// Waits until this node may read the requested page.
-    async fn permit(&self, app: &Shared, call: &ClientRequest) -> Result<Permitted> {
+    async fn permit<'c>(&self, app: &Shared, call: &'c ClientRequest) -> Result<Permitted<'c>> {
         let page = self.begin.map(|(index, _)| index);
         let permit = app
-            .permit(self.terms.after(self.at_index.or(page).unwrap_or(0)))
+            .permit(call, self.terms.after(self.at_index.or(page).unwrap_or(0)))
             .await?;
-        app.take_turn(call).await?;
         Ok(
             match self
                 .at_index
@@ -313,7 +312,7 @@ impl Asked<Selection> {
         self,
         app: &Shared,
         call: &ClientRequest,
-        read: impl Fn(&Reading<'_>, &mut TransferScan, usize) -> Result<Elements<T>, Fault>
+        read: impl Fn(&Reading<'_>, &mut TransferScan, usize) -> Result<Elements<T>, ReadFault>
         + Send
         + 'static,
     ) -> Result {
@@ -331,7 +330,7 @@ impl Asked<Selection> {
                 complete_from: scan.complete_ns().map(rfc3339),
             })
         };
-        let (page, shown) = permit.ledger(read_page).await?;
+        let (page, shown) = permit.ledger(Cost::Long, read_page).await?;
         let answer = Response::json(&page)
             .link_next(call, &page.page)
             .read(&shown);

@@ -10,8 +10,8 @@ use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Note, Statement};
 use quorate_machine::zone::Zone;
-use quorate_machine::{Fault, Step, refusal};
-use quorate_storage::state::{Reading, TransferRow, TransferScan, Visibility};
+use quorate_machine::{Step, refusal};
+use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan, Visibility};
 
 use crate::access::{Access, Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Result};
@@ -80,7 +80,7 @@ impl Details {
         self,
         reading: &Reading<'_>,
         rows: Vec<TransferRow>,
-    ) -> Result<Vec<TransferBody>, Fault> {
+    ) -> Result<Vec<TransferBody>, ReadFault> {
         let refunded = if self.refunds {
             reading.refunded(&rows)?
         } else {

@@ -7,13 +7,12 @@ use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_interchange::record;
-use quorate_machine::Fault;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::named_transfer;
 use quorate_machine::kinds::{Kind, Status};
-use quorate_storage::state::{Reading, TransferRow, TransferScan};
+use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan};
 
-use crate::core::{ApiError, Download, Permitted, Place, Response, Result, Shown};
+use crate::core::{ApiError, Download, Permitted, Place, Response, Result, Scan, Shown};
 use crate::ledger::spreadsheet::{CSV, CSV_WITH_HEADER, SURVEYED_ROWS, TransferColumns};
 use crate::ledger::transfer_row::Details;
 
@@ -50,7 +49,7 @@ const STEP_COLUMNS: [&str; 2] = ["kind", "of"];
 const SEARCHED_ROWS_MAX: usize = 100_000;
 
 /// Returns the text of some transfers that a scan has found. It may wait for the disk.
-type Lines = dyn Fn(&Reading<'_>, &mut TransferScan, Vec<TransferRow>) -> Result<String, Fault>
+type Lines = dyn Fn(&Reading<'_>, &mut TransferScan, Vec<TransferRow>) -> Result<String, ReadFault>
     + Send
     + Sync;
 
@@ -109,21 +108,23 @@ impl Layout {
 /// A list that is read in parts, so that the work stops when the client disconnects.
 #[derive(Clone)]
 pub struct List {
-    download: Download,
-    scan: TransferScan,
+    download: Download<TransferScan>,
     has_more: bool,
+}
+
+impl Scan for TransferScan {
+    fn kept_bytes(&self) -> usize {
+        self.memory_bytes()
+    }
 }
 
 impl List {
     pub async fn begin(
-        permit: Permitted,
+        permit: Permitted<'_>,
         scan: impl FnMut(&Reading<'_>, &Shown) -> Result<TransferScan> + Send + 'static,
     ) -> Result<List> {
-        let mut download = permit.download();
-        let (scan, _) = download.part(scan).await?;
         Ok(List {
-            download,
-            scan,
+            download: permit.download(scan).await?,
             has_more: true,
         })
     }
@@ -131,25 +132,23 @@ impl List {
     /// Returns the result of `convert` for the next transfers.
     async fn next<T: Send + 'static>(
         &mut self,
-        convert: impl Fn(&Reading<'_>, &mut TransferScan, Vec<TransferRow>) -> Result<T, Fault>
+        convert: impl Fn(&Reading<'_>, &mut TransferScan, Vec<TransferRow>) -> Result<T, ReadFault>
         + Send
         + 'static,
-    ) -> Result<(T, Shown)> {
-        let start = self.scan.clone();
-        let part = self.download.part(move |reading, _| {
-            let mut scan = start.clone();
+    ) -> Result<T> {
+        let part = self.download.part(move |reading, scan| {
             let found = scan.next(reading, ROWS)?;
-            Ok((convert(reading, &mut scan, found.rows)?, scan, found.more))
+            Ok((convert(reading, scan, found.rows)?, found.more.is_some()))
         });
-        let ((converted, scan, more), shown) = part.await?;
-        (self.scan, self.has_more) = (scan, more.is_some());
-        Ok((converted, shown))
+        let converted;
+        (converted, self.has_more) = part.await?;
+        Ok(converted)
     }
 
     /// Reads the list up to its first step. Returns false if it certainly has none.
     pub async fn may_have_steps(mut self) -> Result<bool> {
         for _ in 0..SEARCHED_ROWS_MAX / ROWS {
-            let (has_step, _) = self
+            let has_step = self
                 .next(|_, _, rows| Ok(rows.iter().any(|row| row.kind() != Kind::Transfer)))
                 .await?;
             if has_step || !self.has_more {
@@ -166,26 +165,26 @@ impl List {
             let part = self.next(move |reading, _, rows| {
                 Ok((count + rows.len(), columns.clone().with(reading, rows)?))
             });
-            ((count, columns), _) = part.await?;
+            (count, columns) = part.await?;
         }
         columns.has_details |= self.has_more;
         Ok(columns)
     }
 
-    async fn next_text(&mut self, layout: &Arc<Layout>) -> Result<(String, Shown)> {
+    async fn next_text(&mut self, layout: &Arc<Layout>) -> Result<String> {
         let own = layout.clone();
-        let (mut text, shown) = self
+        let mut text = self
             .next(move |reading, scan, rows| (own.lines)(reading, scan, rows))
             .await?;
         if !self.has_more {
             text += &layout.end;
         }
-        Ok((text, shown))
+        Ok(text)
     }
 
     /// Returns the number of bytes of the rest of the list. Open holds change all the time, so a long list of them is refused.
     async fn length(mut self, layout: &Arc<Layout>) -> Result<usize> {
-        if self.has_more && self.scan.query().status == Some(Status::Held) {
+        if self.has_more && self.download.scan.query().status == Some(Status::Held) {
             let detail = format!(
                 "HTTP/1.0 and Quorate-Length allow at most {ROWS} open holds in one answer: use HTTP/1.1 without that header, or read them in pages as JSON"
             );
@@ -193,7 +192,7 @@ impl List {
         }
         let mut length = 0;
         while self.has_more {
-            length += self.next_text(layout).await?.0.len();
+            length += self.next_text(layout).await?.len();
         }
         Ok(length)
     }
@@ -205,12 +204,12 @@ impl List {
     /// forgets the state in between and the lengths differ, the answer ends too early, so that the client notices it.
     pub async fn answer(mut self, layout: Layout, needs_length: bool) -> Result {
         let layout = Arc::new(layout);
-        let (first, shown) = self.next_text(&layout).await?;
-        let first = layout.beginning.clone() + &first;
+        let first = layout.beginning.clone() + &self.next_text(&layout).await?;
+        let shown = self.download.shown.clone();
         if self.has_more {
-            let (rest, mut ahead) = (self.scan.clone(), self.download.clone());
+            let mut ahead = self.download.clone();
             ahead
-                .part(move |reading, _| Ok(rest.check_files(reading)?))
+                .part(|reading, rest| Ok(rest.check_files(reading)?))
                 .await?;
         }
         let length = if needs_length {
@@ -218,7 +217,7 @@ impl List {
         } else {
             None
         };
-        let complete_from = self.scan.complete_ns().map(rfc3339);
+        let complete_from = self.download.scan.complete_ns().map(rfc3339);
         let content_type = match layout.media {
             CSV => CSV_WITH_HEADER,
             media => media,
@@ -227,7 +226,7 @@ impl List {
             if !list.has_more {
                 return Ok::<_, ApiError>(None);
             }
-            Ok(Some((list.next_text(&layout).await?.0, (list, layout))))
+            Ok(Some((list.next_text(&layout).await?, (list, layout))))
         });
         // If an error occurs, the body ends without its last chunk, so that the client notices the error.
         let rest = rest.map_err(|_| io::Error::other("a read failed"));
@@ -247,7 +246,7 @@ fn json_lines(
     reading: &Reading<'_>,
     rows: Vec<TransferRow>,
     details: Details,
-) -> Result<String, Fault> {
+) -> Result<String, ReadFault> {
     let bodies = details.bodies(reading, rows)?;
     let line = |body| serde_json::to_string(body).expect("our own types are JSON") + "\n";
     Ok(bodies.iter().map(line).collect())

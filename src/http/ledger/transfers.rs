@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use crate::access::{Need, READ_LEDGER};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, BodyLimit, ClientRequest, Code, Repeat, Response, Result, Rules, created_status,
-    location,
+    ApiError, BodyLimit, ClientRequest, Code, Cost, Repeat, Response, Result, Rules,
+    created_status, location,
 };
 use crate::idempotency::Terms;
 use crate::input::fields::describe;
@@ -123,7 +123,9 @@ async fn post(
     // A transfer that was just applied is still in memory, and has a note only if the request has terms.
     let is_new = existence == reply::Existence::Created;
     let (id, is_plain) = (draft.id.to_string(), is_new && !draft.has_terms());
-    let read = app.read_after(&written, is_plain, move |reading| {
+    let cost = if is_plain { Cost::Point } else { Cost::Short };
+    let reader = app.state.reader();
+    let read = reader.ledger_after(&written, cost, move |reading| {
         let row = reading.transfer_at(at, &id)?;
         let note = if is_plain {
             Note::default()
@@ -154,9 +156,9 @@ async fn post(
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
-    let permit = app.permit(call.only_read_terms()?).await?;
+    let permit = app.permit(call, call.only_read_terms()?).await?;
     let (details, caller) = (Details::preferred_by(call), call.caller.clone());
-    let read = permit.ledger(move |reading, shown| {
+    let read = permit.ledger(Cost::Short, move |reading, shown| {
         let row = reading.transfer(id::named_transfer(&id))?;
         let row = row.ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, shown))?;
         check_seen(&caller, &row)?;

@@ -27,7 +27,7 @@ const TOLD: [&str; 4] = ["code", "outcome", "result", "membership_index"];
 
 /// Writes the line for `call` and its `response` to the audit log. Returns the response unchanged.
 pub async fn note(
-    raft: &quorate_raft::RaftHandle,
+    raft: &quorate_raft::Consensus,
     call: &ClientRequest,
     response: Response,
 ) -> Response {

@@ -27,7 +27,7 @@ impl ClientService {
         let gives_token = self.app.raft.knows_lineage() || call.is_forwarded();
         let standing = self.app.raft.standing();
         let stopping = self.app.phase();
-        let applied = self.app.raft.view().index();
+        let applied = self.app.state.index();
         let answer = answer.unwrap_or_else(|error| {
             let raft = raft_json(&standing, applied);
             self.count_error(self.render(call, error, &raft))

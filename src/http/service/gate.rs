@@ -19,28 +19,33 @@ use quorate_machine::{ACCESS_KEY, ModIndex};
 use quorate_net::tls::names::{ADMIN, Owner};
 use quorate_raft::{ReadLevel, ReadTerms};
 use quorate_storage::now_ns;
+use quorate_storage::state::View;
 
 use crate::access::{AccessList, AccessRules, CHANGE_CLUSTER, Caller, Need, Tokens, is_token};
-use crate::core::{ApiError, ClientRequest, Code, Credential, Result, deadline};
+use crate::app::Served;
+use crate::core::{ApiError, ClientRequest, Code, Credential, Result, StateAccess, deadline};
 use crate::listener::limit::{Failures, delay};
 use crate::service::site::{expect_known, is_in_url};
 
 /// Checks the senders of requests. It keeps a copy of the access list.
 pub struct Gate {
-    raft: quorate_raft::RaftHandle,
+    raft: quorate_raft::Consensus,
+    state: Arc<StateAccess>,
     rules: AccessRules,
+    /// The client URLs in the settings of the node.
     urls: Vec<String>,
     failures: Failures,
     copy: RwLock<(Option<ModIndex>, Arc<Tokens>)>,
 }
 
 impl Gate {
-    /// Creates the checks for a node with these `rules`. `urls` are the client URLs in its settings.
-    pub fn new(raft: quorate_raft::RaftHandle, rules: AccessRules, urls: Vec<String>) -> Gate {
+    /// Creates the checks for a node.
+    pub fn new(app: &Served) -> Gate {
         Gate {
-            raft,
-            rules,
-            urls,
+            raft: app.raft.clone(),
+            state: app.state.clone(),
+            rules: app.access,
+            urls: app.urls.clone(),
             failures: Failures::default(),
             copy: RwLock::default(),
         }
@@ -134,7 +139,7 @@ impl Gate {
     /// # Errors
     /// If the sender has lost permissions.
     pub fn confirm(&self, call: &ClientRequest) -> Result<()> {
-        if !self.is_checked(call) || self.raft.view().access()? == call.access_version {
+        if !self.is_checked(call) || self.state.point(View::access)? == call.access_version {
             return Ok(());
         }
         match self.identify(call)?.1 {
@@ -185,15 +190,14 @@ impl Gate {
 
     /// Returns the access list and its version.
     fn tokens(&self) -> Result<(Option<ModIndex>, Arc<Tokens>)> {
-        let view = self.raft.view();
-        let version = view.access()?;
+        let version = self.state.point(View::access)?;
         {
             let copy = self.copy.read();
             if copy.0 == version {
                 return Ok(copy.clone());
             }
         }
-        let row = view.kv(ACCESS_KEY)?.value;
+        let row = self.state.point(|view| view.kv(ACCESS_KEY))?.value;
         let version = row.as_ref().map(|row| row.modified);
         let tokens = match row.map(|row| AccessList::read(&row.value)) {
             None => Tokens::default(),

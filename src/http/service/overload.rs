@@ -27,13 +27,13 @@ use crate::input::too_large;
 /// Decides whether the node has room for a request.
 pub struct LoadLimits {
     limits: Arc<Limits>,
-    raft: quorate_raft::RaftHandle,
+    raft: quorate_raft::Consensus,
     writes: Semaphore,
     lag: Lag,
 }
 
 impl LoadLimits {
-    pub fn new(limits: Arc<Limits>, raft: quorate_raft::RaftHandle) -> LoadLimits {
+    pub fn new(limits: Arc<Limits>, raft: quorate_raft::Consensus) -> LoadLimits {
         LoadLimits {
             writes: Semaphore::new(limits.writes_max),
             lag: Lag::new(),

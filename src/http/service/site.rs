@@ -110,7 +110,7 @@ const REMEMBERED: &str = "600";
 /// Adds the permission to read this answer, if `origin` is the site of a member.
 pub fn permit_origin(
     origin: &HeaderValue,
-    raft: &quorate_raft::RaftHandle,
+    raft: &quorate_raft::Consensus,
     headers: &mut HeaderMap,
 ) {
     // A cache must not show the answer for one site to another.

@@ -151,12 +151,7 @@ impl ClientService {
                 lost.into()
             });
         }
-        let mut share = self.app.answer_share(call);
-        if share.cover(bytes.len(), Purpose::Read) {
-            return Ok(share.hold(bytes));
-        }
-        call.drawn.lock().answer = Some(share);
-        Err(budget.exhausted().into())
+        Ok(call.cover_answer(budget, bytes.len())?.hold(bytes))
     }
 
     /// Counts an error response, which can list thousands of results. If it does not fit, only its status and headers are sent.

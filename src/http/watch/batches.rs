@@ -4,21 +4,20 @@ use std::sync::OnceLock;
 
 use quorate_client::api::sums::{CloseEvent, DayTimes, ZoneEvent};
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::{Fault, KeyRange, Position, since};
-use quorate_storage::state::{At, ByteKeyChange, NewClose, Reading, StateChange, View};
+use quorate_machine::{KeyRange, Position, since};
+use quorate_storage::state::{At, ByteKeyChange, NewClose, ReadFault, Reading, StateChange};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::app::blocking;
-use crate::core::{Code, Problem, Result};
+use crate::core::{Code, Cost, Problem, ReadHandle, Result};
 use crate::ledger::fact_body::{event_name, fact_bodies};
 use crate::ledger::ledgers::{account_body, ledger_body};
 use crate::ledger::transfer_row::Details;
 use crate::watch::hub::{Batch, Event, EventFact, Subjects};
 
 /// Reads the changes of these `keys`, or of all keys, after the entry at `after`.
-pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<Batch> {
-    let read = blocking(move || {
+pub async fn of_keys(reader: ReadHandle<'_>, after: u64, keys: Option<KeyRange>) -> Result<Batch> {
+    let read = reader.read(Cost::Short, move |view| {
         let applied = view.index();
         let found = match &keys {
             Some(keys) => view.key_changes_in(keys, after)?,
@@ -44,18 +43,16 @@ pub async fn of_keys(view: View, after: u64, keys: Option<KeyRange>) -> Result<B
 }
 
 /// Reads the changes of the ledgers in `subjects` after the entry at `after`.
-pub async fn of_ledgers(view: View, after: u64, subjects: Subjects) -> Result<Batch> {
-    let read = move || view.read(None, |reading| batch(&view, reading, after, &subjects));
-    Ok(blocking(read).await?.value)
+pub async fn of_ledgers(reader: ReadHandle<'_>, after: u64, subjects: Subjects) -> Result<Batch> {
+    reader
+        .ledger(Cost::Short, move |reading| {
+            Ok(batch(reading, after, &subjects)?)
+        })
+        .await
 }
 
 /// The data of all events has the state of `reading`.
-fn batch(
-    view: &View,
-    reading: &Reading<'_>,
-    after: u64,
-    subjects: &Subjects,
-) -> Result<Batch, Fault> {
+fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch, ReadFault> {
     let (found, closes) = reading.changes_of_ledgers(after, subjects.as_ref())?;
     // Transfers are completed together, because they share entries.
     let transfers = found.value.iter().filter_map(|(_, change)| match change {
@@ -77,7 +74,7 @@ fn batch(
         let (data, author) = match &change {
             // The changes of the ledger have no keys.
             StateChange::Key(_) => continue,
-            StateChange::Ledger(row) => (json(&ledger_body(view, row.clone())?), None),
+            StateChange::Ledger(row) => (json(&ledger_body(reading, row.clone())?), None),
             StateChange::Account(row) | StateChange::AccountChanged(row) => {
                 let account = reading.account(&row.id)?;
                 let account = account.unwrap_or_else(|| row.clone().into());

@@ -19,16 +19,16 @@ use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{KeyRange, KeyRow, Position, leading_text};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::At;
 use quorate_storage::state::ByteKeyChange;
+use quorate_storage::state::{At, View};
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
-    ApiError, ClientRequest, Code, JSON, Params, Place, READ_PARAMS, Response, Result, Rules,
+    ApiError, ClientRequest, Code, Cost, JSON, Params, Place, READ_PARAMS, Response, Result, Rules,
     choose_media,
 };
 use crate::kv::form::{ESCAPED, KeyForm};
@@ -237,12 +237,12 @@ async fn follow(
         Since::After(at) => at.index,
         Since::Now | Since::Time(_) => 0,
     };
-    let permit = app.permit(terms.after(seen)).await?;
-    let view = app.raft.view();
-    let index = view.index();
+    let permit = app.permit(call, terms.after(seen)).await?;
+    let reader = permit.reader().clone();
+    let index = reader.point(View::index);
     if let Topic::Ledger(interest) = &topic
         && let Some(id) = interest.as_deref()
-        && view.ledger(id)?.value.is_none()
+        && reader.point(|view| view.ledger(id))?.value.is_none()
     {
         return Err(ApiError::absent(
             Code::LedgerNotFound,
@@ -254,7 +254,9 @@ async fn follow(
         Since::Now => end_of(index),
         Since::After(at) => at,
         Since::Time(time_ns) => {
-            let first = blocking(move || view.entry_since(time_ns)).await?;
+            let first = reader
+                .read(Cost::Short, move |view| Ok(view.entry_since(time_ns)?))
+                .await?;
             end_of(
                 first
                     .value
@@ -268,7 +270,7 @@ async fn follow(
     // The first changes are read before the answer begins, so that a client that is too late gets an error response.
     let batch = subscriber.read().await?;
     if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.events.is_empty()) {
-        app.take_turn(call).await?;
+        reader.take_turn().await?;
     }
     let (events, last) = subscriber
         .take(
@@ -445,12 +447,11 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     let limit = params.digits("limit", 1..=LOG_MAX, "a number from 1 to 1000");
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
-    let permit = app.permit(terms).await?;
-    app.take_turn(call).await?;
+    let permit = app.permit(call, terms).await?;
     let bytes_max = app.limits.page_bytes_max;
     let wants_authors = call.prefers("authors");
     let (log, shown) = permit
-        .single(move |view| {
+        .single(Cost::Long, move |view| {
             let found = view.key_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
             let (changes, since) = found.value;
             let mut events = Vec::with_capacity(changes.len());

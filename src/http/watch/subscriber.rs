@@ -10,9 +10,9 @@ use quorate_storage::state::{ByteKeyChange, View};
 use tokio::time::{sleep_until, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::app::{Shared, blocking};
+use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
-use crate::core::{ApiError, Code, Purpose, Result, Turn};
+use crate::core::{ApiError, Code, Cost, Purpose, Result, Turn};
 use crate::watch::batches;
 use crate::watch::dispatch::{Ahead, Registration};
 use crate::watch::hub::{Batch, Event, Interest};
@@ -107,11 +107,11 @@ impl Subscriber {
     pub fn skip_to_changes(&mut self) -> bool {
         let (app, index) = (&self.app, self.index());
         let Topic::Keys(keys) = &self.topic else {
-            return app.raft.view().index() > index;
+            return app.state.index() > index;
         };
         let registration = self.registration.get_or_insert_with(|| {
             app.key_watches
-                .register(keys, app.raft.view().index(), dispatch(app.clone()))
+                .register(keys, app.state.index(), dispatch(app.clone()))
         });
         let ahead @ (Ahead::Changes(index) | Ahead::Nothing(index)) = registration.ahead(index);
         self.at = self.at.max(end_of(index));
@@ -148,7 +148,7 @@ impl Subscriber {
     pub async fn read(&self) -> Result<Arc<Batch>> {
         let (app, after) = (&self.app, self.index());
         // Clients that connect to an idle node must not each take a turn in the hub.
-        if after >= app.raft.view().index() {
+        if after >= app.state.index() {
             return Ok(Arc::new(Batch {
                 after,
                 last: after,
@@ -157,11 +157,11 @@ impl Subscriber {
         }
         match &self.topic {
             Topic::Keys(keys) => {
-                let read = || batches::of_keys(app.raft.view(), after, Some(keys.clone()));
+                let read = || batches::of_keys(app.state.reader(), after, Some(keys.clone()));
                 Box::pin(app.key_changes.after_in(after, keys, read)).await
             }
             Topic::Ledger(id) => {
-                let read = |subjects| batches::of_ledgers(app.raft.view(), after, subjects);
+                let read = |subjects| batches::of_ledgers(app.state.reader(), after, subjects);
                 Box::pin(app.ledger_changes.after(after, id.as_deref(), read)).await
             }
         }
@@ -180,15 +180,15 @@ impl Subscriber {
         };
         let places: Vec<usize> = (0..batch.events.len()).filter(is_wanted).collect();
         let is_light = self.is_light(places.iter().map(|place| &batch.events[*place]));
-        let past = self.wants_previous.then(|| self.app.raft.view());
-        let work = move || {
+        let wants_previous = self.wants_previous;
+        let work = move |view: &View| {
             let events = places.iter().map(|place| &batch.events[*place]);
-            let portion = portion(events, batch.last, past.as_ref(), &form)?;
+            let portion = portion(events, batch.last, wants_previous.then_some(view), &form)?;
             let (end, bytes) = (portion.end, portion.size.total);
             Ok(((form.render(portion), end), bytes))
         };
-        let (message, end) = if is_light {
-            work()?.0
+        let (message, end) = if is_light || Turn::current().is_some() {
+            self.app.state.point(work)?.0
         } else {
             Box::pin(in_turn(self.app.clone(), work)).await?
         };
@@ -262,14 +262,14 @@ async fn dispatch(app: Shared) {
         if !wait_for_entry(&app, after + 1, Instant::now() + PROGRESS).await {
             continue;
         }
-        let read = |_| batches::of_keys(app.raft.view(), after, None);
+        let read = |_| batches::of_keys(app.state.reader(), after, None);
         match app.key_changes.after(after, None, read).await {
             Ok(batch) => {
                 let changed = batch.events.iter().filter_map(Event::key);
                 app.key_watches.dispatch(batch.last, changed.collect());
             }
             // Each watch then meets the error in a read of its own, and reports it.
-            Err(_) => app.key_watches.dispatch_unknown(app.raft.view().index()),
+            Err(_) => app.key_watches.dispatch_unknown(app.state.index()),
         }
     }
 }
@@ -278,18 +278,10 @@ async fn dispatch(app: Shared) {
 /// read is not polled, and would keep the turn. For the same reason, the result is counted until the caller takes it.
 async fn in_turn<T: Send + 'static>(
     app: Shared,
-    work: impl FnOnce() -> Result<(T, usize), Fault> + Send + 'static,
+    work: impl FnOnce(&View) -> Result<(T, usize)> + Send + 'static,
 ) -> Result<T> {
-    if Turn::current().is_some() {
-        return Ok(work()?.0);
-    }
     let task = tokio::spawn(async move {
-        let turn = app.budget.turn().await;
-        let (result, bytes) = blocking(move || {
-            let _turn = turn;
-            work()
-        })
-        .await?;
+        let (result, bytes) = app.state.reader().read(Cost::Long, work).await?;
         let mut share = app.budget.share();
         // Thousands of small shares would take the room of small writes, so this one counts as large.
         if bytes > UNCOUNTED_BYTES_MAX

@@ -178,13 +178,13 @@ impl<'a> NewAccount<'a> {
             code,
             limits,
         });
-        store.append(&created)?;
+        store.append_record(&created)?;
         if !metadata.is_empty() {
             let described = ChangeRecord::of_new_account(number, id, metadata);
-            store.append(&Record::Changed(described))?;
+            store.append_record(&Record::Changed(described))?;
         }
         if let Some(credit_limit) = credit_limit {
-            store.append(&Record::CreditLimit(CreditLimitRecord {
+            store.append_record(&Record::CreditLimit(CreditLimitRecord {
                 account: number,
                 credit_limit,
                 is_new: true,

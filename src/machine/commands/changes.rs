@@ -377,7 +377,7 @@ impl<'a> Change<'a> {
             } in *alike
             {
                 let record = ChangeRecord { of, old, new };
-                let at = store.append(&Record::Changed(record))?;
+                let at = store.append_record(&Record::Changed(record))?;
                 if is_indexed {
                     let was_closed = matches!(
                         of,

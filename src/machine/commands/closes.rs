@@ -225,7 +225,7 @@ pub fn carried_key(account: AccountNumber, before: Day, page: u32) -> Vec<u8> {
 
 fn set<S: Store>(store: &mut S, key: &[u8], value: &impl Serialize) -> Result<(), Fault> {
     store
-        .append(&Record::LedgerRow(key, Some(&to_postcard(value))))
+        .append_record(&Record::LedgerRow(key, Some(&to_postcard(value))))
         .map(drop)
 }
 
@@ -378,7 +378,7 @@ fn store_rows<S: Store>(store: &mut S, rows: &[(AccountNumber, ClosedRow)]) -> R
                 continue;
             }
         }
-        store.append(&Record::LedgerRow(&key, Some(&value)))?;
+        store.append_record(&Record::LedgerRow(&key, Some(&value)))?;
     }
     Ok(())
 }

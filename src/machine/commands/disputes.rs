@@ -148,7 +148,7 @@ fn set_state<S: Store>(store: &mut S, at: Position, state: Option<Dispute>) -> R
 
 fn list<S: Store>(store: &mut S, claim: Claim) -> Result<(), Fault> {
     store
-        .append(&Record::LedgerRow(&claim.key(), Some(&[])))
+        .append_record(&Record::LedgerRow(&claim.key(), Some(&[])))
         .map(drop)
 }
 

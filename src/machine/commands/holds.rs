@@ -2,7 +2,8 @@
 //!
 //! A *hold* reserves an amount. The money stays on the debit account, but the limits of both accounts count it as if it had moved.
 //! A *capture* moves held money, a *void* releases it, and a *refund* moves money back that an earlier transfer moved. The state
-//! remembers how much of each earlier transfer is left, so that the steps together never exceed it.
+//! remembers how much of each earlier transfer is left, so that the steps together never exceed it. `commands/step_plan.rs` has
+//! the rules of each kind of step, and this file has their records.
 //!
 //! Steps are transfers with a [`Step`] in their row of the log: in the same batches and chains, with ids of the same kind, and with
 //! the same order of refusals. Between rows 7 and 8 of this order (see `commands/transfers.rs`) come three more refusals.
@@ -45,15 +46,13 @@ use super::hold_state::Sequel;
 use super::kinds::{Kind, Status};
 use super::notes::ByPosition;
 use super::timers::Timer;
-use super::transfers::{Circumstances, account};
-use super::{Balance, NewTransfer, TransferRecord, cluster_version, credit, freezes, sweeps};
+use super::{Balance, NewTransfer, TransferRecord, cluster_version, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
-use crate::mutants::{self, Mutant};
 use crate::reply::fields;
 use crate::row_write::{RowKey, RowValue, RowWrite};
-use crate::store::{self, CLOSED, HELD, Side};
-use crate::{Account, Fault, Position, Record, Rejection, Store, since};
+use crate::store::{self, HELD, Side};
+use crate::{Account, Fault, Position, Record, Store, since};
 
 /// Effect of a transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,152 +150,11 @@ pub struct EndedRecord {
     pub pending: [Balance; 2],
 }
 
-/// The effect of a transfer whose accounts have or get pending sums, or have a credit limit.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Plan {
-    pub amount: u128,
-    /// Amount that moves from one account to the other.
-    pub moved: u128,
-    pub ends_ns: u64,
-    pub left: u128,
-    /// Pending sums of the debit account and of the credit account afterwards.
-    pub pending: [Balance; 2],
-    /// How far the debit account and the credit account may exceed their limits.
-    pub debt_max: [u128; 2],
-}
-
 /// Kind of the timers at which holds end.
 pub(super) const HOLD: u8 = 1;
 
-/// Decides what `transfer` does to its `accounts` besides moving money. Returns the refusal if its step is not possible.
-#[inline(never)]
-pub(super) fn plan<S: Store>(
-    store: &mut S,
-    transfer: &NewTransfer<'_>,
-    accounts: [AccountNumber; 2],
-    circumstances: &Circumstances,
-    time_ns: u64,
-) -> Result<Result<Plan, Rejection>, Fault> {
-    let waiver = &circumstances.waiver;
-    let marks = [account(store, accounts[0])?, account(store, accounts[1])?];
-    let closed = (0..2).find(|side| marks[*side].marks & CLOSED != 0 && !waiver.closing[*side]);
-    let closed = closed.filter(|side| *side > 0 || !mutants::on(Mutant::ClosedAccountPays));
-    let closed = closed.map(|side| Rejection::AccountClosed {
-        is_debit: side == 0,
-    });
-    let frozen = freezes::refusal(store, accounts, &marks, waiver.freeze)?;
-    // Held money was promised before the account was closed. A refund gets this refusal only after the check of the remainder.
-    if let (Step::Transfer | Step::Hold { .. }, Some(refusal)) =
-        (transfer.step.recorded(), closed.or(frozen))
-    {
-        return Ok(Err(refusal));
-    }
-    let mut plan = Plan {
-        amount: transfer.amount,
-        moved: transfer.amount,
-        ends_ns: 0,
-        left: 0,
-        pending: [
-            pending_of(store, accounts[0], &marks[0])?,
-            pending_of(store, accounts[1], &marks[1])?,
-        ],
-        debt_max: if matches!(transfer.step, Step::Capture { .. } | Step::Void { .. }) {
-            // These steps add no debt, and must succeed after a credit limit was lowered.
-            [u128::MAX; 2]
-        } else {
-            [
-                credit::debt_max(store, accounts[0], &marks[0])?.saturating_add(waiver.debt[0]),
-                credit::debt_max(store, accounts[1], &marks[1])?.saturating_add(waiver.debt[1]),
-            ]
-        },
-    };
-    if transfer.step.is_sweep() {
-        let posted = marks.map(|account| account.balance);
-        plan.amount = match sweeps::amount(circumstances.source, posted, plan.pending) {
-            Ok(amount) => amount.min(transfer.amount),
-            Err(refusal) => return Ok(Err(refusal)),
-        };
-        plan.moved = plan.amount;
-    }
-    let (of, keep) = match transfer.step {
-        Step::Transfer | Step::Sweep => return Ok(Ok(plan)),
-        Step::Hold { lasts_ns } | Step::SweepHold { lasts_ns } => {
-            let [debit, credit] = &mut plan.pending;
-            let sums = debit.debits.checked_add(plan.amount);
-            let Some(sums) = sums.zip(credit.credits.checked_add(plan.amount)) else {
-                return Ok(Err(Rejection::AmountOverflow));
-            };
-            (debit.debits, credit.credits) = sums;
-            let late_ns = match mutants::on(Mutant::LateCapture) {
-                true => 2_000_000_000,
-                false => 0,
-            };
-            plan.ends_ns = match lasts_ns {
-                0 => 0,
-                lasts_ns => time_ns.saturating_add(lasts_ns).saturating_add(late_ns),
-            };
-            (plan.moved, plan.left) = (0, plan.amount);
-            return Ok(Ok(plan));
-        }
-        Step::Capture { of, keep } => (of, keep),
-        Step::Void { of } | Step::Refund { of } => (of, false),
-    };
-    let earlier = store.referred(of)?;
-    let ([debit, credit], ends_ns, mut left) = (earlier.accounts, earlier.ends_ns, earlier.left);
-    left.amount = left.amount.saturating_add(circumstances.restored);
-    let is_refund = matches!(transfer.step, Step::Refund { .. });
-    let fits = match earlier.sequel {
-        Sequel::CaptureOrVoid => !is_refund && accounts == [debit, credit],
-        Sequel::Refund => is_refund && accounts == [credit, debit],
-        Sequel::Nothing => false,
-    };
-    if !fits {
-        return Ok(Err(Rejection::WrongKind));
-    }
-    let is_over = earlier.is_over(time_ns);
-    if let Some(how) = left.ended.or(is_over.then_some(Ending::Expired)) {
-        return Ok(Err(Rejection::HoldEnded { how }));
-    }
-    if plan.amount == 0 {
-        plan.amount = left.amount;
-    }
-    let rest = match left.amount.checked_sub(plan.amount) {
-        Some(_) if keep && mutants::on(Mutant::PartCapturedTwice) => Some(left.amount),
-        None if is_refund && mutants::on(Mutant::RefundBeyondPayment) => Some(0),
-        rest => rest,
-    };
-    let Some(rest) = rest.filter(|_| plan.amount > 0) else {
-        let remaining = left.amount;
-        return Ok(Err(Rejection::ExceedsRemaining { remaining }));
-    };
-    let blocked = if is_refund {
-        closed.or(frozen)
-    } else if transfer.step.moves() && !mutants::on(Mutant::FrozenHoldCaptured) {
-        frozen
-    } else {
-        None
-    };
-    if let Some(refusal) = blocked {
-        return Ok(Err(refusal));
-    }
-    plan.ends_ns = ends_ns;
-    plan.moved = if transfer.step.moves() {
-        plan.amount
-    } else {
-        0
-    };
-    plan.left = if keep || is_refund { rest } else { 0 };
-    let is_void = matches!(transfer.step, Step::Void { .. });
-    let keeps_money = is_void && mutants::on(Mutant::VoidKeepsMoney);
-    if !is_refund && !keeps_money {
-        let released = left.amount.saturating_sub(plan.left);
-        release(&mut plan.pending, released)?;
-    }
-    Ok(Ok(plan))
-}
-
 /// Takes `amount` out of the pending sums of the debit account and of the credit account of a hold.
-fn release([debit, credit]: &mut [Balance; 2], amount: u128) -> Result<(), Fault> {
+pub(super) fn release([debit, credit]: &mut [Balance; 2], amount: u128) -> Result<(), Fault> {
     let less = |sum: u128| {
         let less = sum.checked_sub(amount);
         less.ok_or_else(|| Fault::new("a pending sum is less than one of its holds"))
@@ -314,7 +172,7 @@ pub(super) fn pending<S: Store>(store: &mut S, number: AccountNumber) -> Result<
 }
 
 #[inline]
-fn pending_of<S: Store>(
+pub(super) fn pending_of<S: Store>(
     store: &mut S,
     number: AccountNumber,
     account: &Account,
@@ -342,14 +200,14 @@ pub(super) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), F
     let accounts = earlier.accounts;
     let mut pending = [pending(store, accounts[0])?, pending(store, accounts[1])?];
     release(&mut pending, earlier.left.amount)?;
-    store.append(&Record::Ended(EndedRecord {
+    store.append_record(&Record::Ended(EndedRecord {
         hold,
         accounts,
         ends_ns: timer.due_ns,
         pending,
     }))?;
     if cluster_version::of(store)? >= since::CLASS_LISTS {
-        store.append(&Record::LedgerRow(
+        store.append_record(&Record::LedgerRow(
             &ByPosition::Expired.key(hold),
             Some(&[]),
         ))?;

@@ -72,7 +72,7 @@ impl<'a> NewLedger<'a> {
     ) -> Result<Reply, Fault> {
         let (record, reply) = self.decide(store)?;
         if let Some(record @ Record::LedgerCreated(new)) = record {
-            store.append(&record)?;
+            store.append_record(&record)?;
             closes::fix_zone(store, new.number, time_zone, index)?;
         } else if let (Reply::Ledger { .. }, Some(number)) = (&reply, store.find_ledger(self.id))
             && closes::time_zone(store, number)?.as_deref() != Some(time_zone)

@@ -63,6 +63,7 @@ pub mod postings;
 mod retention;
 mod revisions;
 mod selection;
+mod step_plan;
 mod sweeps;
 pub mod timers;
 mod transfers;
@@ -347,7 +348,7 @@ impl<'a> Command<'a> {
             }
         };
         if let Some(record) = record {
-            store.append(&record)?;
+            store.append_record(&record)?;
         }
         Ok(reply)
     }

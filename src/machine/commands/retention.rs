@@ -120,7 +120,7 @@ pub(super) fn truncate<S: Store>(
             .rows(&truncation_key(last), &[TRUNCATION + 1], 1)?
             .is_empty();
     if is_next {
-        store.append(&Record::Cut { last })?;
+        store.append_record(&Record::Cut { last })?;
         reviser.truncate(store, last)?;
     }
     Ok(Reply::Changed)
@@ -157,7 +157,7 @@ pub struct Past {
 
 impl Past {
     /// Returns the stub of `record`, or `None` if it is not the record of a transfer or a step.
-    pub fn of(record: &Record<'_>) -> Option<Past> {
+    pub fn of_record(record: &Record<'_>) -> Option<Past> {
         let transfer = record.transfer()?;
         let mut past = Past {
             accounts: [transfer.debit, transfer.credit],
@@ -181,7 +181,7 @@ impl Past {
     pub fn decode(bytes: &[u8], at: Position) -> Result<Past, Fault> {
         let wrong = |what| Fault::new(format!("record {at}: {what}"));
         let record = Record::decode(bytes).map_err(wrong)?;
-        let past = Past::of(&record).ok_or_else(|| wrong("is not a transfer".to_owned()))?;
+        let past = Past::of_record(&record).ok_or_else(|| wrong("is not a transfer".to_owned()))?;
         let id = record.transfer().map(|transfer| transfer.id.to_owned());
         Ok(Past { id, ..past })
     }
@@ -193,7 +193,7 @@ impl Past {
     }
 
     /// Returns the record as far as it is known. It has no id, no metadata and no balances.
-    pub fn record(&self) -> Record<'_> {
+    pub fn as_record(&self) -> Record<'_> {
         let transfer = TransferRecord {
             id: "",
             debit: self.accounts[0],

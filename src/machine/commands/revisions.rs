@@ -21,6 +21,7 @@ use super::owners::LeaseCounts;
 use super::work::Work;
 use super::{KeyRecord, KvMeta, KvPutRecord, ModIndex, cluster_version, leases};
 use crate::mutants::{self, Mutant};
+use crate::record::Record;
 use crate::{AuxiliaryRow, Fault, Rejection, Store};
 
 /// Key of the auxiliary row with the [`Counter`].
@@ -329,7 +330,7 @@ impl Reviser {
                 was,
             },
         };
-        store.append(&record.into())?;
+        store.append_record(&Record::Key(record))?;
         Ok(())
     }
 
@@ -357,7 +358,7 @@ impl Reviser {
                 meta,
                 was: ModIndex::default(),
             });
-            store.append(&copy.into())?;
+            store.append_record(&Record::Key(copy))?;
         }
         Ok(())
     }

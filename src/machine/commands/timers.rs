@@ -241,7 +241,7 @@ pub(crate) fn fire_due<S: Store>(
     };
     if stood_ns > 0 && first(store, Clock::Lease)?.is_some() {
         let total_ns = standstill(store)?.saturating_add(stood_ns);
-        store.append(&Record::StoodStill { total_ns })?;
+        store.append_record(&Record::StoodStill { total_ns })?;
     }
     for clock in [Clock::Log, Clock::Lease] {
         let earliest_ns = store.upcoming().0[clock as usize];

@@ -81,9 +81,10 @@ mod encoding;
 pub mod refusal;
 
 pub(super) use self::encoding::{assert_ids, decode_batch, encode_batch, encode_with_valid_ids};
-use super::holds::{self, Plan, Step, StepRecord};
+use super::holds::{self, Step, StepRecord};
 use super::ledgers::bit;
 use super::notes::{Note, Source};
+use super::step_plan::{self, Plan};
 use super::{Balance, Past, closes, disputes, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
@@ -328,8 +329,8 @@ pub(super) fn try_post<S: Store>(
     touched: &mut Touched,
 ) -> Result<(TransferResult, Option<u16>), Fault> {
     let (ledger, at) = match decide(store, transfer, circumstances, time_ns)? {
-        Verdict::Post(ledger, record) => (ledger, store.append(&Record::Transfer(record))?),
-        Verdict::Step(ledger, record) => (ledger, store.append(&Record::Step(*record))?),
+        Verdict::Post(ledger, record) => (ledger, store.append_record(&Record::Transfer(record))?),
+        Verdict::Step(ledger, record) => (ledger, store.append_record(&Record::Step(*record))?),
         Verdict::Known(result) => return Ok((result, None)),
         Verdict::Refuse(rejection) => {
             return Ok((
@@ -498,7 +499,7 @@ fn decide<'a, S: Store>(
     }
     let circumstances = circumstances.copied().unwrap_or_default();
     Ok(
-        match holds::plan(store, transfer, numbers, &circumstances, time_ns)? {
+        match step_plan::plan(store, transfer, numbers, &circumstances, time_ns)? {
             Ok(plan) => settle(transfer, numbers, accounts, totals, Some(plan)),
             Err(rejection) => Verdict::Refuse(rejection),
         },
@@ -616,7 +617,7 @@ pub(super) fn remember<S: Store>(
         holds::pending(store, credit)?,
     ];
     let is_plain = transfer.step == Step::Transfer && pending == [Balance::default(); 2];
-    store.append(&match is_plain {
+    store.append_record(&match is_plain {
         true => Record::Transfer(record),
         false => Record::Step(transfer.step_record(record, 0, 0, pending)),
     })?;

@@ -38,14 +38,14 @@ fn record(id: &str, debits: u128, credits: u128) -> Record<'_> {
 fn a_record_that_is_taken_back_leaves_no_trace() {
     let mut store = two_accounts();
     store.begin(2);
-    store.append(&record("t1", 5, 5)).unwrap();
+    store.append_record(&record("t1", 5, 5)).unwrap();
     let (mark, kept) = (store.mark(), store.clone());
-    store.append(&record("t2", 10, 10)).unwrap();
+    store.append_record(&record("t2", 10, 10)).unwrap();
     for value in [Some("one"), None, Some("two")] {
         let row = Record::Row(b"n", value.map(str::as_bytes));
-        store.append(&row).unwrap();
+        store.append_record(&row).unwrap();
     }
-    store.append(&record("t3", 15, 15)).unwrap();
+    store.append_record(&record("t3", 15, 15)).unwrap();
     assert_ne!(store, kept);
     store.undo_to(mark).unwrap();
     assert_eq!(store, kept);
@@ -150,5 +150,5 @@ fn an_entry_that_leaves_a_ledger_out_of_balance_stops_the_node() {
 fn a_record_made_for_another_balance_stops_the_node() {
     let mut store = two_accounts();
     store.begin(2);
-    store.append(&record("t1", 6, 5)).unwrap();
+    store.append_record(&record("t1", 6, 5)).unwrap();
 }

@@ -53,11 +53,11 @@ fn the_layout_of_every_record_is_fixed() {
     };
     for (record, wanted) in [
         (
-            Record::KvPut(KvPutRecord { key: "k", value: b"v\xff", meta: KvMeta { created, modified, version: 7, revisions: Default::default() }, was: Default::default() }),
+            Record::Key(KeyRecord::Put(KvPutRecord { key: b"k", value: b"v\xff", meta: KvMeta { created, modified, version: 7, revisions: Default::default() }, was: Default::default() })),
             &b"\x01\x01\0\x03\0\0\0\0\0\0\0\x04\0\0\0\x05\0\0\0\0\0\0\0\x06\0\0\0\x07\0\0\0\0\0\0\0kv\xff"[..],
         ),
-        (Record::KvDeleted { key: "key", revision: 0, was: Default::default() }, b"\x02key"),
-        (Record::KvDeleted { key: "k", revision: 2, was: ModIndex { index: 3, command: 4 } }, b"\x0d\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\0\0\0k"),
+        (Record::Key(KeyRecord::Deleted { key: b"key", revision: 0, was: Default::default() }), b"\x02key"),
+        (Record::Key(KeyRecord::Deleted { key: b"k", revision: 2, was: ModIndex { index: 3, command: 4 } }), b"\x0d\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\0\0\0k"),
         (Record::Row(b"k", Some(b"v")), b"\x0f\x01\0kv"),
         (Record::Row(b"k", None), b"\x10k"),
         (

@@ -63,7 +63,7 @@ pub async fn watch_state(mut found: watch::Receiver<Option<Fault>>, faults: Faul
     };
     let what = match fault.kind() {
         FaultKind::Corrupt => stops_for(&fault.what),
-        FaultKind::Fatal | FaultKind::Archived(_) | FaultKind::Unavailable(_) => fault.what,
+        FaultKind::Fatal | FaultKind::Archived(_) => fault.what,
     };
     report_unless_stopping(&faults, &what).await;
 }

@@ -175,8 +175,7 @@ pub(crate) fn pair(
     let mut copied = 0;
     for record in records {
         let (f, object) = match record {
-            Record::KvWas(KvPutRecord { value, .. })
-            | Record::ByteKey(KeyRecord::Was(KvPutRecord { value, .. })) => {
+            Record::Key(KeyRecord::Was(KvPutRecord { value, .. })) => {
                 copied += value.len();
                 continue;
             }
@@ -184,8 +183,12 @@ pub(crate) fn pair(
                 stored_replies.insert(stored.key, stored.reply);
                 continue;
             }
-            Record::KvPut(put) => ("put", put.meta.modified.to_string()),
-            Record::KvDeleted { key, .. } => ("delete", (*key).to_owned()),
+            Record::Key(KeyRecord::Put(put)) => ("put", put.meta.modified.to_string()),
+            Record::Key(KeyRecord::Deleted { key, .. }) => match str::from_utf8(key) {
+                Ok(key) => ("delete", key.to_owned()),
+                // Only a transaction removes such a key, and its outcome is not read from the records.
+                Err(_) => continue,
+            },
             Record::LedgerCreated(new) => ("ledger", new.id.to_owned()),
             Record::AccountCreated(new) => ("account", new.id.to_owned()),
             _ => match record.transfer() {
@@ -193,7 +196,10 @@ pub(crate) fn pair(
                 None => continue,
             },
         };
-        recorded.insert((f, object), Past::of(record).and_then(|past| past.refusal));
+        recorded.insert(
+            (f, object),
+            Past::of_record(record).and_then(|past| past.refusal),
+        );
     }
     let commands = commands(entry, time_ns)?;
     let posted = EntryPostings::new(

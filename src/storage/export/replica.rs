@@ -18,7 +18,7 @@ pub trait Replica {
 
 impl Replica for Memory {
     fn follow(&mut self, entry: &Journaled) -> Result<(), String> {
-        Memory::follow(self, entry.index, entry.time_ns, &entry.records()?)
+        self.follow_records(entry.index, entry.time_ns, &entry.records()?)
     }
 
     fn apply(&mut self, entry: &LogEntry) -> Result<Vec<Line>, Fault> {

@@ -2,21 +2,21 @@
 //! else. [`engine`](super::engine) gives the order of the locks.
 
 use std::collections::HashMap;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use parking_lot::Mutex;
-use quorate_machine::Fault;
+use quorate_machine::{Fault, Position};
 
 use super::archive::catalog::Catalog;
 use super::db::Db;
 use super::db::journal::EntryRows;
 use super::db::layout::{AccountFixed, KvCell};
 use super::db::meta::Tallies;
-use super::memory::cache::{BoundedCache, Held, VALUE_BYTES_MAX};
+use super::memory::cache::{BoundedCache, CachedKey, VALUE_BYTES_MAX};
 use super::memory::closes::ClosesCache;
+use super::memory::gaps::{Gaps, OpenPause};
 use super::memory::key_counts::KeyCounts;
 use super::memory::live::Live;
 use super::options::Tuning;
@@ -51,6 +51,7 @@ pub struct ApplierState {
     pub membership_changed: bool,
     /// Set if the cluster version has risen since the results were last written to the tables.
     pub version_raised: bool,
+    pub pause: OpenPause,
 }
 
 /// An open database, together with the state that is kept in memory.
@@ -78,8 +79,10 @@ pub struct Core {
     pub shown: Mutex<HashMap<u64, AccountFixed>>,
     /// Numbers of keys in the ranges that readers have counted lately.
     pub key_counts: Mutex<KeyCounts>,
-    /// Log indexes of consecutive entries of which a reader has found that only the first one has ledger records.
-    pub ledger_pause: Mutex<Range<u64>>,
+    /// Log indexes of entries without ledger records.
+    pub ledger_pauses: Mutex<Gaps<u64>>,
+    /// Parts of the transfer lists of pairs in which all transfers have changed their metadata, by the number of the list.
+    pub pair_gaps: Mutex<Gaps<(u64, Position)>>,
     pub closes: Mutex<ClosesCache>,
     /// First fault that occurred, if any. After a fault, the node must stop.
     fault: OnceLock<Fault>,
@@ -134,7 +137,8 @@ impl Core {
             path: path.to_owned(),
             counters,
             names: Mutex::new(BoundedCache::new(seed, tuning.names_max, |_, _| 1)),
-            ledger_pause: Mutex::default(),
+            ledger_pauses: Mutex::new(Gaps::new()),
+            pair_gaps: Mutex::new(Gaps::new()),
             closes: Mutex::default(),
             shown: Mutex::default(),
             key_counts: Mutex::new(KeyCounts::new(seed)),
@@ -181,7 +185,7 @@ impl Core {
             && *self.written.lock() == written
         {
             let hash = live.seed.row(key, row);
-            let held = Held::new(cell.clone(), hash);
+            let held = CachedKey::new(cell.clone(), hash);
             live.keys.set(key, held);
         }
     }
@@ -226,7 +230,7 @@ impl Core {
         first.clone()
     }
 
-    /// Flushes all tables, but not the results that are only in memory: [`Core::write_held`] writes these. Returns the id of the last
+    /// Flushes all tables, but not the results that are only in memory: [`Core::write_overlay`] writes these. Returns the id of the last
     /// log entry whose results are durable in the database.
     pub fn flush(&self) -> Result<Option<LogId>, Fault> {
         self.point("flush")?;

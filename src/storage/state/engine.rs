@@ -36,7 +36,7 @@ use super::core::{Core, Hook};
 use super::db::table_checksum::Seed;
 use super::db::{Access, Db, meta};
 use super::load::{Stamps, joined, load};
-use super::memory::cache::{BoundedCache, Held};
+use super::memory::cache::{BoundedCache, CachedKey};
 use super::memory::filter::Filter;
 use super::memory::lease_rows::LeaseRows;
 use super::memory::old_values::OldValues;
@@ -112,7 +112,7 @@ impl Engine {
         if let Some(bloom) = bloom {
             live.filter = Filter::of(bloom);
         }
-        live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, Held::size);
+        live.keys = BoundedCache::new(live.seed, tuning.key_cache_bytes, CachedKey::size);
         let leases = LeaseRows::load(&db, tuning.lease_cache_bytes)?;
         live.stored_rows = StoredRows::new(live.seed, leases, tuning.amount_cache_bytes);
         let core = Arc::new(Core::new(db, path, tuning, loaded, catalog, hook));

@@ -146,7 +146,7 @@ impl State {
     /// the database. This call blocks the thread.
     pub fn flush(&self) -> Result<Option<LogId>, Fault> {
         let core = self.core();
-        core.write_held()?;
+        core.write_overlay()?;
         core.flush()
     }
 
@@ -342,9 +342,7 @@ impl From<Fault> for Unusable {
     fn from(fault: Fault) -> Unusable {
         match fault.kind() {
             FaultKind::Corrupt => Unusable::Damaged(fault.what),
-            FaultKind::Fatal | FaultKind::Archived(_) | FaultKind::Unavailable(_) => {
-                Unusable::Refused(fault.into())
-            }
+            FaultKind::Fatal | FaultKind::Archived(_) => Unusable::Refused(fault.into()),
         }
     }
 }
@@ -390,7 +388,7 @@ impl State {
     ) -> Result<Applied, Fault> {
         let core = self.core();
         core.check()?;
-        core.write_held()?;
+        core.write_overlay()?;
         core.flush()?;
         core.point("checkpoint:flushed")?;
         core.db.checkpoint(dir)?;
@@ -401,7 +399,7 @@ impl State {
         });
         let (stamps, periods, ids) = inspected.map_err(|fault| match fault.kind() {
             FaultKind::Corrupt => core.db.damaged_file(fault.what),
-            FaultKind::Fatal | FaultKind::Archived(_) | FaultKind::Unavailable(_) => fault,
+            FaultKind::Fatal | FaultKind::Archived(_) => fault,
         })?;
         let linked = core.catalog.folders.link(dir, &periods, files);
         linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;

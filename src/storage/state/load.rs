@@ -25,9 +25,10 @@ use super::db::meta::{
 use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, anchors, meta, table_checksum};
 use super::memory::accounts::slot;
+use super::memory::derive::Reach;
 use super::memory::filter::{Bloom, Filter};
 use super::memory::holds::Holds;
-use super::memory::live::{LedgerState, Live, Reach};
+use super::memory::live::{LedgerState, Live};
 use super::memory::old_values::OldValues;
 use super::options::Tuning;
 use super::write::index_flush::{BalancePages, FlushState};

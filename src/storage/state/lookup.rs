@@ -24,7 +24,7 @@ impl Core {
         let mut record = Vec::new();
         let is_retained = self.journal_records(&[at], &mut |_, _, bytes| {
             record.extend_from_slice(bytes);
-            Ok(())
+            Ok::<_, Fault>(())
         })?;
         Ok(is_retained.then_some(record))
     }
@@ -32,11 +32,11 @@ impl Core {
     /// Reads the records at `positions`, which are all in the same chunk, from [`Table::Journal`].
     /// Calls `each` with the position, the log time and the bytes of every record. Returns false
     /// instead if their entry is archived.
-    pub fn journal_records(
+    pub fn journal_records<E: From<Fault>>(
         &self,
         positions: &[Position],
-        each: &mut impl FnMut(Position, u64, &[u8]) -> Result<(), Fault>,
-    ) -> Result<bool, Fault> {
+        each: &mut impl FnMut(Position, u64, &[u8]) -> Result<(), E>,
+    ) -> Result<bool, E> {
         let read = self.with_chunk(positions[0], |chunk| {
             let mut records = [None; CHUNK_RECORDS];
             for (place, (_, bytes)) in records.iter_mut().zip(chunk.records()) {

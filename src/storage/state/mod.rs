@@ -21,8 +21,8 @@
 //! |---|---|
 //! | `db` | RocksDB: tables, layout of rows and of the journal, checksums, and marks of damage |
 //! | `memory` | the live state: balances, recent transfers, caches and filters |
-//! | `options`, `stats` | settings and statistics |
-//! | `core`, `lookup`, `hold_lookup`, `id_lookup` | the database with the live state, and look-ups of rows, holds and transfer ids |
+//! | `options`, `stats`, `read_fault` | settings, statistics, and the errors of reads |
+//! | `core`, `lookup`, `hold_lookup`, `id_lookup`, `pasts` | the database with the live state, and look-ups of rows, holds, transfer ids and earlier transfers |
 //! | `write` | applying entries, and index flushes |
 //! | `archive` | moving the old part of the journal to period files |
 //! | `load` | restoring the live state when a database is opened |
@@ -45,7 +45,9 @@ mod load;
 mod lookup;
 mod memory;
 mod options;
+mod pasts;
 mod read;
+mod read_fault;
 #[doc(hidden)]
 pub mod scaled;
 mod stats;
@@ -62,28 +64,31 @@ pub use db::dirs::Unusable;
 pub use handle::State;
 pub use memory::closes::Closes;
 pub use options::{StateOptions, StateSettings};
-pub use read::accounts::{AccountPage, AccountQuery, ListedAccount, Standing};
-pub use read::balances::BalanceReader;
-pub use read::by_date::DatePlace;
-pub use read::changes::{NewClose, StateChange, StateChanges};
-pub use read::closes::ClosedPart;
-pub use read::facts::{Effect, Fact, NewPosting, Object, Release};
-pub use read::history::{HistoryPage, HistoryQuery};
-pub use read::holds::SimpleHold;
-pub use read::key_history::{KeyChanges, KeyLog};
-pub use read::key_ranges::{CountedKeys, When};
-pub use read::keys::{FoundLease, LeaseRow, Revised};
-pub use read::links::{ByteKeyChange, KeyChange, Recalled};
-pub use read::provenance::{Known, Provenance};
-pub use read::query::{Dates, Listed, Side, TransferQuery};
+pub use read::events::changes::{NewClose, StateChange, StateChanges};
+pub use read::events::facts::{Effect, Fact, NewPosting, Object, Release};
+pub use read::events::history::{HistoryPage, HistoryQuery};
+pub use read::journal::provenance::{Known, Provenance};
+pub use read::keys::history::{KeyChanges, KeyLog};
+pub use read::keys::links::{ByteKeyChange, KeyChange, Recalled};
+pub use read::keys::present::{FoundLease, LeaseRow, Revised};
+pub use read::keys::ranges::{CountedKeys, When};
+pub use read::ledger::accounts::ListedAccount;
+pub use read::ledger::holds::SimpleHold;
+pub use read::ledger::steps::PaymentSteps;
+pub use read::lists::accounts::{AccountPage, AccountQuery, Standing};
+pub use read::lists::by_date::DatePlace;
+pub use read::lists::part::{Part, Recorded};
+pub use read::lists::query::{Dates, Listed, TransferQuery};
+pub use read::lists::scan::{TransferScan, Visibility};
+pub use read::lists::sides::Side;
 pub use read::reading::Reading;
-pub use read::released::Query;
-pub use read::scan::{TransferScan, Visibility};
-pub use read::search::{Part, Recorded};
-pub use read::selection::{CODES_MAX, Span};
-pub use read::steps::PaymentSteps;
-pub use read::text_keys::KvPage;
+pub use read::released::keys::KvPage;
+pub use read::released::ledger::Query;
+pub use read::sums::balances::BalanceReader;
+pub use read::sums::closes::ClosedPart;
+pub use read::sums::selection::{CODES_MAX, Span};
 pub use read::{AccountRow, AccountWithCredit, At, Order, ReplyRow, StepRow, TransferRow, View};
+pub use read_fault::ReadFault;
 pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};

@@ -87,7 +87,7 @@ pub struct Tuning {
     /// Results of this many bytes may stay in memory after a call of `apply`. Later calls write them to the tables, so that small
     /// entries share a batch, and a hot key is written once for all of them. More would save CPU
     /// time, but clients wait while the batch is written.
-    pub held_bytes_max: usize,
+    pub overlay_bytes_max: usize,
     /// Maximum number of journal positions in one row of an account's transfer list.
     pub list_row_max: usize,
     /// Sizes of the filter over the transfer ids in `Table::Ids`.
@@ -161,7 +161,7 @@ impl Tuning {
             ingest_transfers_min: 100_000,
             balances_every: 1,
             batch_bytes_max: 8 << 20,
-            held_bytes_max: 512 << 10,
+            overlay_bytes_max: 512 << 10,
             list_row_max: 1024,
             filter: Sizes {
                 bytes_min: FILTER_BYTES_MIN,

@@ -1,17 +1,14 @@
 //! A whole list of accounts as a spreadsheet. The accounts are read while the answer is being sent.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use quorate_machine::{Fault, Freeze, decimal};
-use quorate_storage::state::{AccountPage, AccountRow, BalanceReader, Reading};
+use quorate_machine::{Freeze, decimal};
+use quorate_storage::state::{AccountRow, BalanceReader, ReadFault, Reading};
 
 use super::{Report, account_body};
-use crate::app::blocking;
-use crate::core::{ClientRequest, Download, Response, Result, deadline};
-use crate::ledger::past::in_time;
+use crate::core::{ApiError, Permitted, Response, Result, Scan};
 use crate::ledger::spreadsheet::{CSV_WITH_HEADER, MetadataColumns, SURVEYED_ROWS};
 
 /// The columns before those of the metadata.
@@ -33,40 +30,34 @@ const COLUMNS: [&str; 11] = [
 const CHUNK: usize = 1000;
 
 /// Creates the answer with all accounts of `report`.
-pub(super) async fn answer(call: &ClientRequest, mut download: Download, report: Report) -> Result {
-    let timeout = deadline(call).saturating_duration_since(call.received);
-    let (report, needs_length) = (Arc::new(report), call.needs_length);
-    let begin = download.part(move |reading, shown| {
+pub(super) async fn answer(permit: Permitted<'_>, report: Report, needs_length: bool) -> Result {
+    let report = Arc::new(report);
+    let begin = permit.download(move |reading, shown| {
         let mut sheet = Sheet {
             balances: report.cutoff.select(reading.balances(shown.index())?),
-            columns: survey(reading, &report)?,
+            columns: Arc::new(survey(reading, &report)?),
             report: report.clone(),
-            timeout,
+            more: None,
+            length: None,
         };
         // Once the answer has begun, no error could name a missing period file.
-        let may_need_missing_file = report.past.is_some() && sheet.balances.lacks_files();
-        let length = (needs_length || may_need_missing_file).then(|| sheet.length(reading));
-        let length = length.transpose()?;
-        Ok((sheet.lines(reading, None)?, sheet, length))
+        if needs_length || (report.past.is_some() && reading.lacks_files()) {
+            sheet.length = Some(sheet.clone().measure(reading)?);
+        }
+        Ok(sheet)
     });
-    let ((first, sheet, length), shown) = begin.await?;
-    let text = sheet.columns.header() + &first.rows.concat();
-    if first.more.is_none() {
+    let mut download = begin.await?;
+    let (shown, length) = (download.shown.clone(), download.scan.length);
+    let text = download.scan.columns.header() + &download.part(Sheet::next).await?;
+    if download.scan.more.is_none() {
         return Ok(Response::bytes(CSV_WITH_HEADER, text.into()).read(&shown));
     }
-    let rest = stream::try_unfold(
-        (sheet, download, first.more),
-        |(mut sheet, mut download, after)| async move {
-            if after.is_none() {
-                return Ok(None);
-            }
-            let read = move || {
-                let part = download.part_here(|reading, _| sheet.lines(reading, after.clone()));
-                Ok(part.map(|part| Some((part.rows.concat(), (sheet, download, part.more)))))
-            };
-            blocking(read).await?
-        },
-    );
+    let rest = stream::try_unfold(download, |mut download| async move {
+        if download.scan.more.is_none() {
+            return Ok::<_, ApiError>(None);
+        }
+        Ok(Some((download.part(Sheet::next).await?, download)))
+    });
     // After an error, the body ends without its last chunk, so that the client notices it.
     let rest = rest.map_err(|_| std::io::Error::other("a read failed"));
     let body = Body::from_stream(stream::iter([Ok(text)]).chain(rest));
@@ -93,7 +84,7 @@ impl OptionalColumns {
 }
 
 /// Chooses the columns that the list may need.
-fn survey(reading: &Reading<'_>, report: &Report) -> Result<OptionalColumns, Fault> {
+fn survey(reading: &Reading<'_>, report: &Report) -> Result<OptionalColumns, ReadFault> {
     let (mut columns, mut after) = (OptionalColumns::default(), None);
     for _ in 0..SURVEYED_ROWS / CHUNK {
         let found = reading.accounts(&report.query, after, CHUNK)?;
@@ -111,49 +102,55 @@ fn survey(reading: &Reading<'_>, report: &Report) -> Result<OptionalColumns, Fau
     Ok(columns)
 }
 
+#[derive(Clone)]
 struct Sheet {
     report: Arc<Report>,
     /// All balances are those of one log index, however long the download takes.
     balances: BalanceReader,
-    columns: OptionalColumns,
-    /// Time for each part. The time of the whole answer depends on the client.
-    timeout: Duration,
+    columns: Arc<OptionalColumns>,
+    /// The place after which the next part begins.
+    more: Option<String>,
+    /// Number of bytes of the whole list, if it was measured.
+    length: Option<usize>,
+}
+
+impl Scan for Sheet {
+    fn kept_bytes(&self) -> usize {
+        self.report
+            .query
+            .ids
+            .iter()
+            .flatten()
+            .map(String::len)
+            .sum()
+    }
 }
 
 impl Sheet {
     /// Reads the whole list, and returns the number of its bytes.
-    fn length(&mut self, reading: &Reading<'_>) -> Result<usize> {
-        let (mut after, proceed) = (None, in_time(Instant::now() + self.timeout));
+    fn measure(mut self, reading: &Reading<'_>) -> Result<usize> {
         let mut length = self.columns.header().len();
         loop {
-            let AccountPage { rows, more } = self.lines(reading, after)?;
-            length += rows.iter().map(String::len).sum::<usize>();
-            if more.is_none() {
+            length += Sheet::next(reading, &mut self)?.len();
+            if self.more.is_none() {
                 return Ok(length);
             }
-            proceed()?;
-            after = more;
+            reading.check_deadline()?;
         }
     }
 
-    /// Returns the lines of the next accounts.
-    fn lines(
-        &mut self,
-        reading: &Reading<'_>,
-        after: Option<String>,
-    ) -> Result<AccountPage<String>> {
-        let AccountPage { rows, more } = reading.accounts(&self.report.query, after, CHUNK)?;
-        let freezes = reading.freezes(&rows)?;
-        let rows = self
-            .balances
-            .of(rows, &in_time(Instant::now() + self.timeout))?;
-        let is_final = self.report.is_final(reading);
+    /// Returns the lines of the next accounts of `sheet`.
+    fn next(reading: &Reading<'_>, sheet: &mut Sheet) -> Result<String> {
+        let page = reading.accounts(&sheet.report.query, sheet.more.take(), CHUNK)?;
+        sheet.more = page.more;
+        let freezes = reading.freezes(&page.rows)?;
+        let rows = sheet.balances.of(reading, page.rows)?;
+        let is_final = sheet.report.is_final(reading);
         let line = |row: AccountRow| {
             let freeze = freezes.get(&row.id).copied();
-            self.line(row, freeze, is_final)
+            sheet.line(row, freeze, is_final)
         };
-        let rows = Vec::from_iter(rows.into_iter().map(line));
-        Ok(AccountPage { rows, more })
+        Ok(rows.into_iter().map(line).collect())
     }
 
     fn line(&self, mut row: AccountRow, freeze: Option<Freeze>, is_final: Option<bool>) -> String {

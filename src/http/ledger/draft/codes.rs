@@ -2,14 +2,13 @@
 //! repetition of such a step for ever.
 
 use quorate_machine::id::is_posting;
-use quorate_machine::{Fault, Step, since};
+use quorate_machine::{Step, since};
+use quorate_storage::state::ReadFault;
 
 use super::{Draft, DraftCode};
+use crate::core::Cost;
 use crate::core::Result;
 use crate::ledger::facts::{Facts, History};
-
-/// Maximum number of ids that are looked up on the thread of the request.
-const LIGHT_MAX: usize = 8;
 
 fn inherits(draft: &Draft<'_>) -> bool {
     matches!(draft.code, DraftCode::Inherited(_))
@@ -31,7 +30,7 @@ pub async fn keep_older_codes(facts: Facts<'_>, drafts: &mut [Draft<'_>]) -> Res
                 .iter()
                 .filter_map(|postings| Heir::first_in(postings)),
         );
-        let read = facts.read(heirs.len() <= LIGHT_MAX, move |history| {
+        let read = facts.read(Cost::of_objects(heirs.len()), move |history| {
             heirs.iter().map(|heir| heir.is_older(history)).collect()
         });
         read.await?
@@ -65,7 +64,7 @@ impl Heir {
     }
 
     /// Returns whether its transaction is recorded without inherited codes.
-    fn is_older(&self, history: &History<'_>) -> Result<bool, Fault> {
+    fn is_older(&self, history: &History<'_>) -> Result<bool, ReadFault> {
         let Some(first) = history.transfer(&self.transaction)? else {
             return Ok(false);
         };

@@ -10,14 +10,14 @@ use quorate_machine::day::date_text;
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::Label;
 use quorate_machine::postings::Tie;
-use quorate_machine::{Fault, Position, Step};
+use quorate_machine::{Position, Step};
 use quorate_raft::{ReadLevel, Written};
-use quorate_storage::state::Reading;
+use quorate_storage::state::{ReadFault, Reading};
 
 use super::{Draft, command};
 use crate::access::{Caller, Scope};
-use crate::app::{Served, Shared, blocking};
-use crate::core::{ApiError, ClientRequest, Code, Result};
+use crate::app::{Served, Shared};
+use crate::core::{ApiError, ClientRequest, Code, Cost, Result};
 use crate::idempotency::{Terms, write_if};
 
 const LONE_PART: &str = "returning a fee or a split without its payment";
@@ -77,7 +77,7 @@ struct WholeRefund {
 }
 
 impl WholeRefund {
-    fn moves_only_parts(&self, reading: &Reading<'_>) -> Result<bool, Fault> {
+    fn moves_only_parts(&self, reading: &Reading<'_>) -> Result<bool, ReadFault> {
         let rows = reading.transfers_at(&self.earlier)?;
         let refunded = reading.refunded(&rows)?;
         let mut has_rest = rows
@@ -137,16 +137,16 @@ pub async fn check_kept_fees(
         return Ok(());
     }
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    let view = app.raft.view();
+    let cost = Cost::of_objects(refunds.len()).max(Cost::Short);
     let find = move |reading: &Reading<'_>| {
         for refund in &refunds {
             if refund.moves_only_parts(reading)? {
-                return Ok::<_, Fault>(Some(explain(&refund.missing, LONE_PART)));
+                return Ok(Some(explain(&refund.missing, LONE_PART)));
             }
         }
         Ok(None)
     };
-    match blocking(move || view.read(None, find)).await?.value {
+    match app.state.reader().ledger(cost, find).await? {
         Some(detail) => Err(ApiError::new(Code::Forbidden, detail)),
         None => Ok(()),
     }

@@ -7,11 +7,11 @@ use quorate_machine::notes::{Source, Statement};
 use quorate_machine::postings::Tie;
 use quorate_machine::reply::{Obstacle, fields};
 use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
-use quorate_storage::state::AccountWithCredit;
+use quorate_storage::state::{AccountWithCredit, Reading};
 
 use super::Draft;
-use crate::app::{Shared, blocking};
-use crate::core::{Result, describe_refusal};
+use crate::app::Shared;
+use crate::core::{Cost, Result, describe_refusal};
 use crate::ledger::facts::Recorded;
 
 /// Maximum number of later transfers that one request reads of each side, to find the amounts of its refused refunds.
@@ -126,10 +126,11 @@ pub async fn find_units(
         })
         .collect();
     let refunds = wanted.iter().filter(|(_, refund)| refund.is_some()).count();
-    let (view, limit) = (app.raft.view(), LATER_MAX / refunds.max(1));
-    let find = move |(account, refund): (String, Option<(String, u128)>)| {
+    let (reader, limit) = (app.state.reader(), LATER_MAX / refunds.max(1));
+    let find = move |reading: &Reading<'_>,
+                     (account, refund): &(String, Option<(String, u128)>)| {
         // Both accounts of such a transfer are in one ledger.
-        let account = view.read(None, |reading| reading.account(&account))?.value;
+        let account = reading.account(account)?;
         let unit = account.map(
             |AccountWithCredit {
                  row, credit_limit, ..
@@ -141,13 +142,16 @@ pub async fn find_units(
             },
         );
         let left = match refund {
-            Some((id, paid)) if limit > 0 => view.left_at_refusal(&id, paid, limit)?,
+            Some((id, paid)) if limit > 0 => reading.left_at_refusal(id, *paid, limit)?,
             _ => None,
         };
         Ok((unit, left))
     };
-    let found: Vec<_> =
-        blocking(move || wanted.into_iter().map(find).collect::<Result<_, _>>()).await?;
+    let cost = Cost::of_objects(wanted.len()).max(Cost::Short);
+    let read = reader.ledger(cost, move |reading| {
+        wanted.iter().map(|one| find(reading, one)).collect()
+    });
+    let found: Vec<_> = read.await?;
     for ((draft, _), (unit, left)) in drafts.into_iter().zip(found) {
         draft.unit = unit.map(Box::new);
         if let Some(referred) = &mut draft.referred {
@@ -169,8 +173,12 @@ async fn find_repayments(
         }) = *result
             && let Some(referred) = &mut draft.referred
         {
-            let view = app.raft.view();
-            let id = blocking(move || view.transfer_at(at, "")).await?.value.id;
+            let reader = app.state.reader();
+            let id = reader
+                .ledger(Cost::Short, move |reading| {
+                    Ok(reading.transfer_at(at, "")?.id)
+                })
+                .await?;
             // The id is missing with its period file.
             referred.repaid_by = (!id.is_empty()).then_some(id);
         }

@@ -9,15 +9,13 @@ use std::collections::BTreeSet;
 use quorate_machine::id::named_transfer;
 use quorate_machine::postings::{Tie, divide};
 use quorate_machine::{Fault, Position, Rejection, since};
-use quorate_storage::state::Reading;
+use quorate_storage::state::{ReadFault, Reading};
 
 use super::Draft;
 use super::groups::link;
+use crate::core::Cost;
 use crate::core::{Problem, Result};
 use crate::ledger::facts::{Facts, History};
-
-/// Maximum number of ids that are looked up on the thread of the request.
-const LIGHT_MAX: usize = 8;
 
 /// Gives the transactions in `drafts` this form, as far as they need it and have one.
 pub async fn as_version4<'a>(facts: Facts<'_>, drafts: Vec<Draft<'a>>) -> Result<Vec<Draft<'a>>> {
@@ -26,9 +24,8 @@ pub async fn as_version4<'a>(facts: Facts<'_>, drafts: Vec<Draft<'a>>) -> Result
     let possible = chains().filter(|chain| is_possible(chain, is_batch));
     let mut ids = BTreeSet::from_iter(possible.map(|chain| chain[0].id.to_string()));
     if !ids.is_empty() && facts.cluster_version() >= since::POSTING_TERMS {
-        let is_small = ids.len() <= LIGHT_MAX;
         ids = facts
-            .read(is_small, move |history| {
+            .read(Cost::of_objects(ids.len()), move |history| {
                 recorded_without_terms(history, &ids)
             })
             .await?;
@@ -68,7 +65,7 @@ fn is_possible(chain: &[Draft<'_>], is_batch: bool) -> bool {
 fn recorded_without_terms(
     history: &History<'_>,
     ids: &BTreeSet<String>,
-) -> Result<BTreeSet<String>, Fault> {
+) -> Result<BTreeSet<String>, ReadFault> {
     let mut recorded = BTreeSet::new();
     for id in ids {
         if history
@@ -145,7 +142,7 @@ async fn amount_to_capture(
         None => None,
     };
     // The hold was read first. If it has shown the effect of this capture, this read finds the capture.
-    let read = facts.read(false, move |history| {
+    let read = facts.read(Cost::Short, move |history| {
         // A repeated request must give the same command as the first one.
         if let Some(first) = history.transfer(&id)?
             && first.step.of() == Some(at)
@@ -161,7 +158,7 @@ async fn amount_to_capture(
 }
 
 /// Returns the amount that the hold `id` still reserves, if it is open.
-fn left_of_open(reading: &Reading<'_>, id: &str) -> Result<Option<u128>, Fault> {
+fn left_of_open(reading: &Reading<'_>, id: &str) -> Result<Option<u128>, ReadFault> {
     let left = reading.transfer(id)?.and_then(|hold| hold.step?.left);
     Ok(left.and_then(|left| left.ended.is_none().then_some(left.amount)))
 }

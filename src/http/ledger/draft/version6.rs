@@ -3,8 +3,8 @@
 
 use quorate_machine::notes::Statement;
 use quorate_machine::postings::Tie;
-use quorate_machine::{Fault, Position, Rejection, Step};
-use quorate_storage::state::Reading;
+use quorate_machine::{Position, Rejection, Step};
+use quorate_storage::state::{ReadFault, Reading};
 
 use super::Draft;
 use crate::core::{ApiError, Problem, Result};
@@ -97,7 +97,7 @@ struct WholeRefund {
 
 impl WholeRefund {
     /// Returns the id of the transfer with which a payer has paid again, if the refund is new and no payment has anything left.
-    fn repayment(&self, reading: &Reading<'_>) -> Result<Option<String>, Fault> {
+    fn repayment(&self, reading: &Reading<'_>) -> Result<Option<String>, ReadFault> {
         let mut found = None;
         for payment in &self.payments {
             found = found.or(reading.repayment_of(*payment)?);

@@ -1,21 +1,20 @@
 //! The period of a statement, and the state and the balances that follow from it.
 
-use std::time::Instant;
-
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
 use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Position};
 use quorate_storage::state::{
-    AccountRow, At, DatePlace, Dates, Reading, Span, TransferQuery, TransferScan, View, Visibility,
+    AccountRow, DatePlace, Dates, Reading, Span, TransferQuery, TransferScan, Visibility,
 };
 
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, EarlierState, JSON, Params, Permitted, Place, Result,
+    ApiError, ClientRequest, Code, Cost, EarlierState, JSON, Params, Permitted, Place, Result,
 };
+use crate::ledger::backdated::{self, Subject};
 use crate::ledger::dates;
-use crate::ledger::past::{self, Moment, Past, closed_state, in_time};
+use crate::ledger::past::{self, Moment, Past, closed_state};
 use crate::ledger::transfer_list::{self, Asked};
 
 /// Number of transfers that a download by date sorts at once. Each takes 24 bytes.
@@ -91,6 +90,7 @@ pub struct Frame {
     pub end: Past,
     /// The opening balance and the closing one. For a page by date, both are the balance before that page.
     pub balances: [Balance; 2],
+    pub warning: Option<String>,
     start: Start,
     request: Request,
 }
@@ -103,17 +103,16 @@ struct Request {
     date_place: Option<DatePlace>,
     /// The size of a page. A download has none.
     limit: Option<usize>,
-    deadline: Instant,
 }
 
 impl Frame {
     /// Waits until this node may read the statement of the account `id`.
-    pub async fn find(
+    pub async fn find<'c>(
         app: &Shared,
-        call: &ClientRequest,
+        call: &'c ClientRequest,
         asked: &Asked<StatementPeriod>,
         id: String,
-    ) -> Result<(Permitted, Frame)> {
+    ) -> Result<(Permitted<'c>, Frame)> {
         let (terms, (page, after)) = (asked.terms, asked.begin.unzip());
         let request = Request {
             period: asked.filter,
@@ -124,7 +123,6 @@ impl Frame {
                 .as_deref()
                 .and_then(|text| parse_date_place(text, after)),
             limit: (asked.media == JSON).then_some(asked.range.limit),
-            deadline: terms.deadline,
         };
         let end_ns = match asked.filter.bounds {
             Bounds::Times { to, .. } => to.unwrap_or(u64::MAX),
@@ -137,26 +135,31 @@ impl Frame {
             // A transfer of any log time can have a date in the period.
             Bounds::Days(_) => u64::MAX,
         };
-        let permit = app.permit(terms.after(page.unwrap_or(0))).await?;
+        let permit = app.permit(call, terms.after(page.unwrap_or(0))).await?;
         let end = past::find(app, &permit, terms, Moment::Before(end_ns), page).await?;
-        app.take_turn(call).await?;
 
         // An account that is newer than the period has an empty statement, so its fixed fields come from the present.
-        let wanted = id.clone();
-        let read = permit.for_attempt().single(move |view| {
-            let At { index, value } = view.account(&wanted)?;
-            Ok(At {
-                index,
-                value: value.map(|account| Frame::read(view, account, end, request)),
-            })
-        });
-        let (frame, present) = read.await?;
-        let frame =
-            frame.ok_or_else(|| ApiError::absent(Code::AccountNotFound, &id, &present))??;
+        let read = permit
+            .preliminary()
+            .ledger(Cost::Long, move |reading, present| {
+                let absent = || ApiError::absent(Code::AccountNotFound, &id, present);
+                Frame::read(
+                    reading,
+                    reading.account(&id)?.ok_or_else(absent)?.row,
+                    end,
+                    request,
+                )
+            });
+        let (frame, _) = read.await?;
         Ok((permit.of(EarlierState::Report(frame.end.index)), frame))
     }
 
-    fn read(view: &View, account: AccountRow, mut end: Past, request: Request) -> Result<Frame> {
+    fn read(
+        reading: &Reading<'_>,
+        account: AccountRow,
+        mut end: Past,
+        request: Request,
+    ) -> Result<Frame> {
         let Request {
             period: StatementPeriod { bounds, zone },
             after,
@@ -164,10 +167,11 @@ impl Frame {
         } = request;
         let (start, balances) = match bounds {
             Bounds::Times { from, .. } => {
-                let first = view.entry_since(from.unwrap_or(0))?.value;
+                let first = reading.entry_since(from.unwrap_or(0))?;
                 let start = first.map_or(end.index, |first| end.index.min(first - 1));
                 let balance = |index| {
-                    view.balance_at(&account.id, index)
+                    reading
+                        .balance_at(&account.id, index)
                         .map(Option::unwrap_or_default)
                 };
                 (
@@ -181,15 +185,15 @@ impl Frame {
                     dates.to.unwrap_or(Day::LAST),
                 );
                 // A statement that began before the close stays at its log index.
-                if let Some(closed) = closed_state(view, &account.ledger, to, zone)?
+                if let Some(closed) = closed_state(reading, &account.ledger, to, zone)?
                     && (after.is_none() || closed.index == end.index)
                 {
                     end = closed;
                 }
                 let balance = |to| {
-                    let mut balances = view.balances(Some(end.index))?;
+                    let mut balances = reading.balances(end.index)?;
                     balances.select(Span::Before { to, zone }, None);
-                    balances.of_account(&account.id, &in_time(request.deadline))
+                    balances.of_account(reading, &account.id)
                 };
                 let place = match request.date_place {
                     Some(place) => place,
@@ -207,7 +211,9 @@ impl Frame {
                 (Start::ByDate(dates, place), [place.balance, closing])
             }
         };
+        let [(from_ns, _), (to_ns, _)] = request.period.limits();
         Ok(Frame {
+            warning: backdated::warning(reading, Subject::Account(&account.id), from_ns.or(to_ns))?,
             account,
             end,
             balances,
@@ -218,12 +224,7 @@ impl Frame {
 
     /// Begins the list of the transfers.
     pub fn scan(&self, reading: &Reading<'_>, is_seen: Visibility) -> Result<TransferScan> {
-        let Request {
-            period,
-            limit,
-            deadline,
-            ..
-        } = self.request;
+        let Request { period, limit, .. } = self.request;
         let scan = |dates| {
             let query = TransferQuery {
                 account: Some(self.account.id.clone()),
@@ -241,12 +242,7 @@ impl Frame {
             }
             Start::ByDate(dates, place) => {
                 let mut scan = scan(Some(dates))?;
-                scan.sort_by_date(
-                    reading,
-                    place,
-                    limit.unwrap_or(SORTED_AT_ONCE),
-                    &in_time(deadline),
-                )?;
+                scan.sort_by_date(reading, place, limit.unwrap_or(SORTED_AT_ONCE))?;
                 Ok(scan)
             }
         }

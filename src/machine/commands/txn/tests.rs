@@ -89,8 +89,12 @@ impl Keys {
 
     /// Returns the number of copies of old values in the journal.
     fn copies(&self) -> usize {
-        let is_copy =
-            |(_, bytes): &(_, &[u8])| matches!(Record::decode(bytes), Ok(Record::KvWas(_)));
+        let is_copy = |(_, bytes): &(_, &[u8])| {
+            matches!(
+                Record::decode(bytes),
+                Ok(Record::Key(crate::KeyRecord::Was(_)))
+            )
+        };
         self.memory.journal().filter(is_copy).count()
     }
 
@@ -489,7 +493,7 @@ fn an_owner_has_a_limited_number_of_leases_and_others_do_not_find_them() {
     let mut keys = Keys::new();
     let count = (LEASES_MAX - 1).to_le_bytes();
     let row = Record::Row(&Owner::named("a").count_key(), Some(&count));
-    keys.memory.follow(3, SECOND_NS, &[row]).unwrap();
+    keys.memory.follow_records(3, SECOND_NS, &[row]).unwrap();
     let grant = |id| KeyCommand::Grant { id, ttl: 5 };
     let (full, absent) = (
         Some(Rejection::TooManyLeases),

@@ -210,7 +210,7 @@ impl Archiver {
         let mut forgotten = core.read()?.replies.row.forgotten;
         // The same holds for the cluster version that permits newer stubs.
         let keeps_ids = core.cluster_version.load(Ordering::Acquire) >= since::LASTING_DETAILS;
-        core.write_held()?;
+        core.write_overlay()?;
         if mutants::on(Mutant::AnswerNotKept) {
             forgotten = Some(after(last));
         }

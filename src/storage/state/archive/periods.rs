@@ -27,6 +27,7 @@ use crate::checksummed::FileEntry;
 use crate::file_check::{check_slowly, damaged};
 use crate::state::db::layout::{FIRST, as_index};
 use crate::state::db::{Db, Range, Table, meta};
+use crate::state::read_fault::ReadFault;
 use crate::{Pace, directory};
 
 /// Version of the format. A later version must begin at the same truncation on all nodes, because
@@ -196,7 +197,7 @@ impl Folders {
         &self,
         period: &Period,
         access: impl Fn(&Path) -> io::Result<T> + Copy + Send + 'static,
-    ) -> Result<Option<T>, Fault> {
+    ) -> Result<Option<T>, ReadFault> {
         let (others, period) = (self.others.lock().clone(), *period);
         let local = std::iter::once(if_intact(&self.local(&period), access));
         let others = others.iter().map(|folder| {
@@ -206,14 +207,14 @@ impl Folders {
             })
         });
         let found = first_found(local.chain(others));
-        found.map_err(|error| Fault::unavailable(period.archived(), error))
+        found.map_err(|error| ReadFault::Unavailable(Box::new(period.archived()), error))
     }
 
     /// Returns the first place at which the file has the right size.
     ///
     /// # Errors
     /// If the file may be at a place that cannot be read now.
-    pub fn find(&self, period: &Period) -> Result<Option<PathBuf>, Fault> {
+    pub fn find(&self, period: &Period) -> Result<Option<PathBuf>, ReadFault> {
         let wanted = *period;
         self.search(period, move |path| {
             wanted.check_size(path).map(|()| path.to_owned())
@@ -221,7 +222,7 @@ impl Folders {
     }
 
     /// Opens the file that [`Folders::find`] names. The errors are the same.
-    pub fn open(&self, period: &Period) -> Result<Option<File>, Fault> {
+    pub fn open(&self, period: &Period) -> Result<Option<File>, ReadFault> {
         let wanted = *period;
         self.search(period, move |path| {
             wanted.check_size(path).and_then(|()| File::open(path))
@@ -229,7 +230,7 @@ impl Folders {
     }
 
     /// Reads a block. Returns `None` if no file has it with the right checksum. The errors are those of [`Folders::find`].
-    pub fn read(&self, period: &Period, place: BlockAt) -> Result<Option<Vec<u8>>, Fault> {
+    pub fn read(&self, period: &Period, place: BlockAt) -> Result<Option<Vec<u8>>, ReadFault> {
         self.search(period, move |path| place.read(&File::open(path)?))
     }
 

@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 use super::periods::{Block, BlockAt, Item, Period, Stored};
 use crate::state::core::Core;
 use crate::state::db::layout::{FIRST, KEPT_REPLIES, STUB_ROWS, list_key};
-use crate::state::db::{Cursor, Db, Range, Table, wait_for_disk};
+use crate::state::db::{Cursor, Db, Range, Table};
+use crate::state::read_fault::ReadFault;
 
 /// An item of a stub row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +58,7 @@ impl<'a> NewStub<'a> {
         if let Record::LedgerAuthors(_) = record {
             return NewStub::Authors(bytes);
         }
-        let Some(mut past) = Past::of(record) else {
+        let Some(mut past) = Past::of_record(record) else {
             return NewStub::Nothing;
         };
         if mutants::on(Mutant::RefusalNotKept) {
@@ -140,7 +141,7 @@ impl StubRow {
     }
 
     /// Returns the place of the record `at` in the row.
-    fn find(&self, at: Position) -> Option<usize> {
+    pub fn find(&self, at: Position) -> Option<usize> {
         self.items.binary_search_by_key(&at, |item| item.0).ok()
     }
 
@@ -227,21 +228,20 @@ pub enum Found<'a> {
     Archived(Past, &'a Period),
 }
 
+impl Found<'_> {
+    /// Returns the record as far as it is known.
+    pub fn record(&self) -> Record<'_> {
+        match self {
+            Found::Whole(record) => *record,
+            Found::Archived(past, _) => past.as_record(),
+        }
+    }
+}
+
 /// Function that receives ledger records, each with its position and the log time of its entry.
-pub type EachRecord<'a> = dyn FnMut(Position, u64, Found<'_>) -> Result<(), Fault> + 'a;
+pub type EachRecord<'a> = dyn FnMut(Position, u64, Found<'_>) -> Result<(), ReadFault> + 'a;
 
 impl Core {
-    /// Returns what stays of the transfer at `at`, which is in the tables. This reads no period file.
-    pub fn past(&self, at: Position) -> Result<Past, Fault> {
-        if let Some(record) = self.journal_record(at)? {
-            return Past::decode(&record, at);
-        }
-        let row = wait_for_disk(|| self.stub_row(at))?;
-        let past = row.and_then(|row| row.items[row.find(at)?].2.past());
-        self.db
-            .intact(Table::History, format_args!("of transfer {at}"), past)
-    }
-
     /// Returns the record of the reply at `at`, which is in the tables. Returns `None` if its key
     /// has expired and it is archived.
     pub fn reply_record(&self, at: Position) -> Result<Option<Vec<u8>>, Fault> {
@@ -265,7 +265,7 @@ impl Core {
         &self,
         positions: &[Position],
         each: &mut EachRecord<'_>,
-    ) -> Result<usize, Fault> {
+    ) -> Result<usize, ReadFault> {
         let first = positions[0];
         let what = format_args!("of transfer {first}");
         let row = self.stub_row(first)?;

@@ -83,6 +83,18 @@ pub struct Db {
     alarm: Mutex<Option<Arc<Alarm>>>,
 }
 
+#[cfg(test)]
+thread_local! {
+    /// Number of rows that this thread has asked for. Tests compare it, because times vary.
+    pub static ROWS_READ: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+#[inline]
+fn count_rows(_count: usize) {
+    #[cfg(test)]
+    ROWS_READ.set(ROWS_READ.get() + _count);
+}
+
 impl Db {
     /// Opens the database in `path` with a block cache of `cache_bytes` bytes.
     ///
@@ -235,6 +247,7 @@ impl Db {
         cached: Result<T, rocksdb::Error>,
         read: impl FnOnce() -> Result<T, rocksdb::Error>,
     ) -> Result<T, Fault> {
+        count_rows(1);
         let found = match cached {
             Err(error) if error.kind() == ErrorKind::Incomplete => wait_for_disk(read),
             found => found,
@@ -262,6 +275,7 @@ impl Db {
         /// A value that is not copied keeps its whole block in memory, even beyond the size of the cache.
         const KEYS_AT_ONCE: usize = 256;
         let keys: Vec<&[u8]> = keys.into_iter().collect();
+        count_rows(keys.len());
         let (rows, options) = (self.handle(table), read_options(at));
         let read = |keys| self.db.batched_multi_get_cf_opt(rows, keys, true, &options);
         let values = keys.chunks(KEYS_AT_ONCE).flat_map(read).enumerate();
@@ -554,6 +568,7 @@ impl Cursor<'_> {
     }
 
     fn step(&mut self) -> Result<Option<Row<'_>>, rocksdb::Error> {
+        count_rows(1);
         if !self.fresh && self.raw.valid() {
             if self.reverse {
                 self.raw.prev()

@@ -163,11 +163,11 @@ pub const VALUE_BYTES_MAX: usize = 16 << 10;
 /// Maximum size of a value that is cached before a client has read it. The memtables have it twice already.
 const UNREAD_BYTES_MAX: usize = 512;
 /// Approximate memory that a row takes in addition to its key and its value, in bytes.
-const ROW_BYTES: usize = size_of::<Entry<Held>>() + 32;
+const ROW_BYTES: usize = size_of::<Entry<CachedKey>>() + 32;
 
 /// Row of a key in the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct CachedKey {
     /// Metadata of the key.
     pub meta: KvMeta,
     /// Hash of the key's row. It is needed to remove the row from the table checksum.
@@ -178,13 +178,13 @@ pub struct Held {
     value: Option<Bytes>,
 }
 
-impl Held {
+impl CachedKey {
     /// Describes the row `cell`, whose hash is `hash`.
-    pub fn new(cell: KvCell, hash: u64) -> Held {
+    pub fn new(cell: KvCell, hash: u64) -> CachedKey {
         let KvCell { meta, value } = cell;
         let len = value.len();
         let value = (len <= VALUE_BYTES_MAX).then_some(value);
-        Held {
+        CachedKey {
             meta,
             hash,
             len,
@@ -192,11 +192,11 @@ impl Held {
         }
     }
 
-    /// Does the same as [`Held::new`] for a row that only a write has needed.
-    pub fn unread(cell: KvCell, hash: u64) -> Held {
-        let mut held = Held::new(cell, hash);
-        held.value.take_if(|value| value.len() > UNREAD_BYTES_MAX);
-        held
+    /// Does the same as [`CachedKey::new`] for a row that only a write has needed.
+    pub fn unread(cell: KvCell, hash: u64) -> CachedKey {
+        let mut cached = CachedKey::new(cell, hash);
+        cached.value.take_if(|value| value.len() > UNREAD_BYTES_MAX);
+        cached
     }
 
     /// Returns the row, if its value is cached.
@@ -207,7 +207,7 @@ impl Held {
     }
 
     /// Returns the approximate memory that this row of `key` takes, in bytes.
-    pub fn size(key: &[u8], held: &Held) -> usize {
-        key.len() + held.value.as_ref().map_or(0, Bytes::len) + ROW_BYTES
+    pub fn size(key: &[u8], cached: &CachedKey) -> usize {
+        key.len() + cached.value.as_ref().map_or(0, Bytes::len) + ROW_BYTES
     }
 }

@@ -2,14 +2,17 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `live.rs` | the live state, and how each record changes it |
+//! | `live.rs` | the live state; begin here |
+//! | `derive.rs` | how each record changes it |
+//! | `overlay.rs` | the results that are not in the tables yet |
 //! | `accounts.rs` | the cache of balances |
 //! | `bit_sets.rs` | the sets of open holds and of accounts below zero |
 //! | `transfer_index.rs` | the transfers since the last index flush |
 //! | `holds.rs` | the holds in memory |
 //! | `recent_holds.rs` | the holds that have changed since the last index flush |
 //! | `pending_sums.rs` | the cache of pending sums |
-//! | `old_values.rs` | the values that recent entries have overwritten |
+//! | `old_values.rs` | the undo log, with the values that recent entries have overwritten |
+//! | `gaps.rs` | ranges that searches can skip |
 //! | `filter.rs` | the Bloom filter over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
 //! | `sharded.rs` | hash tables that grow without a pause |
@@ -21,12 +24,15 @@ pub mod accounts;
 pub mod bit_sets;
 pub mod cache;
 pub mod closes;
+pub mod derive;
 pub mod filter;
+pub mod gaps;
 pub mod holds;
 pub mod key_counts;
 pub mod lease_rows;
 pub mod live;
 pub mod old_values;
+pub mod overlay;
 pub mod pending_sums;
 pub mod recent_holds;
 mod sharded;

@@ -1,5 +1,5 @@
-//! The values that recent entries have overwritten. With them, a reader shows the state at its own log index
-//! while later entries are applied.
+//! The *undo log* of multi-version concurrency control (MVCC): the values that recent entries have overwritten. With them, a
+//! reader shows the state at its own log index while later entries are applied. [`read`](crate::state::read) has an example.
 //!
 //! Applying an entry only appends to a vector. The first reader that needs these values sorts them, so a node
 //! without such readers pays almost nothing. No reader keeps a value alive: the oldest ones leave at a fixed size.
@@ -15,7 +15,7 @@ use quorate_machine::id::AccountNumber;
 use quorate_machine::row_write::{RowKey, RowValue};
 use quorate_machine::{Balance, Position};
 
-/// The old values leave in this many steps.
+/// The undo log is a queue of this many generations. If all are full, the oldest one is dropped as a whole.
 const GENERATIONS: usize = 8;
 
 /// The old values of all kinds. Each kind has its own limit, so a flood of holds does not displace old metadata.

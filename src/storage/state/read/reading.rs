@@ -1,7 +1,7 @@
-//! The ledger at one log index, while later entries are applied.
+//! The ledger at one log index, while later entries are applied: the snapshot of the [MVCC](super) of this folder.
 //!
 //! Records never change, so a comparison of their positions suffices. All that entries overwrite is read through
-//! [`Locked`], which prefers the [old values](crate::state::memory::old_values) to the present ones.
+//! [`Locked`], which prefers the [undo log](crate::state::memory::old_values) to the present values.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -12,22 +12,23 @@ use quorate_machine::id::AccountNumber;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::row_write::RowKey;
 use quorate_machine::store::mark_key;
-use quorate_machine::{Balance, Fault, Left, Position};
+use quorate_machine::{Balance, Left, Position};
 
+use super::indexes::open_holds::HoldsOfAccount;
 use super::{At, Order, View};
 use crate::state::core::Core;
-use crate::state::db::layout::{FIRST, LAST, next_position};
 use crate::state::memory::live::Live;
 use crate::state::memory::old_values::{Forgotten, Versions};
+use crate::state::read_fault::ReadFault;
 
 /// Number of attempts of one read. An attempt on the present state fails only if writes replace all old values meanwhile.
 const ATTEMPTS: usize = 8;
 
 /// The ledger after one log entry. Each method shows that state or fails, and may wait for the disk.
 pub struct Reading<'a> {
-    pub(super) view: &'a View,
-    pub(super) core: &'a Core,
-    pub(super) index: u64,
+    pub(crate) view: &'a View,
+    pub(crate) core: &'a Core,
+    pub(crate) index: u64,
     /// Set once a method has needed a value that this node has forgotten.
     is_overtaken: Cell<bool>,
 }
@@ -36,14 +37,14 @@ impl View {
     /// Calls `read` with the ledger after the applied entry at `index`, by default the last one. If `read` needs a value that
     /// this node has forgotten, it is called again with the present state. The result names the state of the last call.
     #[doc(hidden)]
-    pub fn read<T, E: From<Fault>>(
+    pub fn read<T, E: From<ReadFault>>(
         &self,
         mut index: Option<u64>,
         mut read: impl FnMut(&Reading<'_>) -> Result<T, E>,
     ) -> Result<At<T>, E> {
         for _ in 0..ATTEMPTS {
             // The lock waits for an entry that is being applied, so that a short read rarely needs old values.
-            let applied = self.core.read()?.index;
+            let applied = self.core.read().map_err(ReadFault::Store)?.index;
             let index = index.take().map_or(applied, |index| index.min(applied));
             let reading = Reading {
                 view: self,
@@ -56,7 +57,7 @@ impl View {
                 return result.map(|value| At { index, value });
             }
         }
-        Err(Fault::overtaken().into())
+        Err(ReadFault::Overtaken.into())
     }
 }
 
@@ -66,8 +67,13 @@ impl Reading<'_> {
         self.index
     }
 
+    /// Fails if the deadline of the read has passed. A caller that makes many calls in a row asks between them.
+    pub fn check_deadline(&self) -> Result<(), ReadFault> {
+        self.view.check_deadline()
+    }
+
     /// Keeps entries from being applied. The caller must drop the result before it calls another method.
-    pub(super) fn lock(&self) -> Result<Locked<'_>, Fault> {
+    pub(crate) fn lock(&self) -> Result<Locked<'_>, ReadFault> {
         let live = self.core.read()?;
         Ok(Locked {
             reading: self,
@@ -76,14 +82,14 @@ impl Reading<'_> {
     }
 
     /// Gives this state up, so that the read begins again with the present one.
-    pub(super) fn give_up(&self) -> Fault {
+    pub(crate) fn give_up(&self) -> ReadFault {
         self.is_overtaken.set(true);
-        Fault::overtaken()
+        ReadFault::Overtaken
     }
 }
 
 /// The values that entries overwrite, at the log index of a reading.
-pub(super) struct Locked<'a> {
+pub struct Locked<'a> {
     reading: &'a Reading<'a>,
     live: RwLockReadGuard<'a, Live>,
 }
@@ -104,7 +110,7 @@ impl Locked<'_> {
         &self,
         versions: &Versions<K, V>,
         key: impl FnOnce() -> K,
-    ) -> Result<Option<V>, Fault> {
+    ) -> Result<Option<V>, ReadFault> {
         if self.live.index == self.reading.index || mutants::on(Mutant::LaterValueShown) {
             return Ok(None);
         }
@@ -120,7 +126,7 @@ impl Locked<'_> {
         (keys, order, limit): (Range<K>, Order, usize),
         present: impl IntoIterator<Item = K>,
         is_member: impl Fn(&V) -> bool,
-    ) -> Result<Vec<K>, Fault> {
+    ) -> Result<Vec<K>, ReadFault> {
         let is_reversed = order == Order::Descending;
         let changed = versions.changed(self.reading.index, keys, is_reversed, limit, is_member);
         let mut all = changed.map_err(|Forgotten| self.reading.give_up())?;
@@ -132,7 +138,7 @@ impl Locked<'_> {
     }
 
     /// Returns an auxiliary row that is never removed. Its absence needs no old value.
-    pub fn lasting_row(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+    pub fn lasting_row(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadFault> {
         let Some(present) = self.reading.core.auxiliary_row(&self.live, key)? else {
             return Ok(None);
         };
@@ -143,7 +149,7 @@ impl Locked<'_> {
     }
 
     /// Returns the auxiliary row that gives an account this `mark`.
-    pub fn mark(&self, mark: u8, account: AccountNumber) -> Result<Option<Vec<u8>>, Fault> {
+    pub fn mark(&self, mark: u8, account: AccountNumber) -> Result<Option<Vec<u8>>, ReadFault> {
         match self.old(&self.live.old.rows, || {
             RowKey::new(&mark_key(mark, account))
         })? {
@@ -153,13 +159,18 @@ impl Locked<'_> {
     }
 
     /// Does the same as [`Locked::mark`] for the present state.
-    pub fn present_mark(&self, mark: u8, account: AccountNumber) -> Result<Option<Vec<u8>>, Fault> {
+    pub fn present_mark(
+        &self,
+        mark: u8,
+        account: AccountNumber,
+    ) -> Result<Option<Vec<u8>>, ReadFault> {
         if self.live.accounts.marks(account) & mark == 0 {
             return Ok(None);
         }
-        self.reading
+        Ok(self
+            .reading
             .core
-            .auxiliary_row(&self.live, &mark_key(mark, account))
+            .auxiliary_row(&self.live, &mark_key(mark, account))?)
     }
 
     /// Returns the first keys of auxiliary rows in a range, among them those of later rows.
@@ -168,7 +179,7 @@ impl Locked<'_> {
         range: [&[u8]; 2],
         order: Order,
         limit: usize,
-    ) -> Result<Vec<RowKey>, Fault> {
+    ) -> Result<Vec<RowKey>, ReadFault> {
         let (core, [from, to]) = (self.reading.core, range.map(RowKey::new));
         let rows = core.auxiliary_rows_in(&self.live, range, order == Order::Descending, limit)?;
         let present = rows.iter().map(|(key, _)| RowKey::new(key));
@@ -181,7 +192,7 @@ impl Locked<'_> {
     }
 
     /// Returns the remainder of the accepted hold at `at`, which has reserved `amount`.
-    pub fn left_of_hold(&self, at: Position, amount: u128) -> Result<Left, Fault> {
+    pub fn left_of_hold(&self, at: Position, amount: u128) -> Result<Left, ReadFault> {
         let present = self.reading.core.left_of_hold(&self.live, at, amount)?;
         if present == Left::of(None, amount) {
             return Ok(present);
@@ -196,7 +207,7 @@ impl Locked<'_> {
         positions: Range<Position>,
         order: Order,
         limit: usize,
-    ) -> Result<Vec<Position>, Fault> {
+    ) -> Result<Vec<Position>, ReadFault> {
         let present = self.live.holds.open.range(positions.start, positions.end);
         let present = order.first(present, limit);
         self.members(
@@ -207,31 +218,33 @@ impl Locked<'_> {
         )
     }
 
-    /// Does the same as [`Locked::open_holds`] for one account, the oldest first.
+    /// Returns the first open holds of `account` after the position `after`, among them later ones.
     pub fn open_holds_of(
         &self,
         account: AccountNumber,
+        order: Order,
         after: Option<Position>,
         limit: usize,
-    ) -> Result<Vec<Position>, Fault> {
-        let core = self.reading.core;
-        let present = core.open_holds_of(&self.live, account, after, limit)?;
-        let wanted = (
-            after.map_or(FIRST, next_position)..LAST,
-            Order::Ascending,
-            limit,
-        );
-        self.members(&self.live.old.holds, wanted, present, |old| {
+    ) -> Result<Vec<Position>, ReadFault> {
+        let present = HoldsOfAccount {
+            core: self.reading.core,
+            live: &self.live,
+            account,
+            order,
+            after,
+        };
+        let wanted = (order.beyond(after), order, limit);
+        self.members(&self.live.old.holds, wanted, present.first(limit)?, |old| {
             old.accounts.contains(&account)
         })
     }
 
-    pub fn pending(&self, account: AccountNumber) -> Result<Balance, Fault> {
+    pub fn pending(&self, account: AccountNumber) -> Result<Balance, ReadFault> {
         let old = self.old(&self.live.old.pending, || account)?;
-        old.map_or_else(|| self.reading.core.pending(&self.live, account), Ok)
+        Ok(old.map_or_else(|| self.reading.core.pending(&self.live, account), Ok)?)
     }
 
-    pub fn is_below_zero(&self, account: AccountNumber) -> Result<bool, Fault> {
+    pub fn is_below_zero(&self, account: AccountNumber) -> Result<bool, ReadFault> {
         let old = self.old(&self.live.old.below_zero, || account)?;
         Ok(old.unwrap_or_else(|| self.live.accounts.below_zero.contains(account)))
     }
@@ -241,7 +254,7 @@ impl Locked<'_> {
         &self,
         after: AccountNumber,
         limit: usize,
-    ) -> Result<Vec<AccountNumber>, Fault> {
+    ) -> Result<Vec<AccountNumber>, ReadFault> {
         let present = self.live.accounts.below_zero.after(after).take(limit);
         let wanted = (after + 1..AccountNumber::MAX, Order::Ascending, limit);
         self.members(&self.live.old.below_zero, wanted, present, |was| *was)

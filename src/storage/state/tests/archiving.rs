@@ -13,12 +13,12 @@ use quorate_machine::{Command, Fault, Memory, Record, Store as _, Window, entry}
 use super::workload::Workload;
 use super::{memory, open, reads, tuning, unsynced_dir};
 use crate::export::line;
+use crate::state::StateChange;
 use crate::state::core::Hook;
 use crate::state::db::Table;
 use crate::state::db::layout::journal_key;
 use crate::state::options::Tuning;
-use crate::state::read::changes::StateChange;
-use crate::state::{PeriodFiles, State};
+use crate::state::{PeriodFiles, ReadFault, State};
 use crate::{Kind, LogEntry, LogId, snapshot};
 
 const HOUR_NS: u64 = 3_600_000_000_000;
@@ -255,14 +255,18 @@ fn a_file_that_cannot_be_opened_is_not_taken_for_a_missing_one() {
     // A link to itself gives an error that says nothing about the file, even to root.
     std::os::unix::fs::symlink(&path, &path).unwrap();
     for fault in [
-        read().unwrap_err(),
+        state
+            .view()
+            .read(None, |reading| reading.transfer(id.unwrap()))
+            .unwrap_err(),
         state.view().find_period(&period).unwrap_err(),
     ] {
-        assert!(
-            matches!(fault.kind(), quorate_machine::FaultKind::Unavailable(_)),
-            "{fault}"
-        );
+        assert!(matches!(fault, ReadFault::Unavailable(..)), "{fault}");
     }
+    assert_eq!(
+        read().unwrap_err().archived.as_deref(),
+        Some(&period.archived())
+    );
     assert!(state.fault().borrow().is_none());
     fs::rename(moved, path).unwrap();
     assert!(read().unwrap().value.unwrap().archived.is_none());

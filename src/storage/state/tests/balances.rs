@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::Balance;
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
-use quorate_machine::{Balance, Fault, FaultKind};
 
 use super::archiving::{archive_all, small};
 use super::workload::Workload;
 use super::{open, unsynced_dir};
+use crate::state::ReadFault;
 use crate::state::{Order, Span, State, View};
 
 const LEDGER: &str = "ledger-1";
@@ -54,22 +55,25 @@ fn expected(view: &View) -> Expected {
     }
 }
 
-fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, Fault> {
-    let (mut reader, mut found) = (state.view().balances(Some(index))?, ById::new());
-    if is_selective {
-        reader.select(
-            Span::Before {
-                to: end(),
-                zone: None,
-            },
-            None,
-        );
-    }
-    reader.for_each::<Fault>(LEDGER, "", &|| Ok(()), |id, balance| {
-        assert_eq!(found.insert(id.to_owned(), balance), None);
-        Ok(())
-    })?;
-    Ok(found)
+fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, ReadFault> {
+    let found = state.view().read(None, |reading| {
+        let (mut reader, mut found) = (reading.balances(index)?, ById::new());
+        if is_selective {
+            reader.select(
+                Span::Before {
+                    to: end(),
+                    zone: None,
+                },
+                None,
+            );
+        }
+        reader.for_each::<ReadFault>(reading, LEDGER, "", |id, balance| {
+            assert_eq!(found.insert(id.to_owned(), balance), None);
+            Ok(())
+        })?;
+        Ok(found)
+    });
+    found.map(|found| found.value)
 }
 
 #[test]
@@ -100,7 +104,7 @@ fn later_entries_and_missing_files_never_change_a_balance() {
         for (is_selective, wanted) in [(false, &then.all), (true, &then.selected)] {
             match read(&state, then.index, is_selective) {
                 Ok(found) => assert_eq!(&found, wanted),
-                Err(fault) => assert!(matches!(fault.kind(), FaultKind::Archived(_)), "{fault}"),
+                Err(fault) => assert!(matches!(fault, ReadFault::Archived(_)), "{fault}"),
             }
         }
     }

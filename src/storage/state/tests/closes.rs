@@ -7,12 +7,12 @@ use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
 use quorate_machine::zone::{Zone, ZoneRules};
-use quorate_machine::{Balance, Command, Fault, entry};
+use quorate_machine::{Balance, Command, entry};
 
 use super::archiving::{archive_all, small};
 use super::workload::Workload;
 use super::{open, unsynced_dir};
-use crate::state::{Span, State};
+use crate::state::{ReadFault, Reading, Span, State};
 use crate::{Kind, LogEntry, LogId};
 
 const LEDGER: &str = "ledger-1";
@@ -44,14 +44,16 @@ fn reports(state: &State) -> Vec<(Vec<Balance>, BTreeMap<u32, Balance>)> {
         [Span::Before { to, zone }, Span::Dates { from, to, zone }]
     });
     let report = |span| {
-        let (mut reader, mut sums) = (state.view().balances(None).unwrap(), Vec::new());
-        reader.select(span, None);
-        reader
-            .for_each::<Fault>(LEDGER, "", &|| Ok(()), |_, sum| {
+        let read = |reading: &Reading<'_>| {
+            let (mut reader, mut sums) = (reading.balances(reading.index())?, Vec::new());
+            reader.select(span, None);
+            reader.for_each::<ReadFault>(reading, LEDGER, "", |_, sum| {
                 sums.push(sum);
                 Ok(())
-            })
-            .unwrap();
+            })?;
+            Ok::<_, ReadFault>((reader, sums))
+        };
+        let (reader, sums) = state.view().read(None, read).unwrap().value;
         (
             sums,
             if matches!(span, Span::Dates { .. }) {
@@ -107,7 +109,7 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted_or_stored_again() {
             let mut after = None::<String>;
             loop {
                 let mut part = view
-                    .add_up_close::<Fault>(
+                    .add_up_close::<ReadFault>(
                         &closes,
                         closes.all.last().unwrap(),
                         after.as_deref(),

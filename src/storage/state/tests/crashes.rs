@@ -262,7 +262,7 @@ fn a_start_derives_no_more_again_than_one_index_flush() {
             state.close().unwrap();
         }
         // The journal counts once it is in the tables, so the last results in memory come on top.
-        let held = tuning.held_bytes_max as u64;
+        let held = tuning.overlay_bytes_max as u64;
         assert!(
             most_rolled > 0 && most_rolled < tuning.index_flush_journal_bytes + largest + held,
             "{most_rolled}, {largest}"
@@ -338,7 +338,7 @@ fn a_page_of_balances_is_never_on_the_disk_before_the_journal_it_reflects() {
     let mut tuning = tuning(false);
     (tuning.balances_every, tuning.index_flush_journal_bytes) = (1, u64::MAX);
     // Every entry is written at once, so that the index flush meets one that is being written.
-    tuning.held_bytes_max = 0;
+    tuning.overlay_bytes_max = 0;
     // Each pair of accounts is in one ledger, as the setup has it. The last entry changes a balance on the page that is copied
     // which no entry before it would set right again.
     let mut entries = Workload::new(19).entries(3);

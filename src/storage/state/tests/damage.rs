@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_machine::testing::{put, transfer};
-use quorate_machine::{AccountRef, Command, Position, Record};
+use quorate_machine::{AccountRef, Command, KeyRecord, Position, Record};
 
 use super::workload::Workload;
 use super::{open, tuning};
@@ -108,11 +108,11 @@ fn journal_beyond_the_last_entry_applied_is_refused_at_open() {
     let core = state.core();
     let mut rows = EntryRows::default().restart(50);
     rows.time_ns = u64::MAX;
-    rows.push(&Record::KvDeleted {
-        key: "k",
+    rows.push(&Record::Key(KeyRecord::Deleted {
+        key: "k".as_bytes(),
         revision: 0,
         was: Default::default(),
-    });
+    }));
     let mut value = Vec::new();
     let (key, _) = rows.chunk(0, &mut value);
     let mut batch = core.db.batch();

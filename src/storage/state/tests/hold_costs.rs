@@ -72,7 +72,7 @@ impl Twins {
             .apply_in_term(entry.id.term, entry.id.index, &entry.body);
         let mut replies = self.state.apply(&[entry]).unwrap().remove(0);
         assert_eq!(replies, wanted.unwrap().replies);
-        self.state.core().write_held().unwrap();
+        self.state.core().write_overlay().unwrap();
         replies.pop().unwrap()
     }
 

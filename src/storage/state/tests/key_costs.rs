@@ -67,7 +67,7 @@ impl Measured {
 
     fn cost(&self, read: impl FnOnce(&View)) -> u64 {
         let core = self.state.core();
-        core.write_held().unwrap();
+        core.write_overlay().unwrap();
         let before = core.counters.read_cost.get();
         read(&self.state.view());
         core.counters.read_cost.get() - before

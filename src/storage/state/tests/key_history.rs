@@ -165,9 +165,9 @@ fn remove_anchors(state: &State) {
 
 #[test]
 fn the_past_equals_a_replay_through_truncations_snapshots_and_older_releases() {
-    for (seed, held_bytes_max) in [(1, 1 << 10), (2, 128 << 10)] {
+    for (seed, overlay_bytes_max) in [(1, 1 << 10), (2, 128 << 10)] {
         let tuning = Tuning {
-            held_bytes_max,
+            overlay_bytes_max,
             batch_bytes_max: 1 << 20,
             index_flush_journal_bytes: 1 << 20,
             ..small(false)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_machine::released::ReleasedRecord;
 use quorate_machine::testing::{delete, put};
 use quorate_machine::{
     Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KvRow, Memory, Op, Record,
@@ -12,7 +13,7 @@ use quorate_machine::{
 use super::archiving::{archive_all, open_part, small};
 use super::workload::Workload;
 use super::{Tuning, commands, open, unsynced_dir};
-use crate::state::memory::live::HELD_ROWS_MAX;
+use crate::state::memory::overlay::OVERLAY_ROWS_MAX;
 use crate::state::{State, StateChange, StateOptions, When};
 use crate::{Kind, LogEntry, LogId};
 
@@ -103,12 +104,12 @@ pub(super) fn apply(state: &State, memory: &mut Memory, body: Vec<u8>) {
 pub(super) fn replayed(memory: &Memory, when: When) -> Vec<KvRow> {
     let mut keys = BTreeMap::new();
     for (at, bytes) in memory.journal() {
-        let (key, revision, row) = match Record::decode(bytes).unwrap() {
-            Record::KvPut(put) => {
+        let (key, revision, row) = match Record::decode(bytes).unwrap().into() {
+            ReleasedRecord::KvPut(put) => {
                 let row = KvRow::new(put.key, put.meta, Bytes::copy_from_slice(put.value));
                 (put.key, row.revisions.modified, Some(row))
             }
-            Record::KvDeleted { key, revision, .. } => (key, revision, None),
+            ReleasedRecord::KvDeleted { key, revision, .. } => (key, revision, None),
             _ => continue,
         };
         match when {
@@ -241,7 +242,7 @@ fn few_rows_of_leases_are_written_at_a_time() {
         quick.unwrap_or_else(|| state.apply(&entries)).unwrap();
         most = most.max(state.core().read().unwrap().overlay.rows.len());
     }
-    assert!(most.abs_diff(HELD_ROWS_MAX) < 4, "{most}");
+    assert!(most.abs_diff(OVERLAY_ROWS_MAX) < 4, "{most}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::db::table_checksum::Seed;
 use super::db::{Table, dirs, meta};
 use super::handle::State;
 use super::memory::filter::Sizes;
-use super::memory::live;
+use super::memory::overlay;
 use super::options::{StateOptions, Tuning};
 use crate::testing::commands;
 use crate::{Kind, LogEntry, directory};
@@ -31,6 +31,7 @@ mod journal_reader;
 mod key_costs;
 mod key_history;
 mod keys;
+mod list_costs;
 mod pacing;
 mod pages;
 mod readings;
@@ -48,7 +49,7 @@ fn tuning(ingest: bool) -> Tuning {
         ingest_transfers_min: if ingest { 1 } else { usize::MAX },
         balances_every: if ingest { 1 } else { 2 },
         batch_bytes_max: 4 << 10,
-        held_bytes_max: 1 << 10,
+        overlay_bytes_max: 1 << 10,
         list_row_max: 7,
         filter: Sizes {
             bytes_min: 64,
@@ -225,7 +226,7 @@ fn results_stay_only_in_memory_until_they_fill_a_batch_or_are_needed() {
     for some in Workload::new(7).entries(80).chunks(3) {
         state.apply(some).unwrap();
         let bytes = core.read().unwrap().overlay.bytes;
-        assert!(bytes < core.tuning.held_bytes_max, "{bytes}");
+        assert!(bytes < core.tuning.overlay_bytes_max, "{bytes}");
     }
     // Three random entries rarely fit, so a small one follows while no index flush is due.
     state.seal().unwrap();
@@ -234,7 +235,7 @@ fn results_stay_only_in_memory_until_they_fill_a_batch_or_are_needed() {
     let held = core.read().unwrap().overlay.bytes;
     assert!(held > 0, "no result stayed in memory");
     state.flush().unwrap();
-    let (live, nothing) = (core.read().unwrap(), live::Overlay::default());
+    let (live, nothing) = (core.read().unwrap(), overlay::Overlay::default());
     assert_eq!(format!("{:?}", live.overlay), format!("{nothing:?}"));
 }
 

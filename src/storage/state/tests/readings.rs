@@ -2,18 +2,23 @@
 
 use std::sync::Arc;
 
+use quorate_machine::Record;
 use quorate_machine::kinds::Status;
-use quorate_machine::{Fault, Record};
 
 use super::archiving::{archive_all, small, with_truncations};
 use super::workload::Workload;
 use super::{memory, open, unsynced_dir};
 use crate::state::options::Tuning;
-use crate::state::{AccountQuery, Listed, Order, Reading, Standing, State, TransferQuery};
+use crate::state::{
+    AccountQuery, Listed, Order, ReadFault, Reading, Standing, State, TransferQuery,
+};
 
 const PAIR: &str = r#"{"n":"1"}"#;
 
-fn transfers(reading: &Reading<'_>, change: &dyn Fn(&mut TransferQuery)) -> Result<String, Fault> {
+fn transfers(
+    reading: &Reading<'_>,
+    change: &dyn Fn(&mut TransferQuery),
+) -> Result<String, ReadFault> {
     let (mut query, mut rows) = (TransferQuery::default(), Vec::new());
     change(&mut query);
     let mut scan = reading.scan(query, reading.index(), Arc::new(|_| true))?;
@@ -30,7 +35,7 @@ fn accounts(
     reading: &Reading<'_>,
     standing: Option<Standing>,
     metadata: &str,
-) -> Result<String, Fault> {
+) -> Result<String, ReadFault> {
     let query = AccountQuery {
         standing,
         metadata: metadata.to_owned(),
@@ -48,7 +53,7 @@ fn accounts(
 }
 
 /// Returns lists that together need each kind of old value.
-fn lists(reading: &Reading<'_>) -> Result<[String; 9], Fault> {
+fn lists(reading: &Reading<'_>) -> Result<[String; 9], ReadFault> {
     let first = reading.accounts(&AccountQuery::default(), None, 1)?.rows;
     let first = reading.with_sums(first)?.pop().map(|first| first.row.id);
     let held = Some(Status::Held);
@@ -130,7 +135,11 @@ fn the_last_ledger_entry_does_not_depend_on_the_archive() {
         for last in (0..70).chain((0..70).rev()) {
             let wanted = indexes.iter().copied().rfind(|index| *index <= last);
             assert_eq!(
-                state.view().last_ledger_entry(last).unwrap(),
+                state
+                    .view()
+                    .read(None, |reading| reading.last_ledger_entry(last))
+                    .unwrap()
+                    .value,
                 wanted.unwrap_or(0)
             );
         }

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_machine::kinds::{self, Status};
-use quorate_machine::{Fault, Memory, Position, Record};
+use quorate_machine::{Memory, Position, Record};
 
 use super::archiving::{archive_all, small};
 use super::workload::Workload;
 use super::{open, unsynced_dir};
 use crate::Kind;
 use crate::state::{
-    AccountQuery, Listed, Order, Reading, Standing, State, TransferQuery, TransferRow, View,
+    AccountQuery, Listed, Order, ReadFault, Reading, Standing, State, TransferQuery, TransferRow,
+    View,
 };
 
 /// Checks that a list with one `condition` has the rows of `all` that `belongs` accepts, once each and in order.
@@ -55,7 +56,7 @@ fn check(
 fn check_lists(
     reading: &Reading<'_>,
     authors: &BTreeMap<Position, Option<String>>,
-) -> Result<(), Fault> {
+) -> Result<(), ReadFault> {
     let all = reading.transfers_at(&Vec::from_iter(authors.keys().copied()))?;
     assert!(reading.authors(&all)?.iter().eq(authors.values()));
     for kind in [kinds::Kind::Hold, kinds::Kind::Refund] {

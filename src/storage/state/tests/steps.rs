@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use quorate_machine::testing::{account, ledger, transfer};
 use quorate_machine::{
-    AccountRef, Command, FaultKind, Limits, Memory, NewTransfer, Position, Record, Step, entry,
+    AccountRef, Command, Limits, Memory, NewTransfer, Position, Record, Step, entry,
 };
 
 use super::archiving::archive_all;
 use super::{open, tuning, unsynced_dir};
-use crate::state::{PaymentSteps, State, View};
+use crate::state::{PaymentSteps, ReadFault, State, View};
 use crate::testing::commands;
 
 /// Checks all payments of a workload, which has no transactions.
@@ -124,7 +124,7 @@ fn steps_without_postings_survive_an_index_flush_and_archiving() {
         .view()
         .read(None, |reading| reading.steps(&[of], u64::MAX, 9))
         .unwrap_err();
-    assert!(matches!(fault.kind(), FaultKind::Archived(_)), "{fault:?}");
+    assert!(matches!(fault, ReadFault::Archived(_)), "{fault:?}");
 }
 
 #[test]

@@ -15,6 +15,7 @@ use crate::state::db::layout::{
 };
 use crate::state::db::{Range, Table};
 use crate::state::handle::State;
+use crate::state::read_fault::ReadFault;
 
 impl State {
     /// Returns the whole state as text. Each part is read from the same place as in normal
@@ -23,7 +24,7 @@ impl State {
     /// [`State::apply`] must not run at the same time.
     pub fn dump(&self) -> Result<String, Fault> {
         let core = self.core();
-        core.write_held()?;
+        core.write_overlay()?;
         let mut out = String::new();
         let mut rows = core
             .db
@@ -193,7 +194,8 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
                 Ok(())
             }
             Found::Archived(_, period) => Err(period.archived().into()),
-        })?;
+        })
+        .map_err(ReadFault::released)?;
         let id = core.db.intact(Table::Ids, key.escape_ascii(), id)?;
         // If an index flush was interrupted, a transfer may be in the table and in memory. Both
         // places must then contain the same position.

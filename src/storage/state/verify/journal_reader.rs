@@ -353,7 +353,7 @@ impl Counting {
             for (at, _, stub) in row.items {
                 let counted = stub
                     .past()
-                    .map_or(Some(()), |past| self.record(&past.record()));
+                    .map_or(Some(()), |past| self.record(&past.as_record()));
                 db.intact(Table::History, at, counted)?;
             }
         }

@@ -64,7 +64,9 @@ use super::db::{Db, Range, Table, anchors, hold_rows, table_checksum};
 use super::handle::State;
 use super::load::{Stamps, load};
 use super::memory::accounts::slot;
-use super::memory::live::{LedgerState, Live, Overlay, Reach};
+use super::memory::derive::Reach;
+use super::memory::live::{LedgerState, Live};
+use super::memory::overlay::Overlay;
 use super::options::{StateOptions, Tuning};
 use super::verify::journal_reader::{LedgerSummary, Summary};
 use crate::{LogId, OpenError};
@@ -485,7 +487,7 @@ impl<'a> Rebuilt<'a> {
 
     /// Derives the changes of balances from a stub row.
     fn past(&mut self, past: &Past, at: Position) -> Result<(), String> {
-        let record = past.record();
+        let record = past.as_record();
         let mut transfer = *record.transfer().expect("it is a transfer");
         if !past.is_posted() {
             self.transfer(&transfer, false, at);

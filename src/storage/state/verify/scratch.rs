@@ -70,7 +70,7 @@ impl Scratch {
                         "the state before it contradicts {record:?}"
                     )));
                 }
-                store.append(&record)?;
+                store.append_record(&record)?;
             }
             let mut rows = store.into_rows();
             rows.time_ns = entry.time_ns;

@@ -7,7 +7,7 @@
 //! entries are committed: results that are lost in a crash are computed again.
 //!
 //! The results of small entries stay in the overlay until enough of them fill a batch. Code that needs the results in the tables
-//! calls [`Core::write_held`] first.
+//! calls [`Core::write_overlay`] first.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -19,6 +19,7 @@ use bytes::Bytes;
 use quorate_machine::hold_state::{Hold, HoldChange, Referred, Sequel, pending_row, timer_key};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::released::ReleasedRecord;
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
 use quorate_machine::store::{ByteKeyVisitor, parse_mark, text_keys};
 use quorate_machine::timers::{Clock, Upcoming};
@@ -35,15 +36,19 @@ use super::key_scan::KeyScanner;
 use super::old_ids::OldIds;
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::anchors::Anchored;
-use crate::state::db::journal::{ChunkCopy, EntryRows};
+use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::{KvCell, auxiliary_row_key};
 use crate::state::db::meta::{AppliedRow, MembershipRow, Origin, Tallies};
 use crate::state::db::{DbBatch, Table, meta, wait_for_disk};
 use crate::state::handle::State;
-use crate::state::memory::cache::Held;
-use crate::state::memory::live::{Live, Overlay, Reach};
+use crate::state::memory::cache::CachedKey;
+use crate::state::memory::derive::Reach;
+use crate::state::memory::gaps::OpenPause;
+use crate::state::memory::live::Live;
 use crate::state::memory::old_values::OpenHold;
+use crate::state::memory::overlay::Overlay;
 use crate::state::options::MARK_BYTES;
+use crate::state::pasts::PastReader;
 use crate::{Kind, LogEntry};
 
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
@@ -94,7 +99,7 @@ impl State {
         {
             // A reader may hold the lock for long, for example to add up all balances.
             let live = core.try_write()?;
-            let room = core.tuning.held_bytes_max.saturating_sub(GROWTH * bytes);
+            let room = core.tuning.overlay_bytes_max.saturating_sub(GROWTH * bytes);
             if !live.overlay.fits(room) || engine.flusher.is_due(&writer, &live) {
                 return None;
             }
@@ -133,7 +138,7 @@ impl State {
 impl Core {
     /// Writes all results that are only in memory to the tables. After a fault, these results cannot be trusted, and are applied again
     /// at the next start.
-    pub fn write_held(&self) -> Result<(), Fault> {
+    pub fn write_overlay(&self) -> Result<(), Fault> {
         if self.check().is_err() {
             return Ok(());
         }
@@ -184,7 +189,7 @@ impl Core {
                 self.write_out(writer)?;
             }
         }
-        if !self.read()?.overlay.fits(self.tuning.held_bytes_max) {
+        if !self.read()?.overlay.fits(self.tuning.overlay_bytes_max) {
             self.write_out(writer)?;
         }
         flusher.start_if_due(writer)?;
@@ -212,7 +217,7 @@ impl Core {
                 let mut rows = writer.spare.pop().unwrap_or_default().restart(index);
                 rows.reserve_for(entry.body.len());
                 let start = Instant::now();
-                let (outcome, rows) = self.decide(entry, rows, last_time_ns)?;
+                let (outcome, rows) = self.decide(entry, rows, last_time_ns, &mut writer.pause)?;
                 let decided = self.counters.decide_ns.since(start);
                 if outcome.level > self.cluster_version.load(Ordering::Acquire) {
                     self.cluster_version.store(outcome.level, Ordering::Release);
@@ -243,6 +248,7 @@ impl Core {
         entry: &LogEntry,
         rows: EntryRows,
         last_time_ns: u64,
+        pause: &mut OpenPause,
     ) -> Result<(Outcome, Arc<EntryRows>), Fault> {
         let index = entry.id.index;
         if index == 0 {
@@ -258,14 +264,24 @@ impl Core {
         applier.old_ids = old_ids;
         let decided =
             quorate_machine::apply_decoded(&decoded, entry.id.term, last_time_ns, &mut applier);
+        let is_of_ledger = applier.first_of_ledger.is_some();
         let (refused, mut rows) = (applier.refused, applier.into_rows());
         match decided {
             Ok(outcome) => {
+                assert!(
+                    outcome.time_ns > last_time_ns,
+                    "log time rises with each entry"
+                );
                 rows.time_ns = outcome.time_ns;
                 let rows = Arc::new(rows);
                 let transfers = live.transfer_index.next_slot() - slots_before;
                 self.counters.posted.add(transfers - refused);
                 self.counters.refused.add(refused);
+                if is_of_ledger {
+                    *pause = OpenPause::default();
+                } else if let Some(entries) = pause.extend(index, rows.bytes()) {
+                    self.ledger_pauses.lock().add(entries, 0);
+                }
                 live.end_entry(index, outcome.time_ns);
                 live.begin_version(outcome.level, index, outcome.time_ns);
                 self.index.store(index, Ordering::Release);
@@ -363,7 +379,7 @@ impl Core {
             let cells = Arc::unwrap_or_clone(std::mem::take(&mut overlay.kv));
             for ((key, cell), hash) in cells.into_iter().zip(hashes) {
                 match cell {
-                    Some(cell) => live.keys.set(&key, Held::unread(cell, hash)),
+                    Some(cell) => live.keys.set(&key, CachedKey::unread(cell, hash)),
                     None => live.keys.remove(&key),
                 }
             }
@@ -375,6 +391,11 @@ impl Core {
             }
             // Under the same lock, so that no reader puts an older row into the cache.
             let applied = self.applied.lock().log_id;
+            let last = applied.map_or(0, |id| id.index);
+            assert_eq!(
+                last, live.index,
+                "no entry is applied while the overlay is written"
+            );
             *self.written.lock() = applied;
             overlay
         };
@@ -478,8 +499,9 @@ pub(in crate::state) struct Applier<'a> {
     /// The reversals of the later changes. Each has the number of its record.
     undos: Vec<(u32, Undo)>,
     fetched: FetchedHolds,
-    /// The chunk with the earlier transfer that was read last.
-    last_chunk: ChunkCopy,
+    /// Number of the first record in `rows` that belongs to the books.
+    first_of_ledger: Option<u32>,
+    pasts: PastReader,
     ahead: Ahead,
     old_ids: OldIds<'a>,
     scanner: KeyScanner,
@@ -499,7 +521,8 @@ impl<'a> Applier<'a> {
             mark: Cell::new(None),
             undos: Vec::new(),
             fetched: FetchedHolds::default(),
-            last_chunk: ChunkCopy::default(),
+            first_of_ledger: None,
+            pasts: PastReader::default(),
             ahead: Ahead::default(),
             old_ids: OldIds::default(),
             scanner: KeyScanner::default(),
@@ -637,7 +660,11 @@ impl<'a> Applier<'a> {
 
     /// Returns a `part` of the row of `key`, as it is in the tables. Returns `None` if the tables do not contain the key. Most callers
     /// need no copy of the value, which would cost an allocation.
-    fn held<T>(&mut self, key: &[u8], part: impl Fn(&Held) -> T) -> Result<Option<T>, Fault> {
+    fn cached_key<T>(
+        &mut self,
+        key: &[u8],
+        part: impl Fn(&CachedKey) -> T,
+    ) -> Result<Option<T>, Fault> {
         if let Some(found) = self.live.keys.read(key, &part) {
             return Ok(Some(found));
         }
@@ -645,20 +672,20 @@ impl<'a> Applier<'a> {
             return Ok(None);
         };
         let cell = KvCell::read(&self.core.db, key, &row)?;
-        let held = Held::new(cell, self.live.seed.row(key, &row));
-        let found = part(&held);
-        self.live.keys.set(key, held);
+        let cached = CachedKey::new(cell, self.live.seed.row(key, &row));
+        let found = part(&cached);
+        self.live.keys.set(key, cached);
         Ok(Some(found))
     }
 
-    /// Prepares the change of a key in `record`.
-    fn before_change(&mut self, record: &Record<'_>) -> Result<(), Fault> {
-        match record.of_key() {
+    /// Prepares the `change` of a key.
+    fn before_change(&mut self, change: &KeyRecord<'_>) -> Result<(), Fault> {
+        match *change {
             // The first version of a key does not replace a row.
-            Some(KeyRecord::Put(put)) if put.meta.version > 1 => self.replace(put.key)?,
-            Some(KeyRecord::Put(put)) => self.scanner.note_created(put.key),
-            Some(KeyRecord::Deleted { key, .. }) => self.replace(key)?,
-            Some(KeyRecord::Was(_)) | None => {}
+            KeyRecord::Put(put) if put.meta.version > 1 => self.replace(put.key)?,
+            KeyRecord::Put(put) => self.scanner.note_created(put.key),
+            KeyRecord::Deleted { key, .. } => self.replace(key)?,
+            KeyRecord::Was(_) => {}
         }
         Ok(())
     }
@@ -670,7 +697,7 @@ impl<'a> Applier<'a> {
         if self.live.overlay.kv.contains_key(key) {
             return Ok(());
         }
-        if let Some(hash) = self.held(key, |held| held.hash)? {
+        if let Some(hash) = self.cached_key(key, |cached| cached.hash)? {
             self.live.overlay.tallies.keys.remove(hash);
         }
         Ok(())
@@ -757,16 +784,12 @@ impl Store for Applier<'_> {
     }
 
     fn past(&mut self, at: Position) -> Result<Past, Fault> {
-        if let Some(record) = self.recent(at).or_else(|| self.last_chunk.record(at)) {
+        if let Some(record) = self.recent(at) {
             return Past::decode(record, at);
         }
-        if at.index > self.core.floor() {
-            self.core
-                .with_chunk(at, |chunk| self.last_chunk.set(chunk))?;
-        }
-        match self.last_chunk.record(at) {
-            Some(record) => Past::decode(record, at),
-            None => self.core.past(at),
+        match self.old_ids.past(at) {
+            Some(past) => Ok(past.clone()),
+            None => self.pasts.read(self.core, at),
         }
     }
 
@@ -774,7 +797,7 @@ impl Store for Applier<'_> {
         if let Some(cell) = self.live.overlay.kv.get(key.as_bytes()) {
             return Ok(cell.as_ref().map(|cell| cell.meta));
         }
-        self.held(key.as_bytes(), |held| held.meta)
+        self.cached_key(key.as_bytes(), |cached| cached.meta)
     }
 
     fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
@@ -786,13 +809,13 @@ impl Store for Applier<'_> {
             let value = cell.as_ref().map(|cell| cell.value.clone());
             return Ok(value.filter(|value| value.len() <= len_max));
         }
-        let Some(held) = self
-            .held(key, Held::clone)?
-            .filter(|held| held.len <= len_max)
+        let Some(cached) = self
+            .cached_key(key, CachedKey::clone)?
+            .filter(|cached| cached.len <= len_max)
         else {
             return Ok(None);
         };
-        if let Some(cell) = held.cell() {
+        if let Some(cell) = cached.cell() {
             return Ok(Some(cell.value));
         }
         // The value is usually about to be replaced.
@@ -812,7 +835,7 @@ impl Store for Applier<'_> {
         };
         let found = match self.live.overlay.kv.get(key) {
             Some(cell) => cell.as_ref().map(|cell| (cell.meta, cell.value.len())),
-            None => self.held(key, |held| (held.meta, held.len))?,
+            None => self.cached_key(key, |cached| (cached.meta, cached.len))?,
         };
         if let Some((meta, value_len)) = found {
             each(key, meta, value_len);
@@ -901,14 +924,19 @@ impl Store for Applier<'_> {
         Ok(rows)
     }
 
+    fn append(&mut self, record: &ReleasedRecord<'_>) -> Result<Position, Fault> {
+        self.append_record(&(*record).into())
+    }
+
     #[inline]
-    fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
+    fn append_record(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
         let at = self.rows.push(record);
+        if self.first_of_ledger.is_none() && record.is_of_ledger() {
+            self.first_of_ledger = Some(at.record);
+        }
         match record {
             Record::Transfer(transfer) => self.refused += u64::from(transfer.refusal != 0),
-            Record::KvPut(_) | Record::KvDeleted { .. } | Record::ByteKey(_) => {
-                self.before_change(record)?;
-            }
+            Record::Key(change) => self.before_change(change)?,
             _ => {
                 self.refused += u64::from(record.transfer().is_some_and(|new| new.refusal != 0));
                 self.change_rows(record, at)?;
@@ -929,13 +957,14 @@ impl Store for Applier<'_> {
 
     fn undo_to(&mut self, mark: u32) -> Result<(), Fault> {
         assert_eq!(Some(mark), self.mark.get(), "only the latest mark is valid");
+        self.first_of_ledger.take_if(|first| *first >= mark);
         while self.rows.len() > mark {
             let newest = self.rows.len() - 1;
             let bytes = self
                 .rows
                 .record(newest)
                 .expect("records are counted without gaps");
-            let record = Record::decode(bytes).expect("append() encoded it");
+            let record = Record::decode(bytes).expect("the applier has encoded it");
             match record.transfer() {
                 Some(transfer) => self.live.undo(transfer, record.sides()),
                 None => {

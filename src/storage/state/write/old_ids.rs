@@ -1,26 +1,35 @@
-//! Looks up the ids of a log entry in the table before the state is locked, so that no reader waits for the disk.
+//! Reads the older transfers that a log entry names before the state is locked, so that no reader waits for the disk.
 
 use hashbrown::HashTable;
-use quorate_machine::{DecodedEntry, Fault, Position};
+use quorate_machine::{DecodedEntry, Fault, Past, Position};
 
 use crate::state::core::Core;
 use crate::state::id_lookup::IdLookup;
+use crate::state::pasts::PastReader;
 
-/// The ids of an entry that have passed the filter, each with the position of the older transfer that has it.
+/// The results of the look-ups for one entry.
 #[derive(Debug, Default)]
 pub struct OldIds<'a> {
+    /// The ids that have passed the filter, each with the position of the older transfer that has it.
     found: HashTable<(u64, &'a str, Option<Position>)>,
+    /// These older transfers, and the archived ones that steps refer to, sorted by position.
+    pasts: Vec<(Position, Past)>,
 }
 
 impl<'a> OldIds<'a> {
     /// Looks up the ids of `entry`, which must be applied next.
     pub fn look_up(core: &Core, entry: &DecodedEntry<'a>) -> Result<OldIds<'a>, Fault> {
         let (mut passed, mut lookup) = (Vec::new(), IdLookup::default());
+        let mut earlier = Vec::new();
         let live = core.read()?;
         if live.indexed_ids == 0 {
             return Ok(OldIds::default());
         }
-        entry.transfer_ids(|id| passed.push((live.seed.hash(id.as_bytes()), id)));
+        entry.transfers(|new| {
+            passed.push((live.seed.hash(new.id.as_bytes()), new.id));
+            // The page of an open hold has all that a step needs.
+            earlier.extend(new.step.of().filter(|of| !live.holds.open.contains(*of)));
+        });
         // The cache misses of the filter overlap only in a short loop.
         passed.retain(|(hash, id)| live.filter.may_contain(*hash, id));
         // A running index flush can move a recent transfer to the table after the look-up, so its absence there proves nothing.
@@ -29,6 +38,7 @@ impl<'a> OldIds<'a> {
             lookup.add(&live.filter, id, place);
         }
         drop(live);
+        earlier.retain(|of| of.index <= core.floor());
         let mut found = HashTable::with_capacity(passed.len());
         if !passed.is_empty() {
             let mut positions = vec![None; passed.len()];
@@ -36,15 +46,29 @@ impl<'a> OldIds<'a> {
             core.counters.passed_ids.add(passed.len() as u64);
             for ((hash, id), at) in passed.into_iter().zip(positions) {
                 found.insert_unique(hash, (hash, id, at), |(hash, ..)| *hash);
+                earlier.extend(at);
             }
             core.point("apply:looked-up")?;
         }
-        Ok(OldIds { found })
+        // In the order of their positions, each row is read once.
+        earlier.sort_unstable();
+        earlier.dedup();
+        let (mut reader, mut pasts) = (PastReader::default(), Vec::with_capacity(earlier.len()));
+        for at in earlier {
+            pasts.extend(reader.find(core, at)?.map(|past| (at, past)));
+        }
+        Ok(OldIds { found, pasts })
     }
 
     /// Returns the result for `id`, which has this `hash`, if it was looked up.
     pub fn get(&self, hash: u64, id: &str) -> Option<Option<Position>> {
         let found = self.found.find(hash, |(_, other, _)| *other == id);
         found.map(|(.., at)| *at)
+    }
+
+    /// Returns the transfer at `at`, if it was read.
+    pub fn past(&self, at: Position) -> Option<&Past> {
+        let place = self.pasts.binary_search_by_key(&at, |(own, _)| *own);
+        place.ok().map(|place| &self.pasts[place].1)
     }
 }

@@ -1,16 +1,18 @@
 //! Unit tests.
 
+use quorate_machine::KeyRecord;
+
 use super::*;
 
 fn rows(records: usize) -> EntryRows {
     let mut rows = EntryRows::default().restart(7);
     rows.time_ns = 9;
     for n in 0..records {
-        let at = rows.push(&Record::KvDeleted {
-            key: &format!("key {n}"),
+        let at = rows.push(&Record::Key(KeyRecord::Deleted {
+            key: format!("key {n}").as_bytes(),
             revision: 0,
             was: Default::default(),
-        });
+        }));
         assert_eq!(usize::try_from(at.record), Ok(n));
     }
     rows

@@ -4,7 +4,7 @@ use quorate_machine::ModIndex;
 
 use super::*;
 
-fn held(version: u64, value: &'static [u8]) -> Held {
+fn held(version: u64, value: &'static [u8]) -> CachedKey {
     let at = ModIndex {
         index: version,
         command: 0,
@@ -16,7 +16,7 @@ fn held(version: u64, value: &'static [u8]) -> Held {
         revisions: Default::default(),
     };
     let value = Bytes::from_static(value);
-    Held::new(KvCell { meta, value }, version)
+    CachedKey::new(KvCell { meta, value }, version)
 }
 
 fn cache(entries: usize) -> BoundedCache<u64> {
@@ -67,7 +67,7 @@ fn writes_to_one_key_do_not_evict_others() {
 
 #[test]
 fn rows_are_bounded_by_their_bytes() {
-    let mut keys = BoundedCache::new(Seed::random(), 200 * ROW_BYTES, Held::size);
+    let mut keys = BoundedCache::new(Seed::random(), 200 * ROW_BYTES, CachedKey::size);
     for number in 0..1000 {
         keys.set(format!("key-{number}").as_bytes(), held(number, b""));
     }

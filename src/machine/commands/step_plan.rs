@@ -1,0 +1,318 @@
+//! The rules of each kind of step. A hold and its capture are a *two-phase transfer*, as with the authorization of a card.
+//!
+//! [`plan`] changes nothing. It returns the effect of a step, which `commands/transfers.rs` then compares with the limits of
+//! both accounts, and journals.
+//!
+//! # Example
+//! Ann's account is the debit account of a hold:
+//!
+//! | step | `amount` | `moved` | `left` | Ann's pending debits |
+//! |---|---|---|---|---|
+//! | hold 100 | 100 | 0 | 100 of the hold | 100 |
+//! | capture 30, and keep the rest | 30 | 30 | 70 of the hold | 70 |
+//! | void | 70 | 0 | nothing | 0 |
+//! | refund 10 of the capture | 10 | 10, back to Ann | 20 of the capture | 0 |
+//!
+//! A new kind of step needs a variant of [`Step`], an arm in [`plan`], and a method of [`Planner`] with its rules. The order of
+//! the checks in these methods is the order of the refusals, and is released.
+
+use super::hold_state::{Referred, Sequel};
+use super::holds::{Ending, Step, pending_of, release};
+use super::transfers::{Circumstances, account};
+use super::{Balance, NewTransfer, credit, freezes, sweeps};
+use crate::id::AccountNumber;
+use crate::mutants::{self, Mutant};
+use crate::store::CLOSED;
+use crate::{Account, Fault, Position, Rejection, Store};
+
+/// The effect of a transfer whose accounts have or get pending sums, or have a credit limit.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Plan {
+    /// Amount of the step. If the client has left it out, this is all that was left or available.
+    pub amount: u128,
+    /// Amount that moves from one account to the other.
+    pub moved: u128,
+    /// Log time at which the hold ends by itself, or 0.
+    pub ends_ns: u64,
+    /// Amount that is left of the new hold, or of the earlier transfer.
+    pub left: u128,
+    /// Pending sums of the debit account and of the credit account afterwards.
+    pub pending: [Balance; 2],
+    /// How far the debit account and the credit account may exceed their limits.
+    pub debt_max: [u128; 2],
+}
+
+/// The reason why a step has no plan.
+enum Stop {
+    Refused(Rejection),
+    Failed(Fault),
+}
+
+impl From<Rejection> for Stop {
+    fn from(refusal: Rejection) -> Stop {
+        Stop::Refused(refusal)
+    }
+}
+
+impl From<Fault> for Stop {
+    fn from(fault: Fault) -> Stop {
+        Stop::Failed(fault)
+    }
+}
+
+/// Decides what `transfer` does to the accounts with these `numbers` besides moving money. Returns the refusal if its step is
+/// not possible.
+#[inline(never)]
+pub(super) fn plan<S: Store>(
+    store: &mut S,
+    transfer: &NewTransfer<'_>,
+    numbers: [AccountNumber; 2],
+    circumstances: &Circumstances,
+    time_ns: u64,
+) -> Result<Result<Plan, Rejection>, Fault> {
+    let accounts = [account(store, numbers[0])?, account(store, numbers[1])?];
+    let frozen = freezes::refusal(store, numbers, &accounts, circumstances.waiver.freeze)?;
+    let mut planner = Planner {
+        store,
+        numbers,
+        accounts,
+        circumstances,
+        frozen,
+        time_ns,
+    };
+    let amount = transfer.amount;
+    let plan = match transfer.step {
+        Step::Transfer => planner.transfer(amount),
+        Step::Sweep => planner.sweep(amount),
+        Step::Hold { lasts_ns } => planner
+            .transfer(amount)
+            .and_then(|plan| planner.hold(plan, lasts_ns)),
+        Step::SweepHold { lasts_ns } => planner
+            .sweep(amount)
+            .and_then(|plan| planner.hold(plan, lasts_ns)),
+        Step::Capture { of, keep } => planner.capture(of, amount, keep),
+        Step::Void { of } => planner.void(of, amount),
+        Step::Refund { of } => planner.refund(of, amount),
+    };
+    match plan {
+        Ok(plan) => {
+            assert!(
+                plan.moved <= plan.amount,
+                "a step moves no more than its amount"
+            );
+            Ok(Ok(plan))
+        }
+        Err(Stop::Refused(refusal)) => Ok(Err(refusal)),
+        Err(Stop::Failed(fault)) => Err(fault),
+    }
+}
+
+/// What all kinds of steps know. Each pair has the debit account first.
+struct Planner<'a, S> {
+    store: &'a mut S,
+    numbers: [AccountNumber; 2],
+    accounts: [Account; 2],
+    circumstances: &'a Circumstances,
+    /// The refusal that a freeze causes, if a freeze applies to the step.
+    frozen: Option<Rejection>,
+    time_ns: u64,
+}
+
+impl<S: Store> Planner<'_, S> {
+    fn transfer(&mut self, amount: u128) -> Result<Plan, Stop> {
+        self.check_open()?;
+        self.check_not_frozen()?;
+        let (pending, debt_max) = (self.pending()?, self.debt_max()?);
+        Ok(Plan {
+            amount,
+            moved: amount,
+            ends_ns: 0,
+            left: 0,
+            pending,
+            debt_max,
+        })
+    }
+
+    fn sweep(&mut self, amount_max: u128) -> Result<Plan, Stop> {
+        let plan = self.transfer(amount_max)?;
+        let posted = self.accounts.map(|account| account.balance);
+        let amount =
+            sweeps::amount(self.circumstances.source, posted, plan.pending)?.min(amount_max);
+        Ok(Plan {
+            amount,
+            moved: amount,
+            ..plan
+        })
+    }
+
+    /// Reserves the amount that `transfer` would move.
+    fn hold(&self, transfer: Plan, lasts_ns: u64) -> Result<Plan, Stop> {
+        let with_hold = |sum: u128| {
+            sum.checked_add(transfer.amount)
+                .ok_or(Rejection::AmountOverflow)
+        };
+        let [mut debit, mut credit] = transfer.pending;
+        (debit.debits, credit.credits) = (with_hold(debit.debits)?, with_hold(credit.credits)?);
+        Ok(Plan {
+            moved: 0,
+            ends_ns: end_of_hold(self.time_ns, lasts_ns),
+            left: transfer.amount,
+            pending: [debit, credit],
+            ..transfer
+        })
+    }
+
+    /// Held money was promised before an account was closed, so only a freeze stops a capture.
+    fn capture(&mut self, of: Position, amount: u128, keep: bool) -> Result<Plan, Stop> {
+        let hold = self.earlier(of, Sequel::CaptureOrVoid, self.numbers)?;
+        let (amount, rest) = split(hold.left.amount, amount)?;
+        if freezes_stop_captures() {
+            self.check_not_frozen()?;
+        }
+        let left = if keep { kept_of_hold(rest, amount) } else { 0 };
+        Ok(Plan {
+            moved: amount,
+            ..self.reduce(&hold, amount, left)?
+        })
+    }
+
+    /// Nothing stops a void, so that money can always be released.
+    fn void(&mut self, of: Position, amount: u128) -> Result<Plan, Stop> {
+        let hold = self.earlier(of, Sequel::CaptureOrVoid, self.numbers)?;
+        let (amount, _) = split(hold.left.amount, amount)?;
+        let mut plan = self.reduce(&hold, amount, 0)?;
+        if !voids_release() {
+            plan.pending = self.pending()?;
+        }
+        Ok(plan)
+    }
+
+    fn refund(&mut self, of: Position, amount: u128) -> Result<Plan, Stop> {
+        let [debit, credit] = self.numbers;
+        let payment = self.earlier(of, Sequel::Refund, [credit, debit])?;
+        let (amount, left) = split(refundable(payment.left.amount, amount), amount)?;
+        Ok(Plan {
+            ends_ns: payment.ends_ns,
+            left,
+            ..self.transfer(amount)?
+        })
+    }
+
+    /// Returns the transfer at `of`, if it has these `accounts`, permits this `sequel`, and has not ended.
+    fn earlier(
+        &mut self,
+        of: Position,
+        sequel: Sequel,
+        accounts: [AccountNumber; 2],
+    ) -> Result<Referred, Stop> {
+        let mut earlier = self.store.referred(of)?;
+        if earlier.sequel != sequel || earlier.accounts != accounts {
+            return Err(Rejection::WrongKind.into());
+        }
+        let is_over = earlier.is_over(self.time_ns);
+        if let Some(how) = earlier.left.ended.or(is_over.then_some(Ending::Expired)) {
+            return Err(Rejection::HoldEnded { how }.into());
+        }
+        earlier.left.amount = earlier
+            .left
+            .amount
+            .saturating_add(self.circumstances.restored);
+        Ok(earlier)
+    }
+
+    /// Returns the plan of a step of `amount` that releases all of `hold` but `left`.
+    fn reduce(&mut self, hold: &Referred, amount: u128, left: u128) -> Result<Plan, Fault> {
+        let released = hold.left.amount.checked_sub(left);
+        let mut pending = self.pending()?;
+        release(&mut pending, released.expect("a hold never grows"))?;
+        Ok(Plan {
+            amount,
+            moved: 0,
+            ends_ns: hold.ends_ns,
+            left,
+            pending,
+            // Such a step adds no debt, and must succeed after a credit limit was lowered.
+            debt_max: [u128::MAX; 2],
+        })
+    }
+
+    fn check_open(&self) -> Result<(), Rejection> {
+        let waived = self.circumstances.waiver.closing;
+        let is_closed = |side: usize| self.accounts[side].marks & CLOSED != 0 && !waived[side];
+        if is_closed(0) && closing_stops_debits() {
+            return Err(Rejection::AccountClosed { is_debit: true });
+        }
+        if is_closed(1) {
+            return Err(Rejection::AccountClosed { is_debit: false });
+        }
+        Ok(())
+    }
+
+    fn check_not_frozen(&self) -> Result<(), Rejection> {
+        self.frozen.map_or(Ok(()), Err)
+    }
+
+    fn pending(&mut self) -> Result<[Balance; 2], Fault> {
+        let mut of = |side: usize| pending_of(self.store, self.numbers[side], &self.accounts[side]);
+        Ok([of(0)?, of(1)?])
+    }
+
+    fn debt_max(&mut self) -> Result<[u128; 2], Fault> {
+        let mut of = |side: usize| {
+            let own = credit::debt_max(self.store, self.numbers[side], &self.accounts[side])?;
+            Ok::<_, Fault>(own.saturating_add(self.circumstances.waiver.debt[side]))
+        };
+        Ok([of(0)?, of(1)?])
+    }
+}
+
+/// Divides `remaining` into the amount of a step and the rest. An `asked` amount of 0 stands for everything.
+fn split(remaining: u128, asked: u128) -> Result<(u128, u128), Rejection> {
+    let amount = if asked == 0 { remaining } else { asked };
+    match remaining.checked_sub(amount) {
+        Some(rest) if amount > 0 => Ok((amount, rest)),
+        _ => Err(Rejection::ExceedsRemaining { remaining }),
+    }
+}
+
+// Each of the following functions is one rule, which an injected bug of the fault tests breaks.
+
+fn closing_stops_debits() -> bool {
+    !mutants::on(Mutant::ClosedAccountPays)
+}
+
+fn freezes_stop_captures() -> bool {
+    !mutants::on(Mutant::FrozenHoldCaptured)
+}
+
+fn voids_release() -> bool {
+    !mutants::on(Mutant::VoidKeepsMoney)
+}
+
+/// Returns the log time at which a hold of `time_ns` ends by itself, or 0 if it does not.
+fn end_of_hold(time_ns: u64, lasts_ns: u64) -> u64 {
+    if lasts_ns == 0 {
+        return 0;
+    }
+    let ends_ns = time_ns.saturating_add(lasts_ns);
+    if mutants::on(Mutant::LateCapture) {
+        return ends_ns.saturating_add(2_000_000_000);
+    }
+    ends_ns
+}
+
+/// A hold keeps only its `rest`, without the part that was `captured`.
+fn kept_of_hold(rest: u128, captured: u128) -> u128 {
+    if mutants::on(Mutant::PartCapturedTwice) {
+        return rest.saturating_add(captured);
+    }
+    rest
+}
+
+/// A refund can take only what is `left` of the payment, whatever was `asked`.
+fn refundable(left: u128, asked: u128) -> u128 {
+    if mutants::on(Mutant::RefundBeyondPayment) {
+        return left.max(asked);
+    }
+    left
+}

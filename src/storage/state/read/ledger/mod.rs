@@ -1,0 +1,10 @@
+//! Ledgers, accounts and transfers as they were at the log index of a [`Reading`](super::reading::Reading).
+
+pub mod accounts;
+mod disputes;
+pub mod holds;
+pub mod ledgers;
+pub mod past_balances;
+mod past_metadata;
+pub mod steps;
+mod transfers;

@@ -1,0 +1,179 @@
+//! The balances of many accounts at one log index, while later entries are being applied.
+//!
+//! The state is locked only for a few accounts at a time. If an account has changed since the log
+//! index, its next transfer has recorded the balance before it.
+
+use std::collections::BTreeMap;
+
+use quorate_machine::id::AccountNumber;
+use quorate_machine::{Balance, Fault};
+
+use super::selection::{Selection, Span};
+use crate::state::core::Core;
+use crate::state::db::Table;
+use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
+use crate::state::memory::accounts::slot;
+use crate::state::read::AccountRow;
+use crate::state::read::indexes::account_ids::IdRange;
+use crate::state::read::ledger::accounts::ListedAccount;
+use crate::state::read::ledger::past_balances::may_have_changed;
+use crate::state::read::reading::Reading;
+use crate::state::read_fault::ReadFault;
+
+/// Number of accounts that are read under one lock. It is small in tests, so that they need several.
+const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 1024 };
+
+/// A reader of the balances at one log index. It needs no old values, so any [`Reading`] from that index on can serve it.
+#[derive(Clone)]
+pub struct BalanceReader {
+    index: u64,
+    /// Number of the last account that existed at `index`.
+    last_account: AccountNumber,
+    selection: Option<Selection>,
+}
+
+impl Reading<'_> {
+    /// Returns a reader of the balances after the entry at `index`.
+    pub fn balances(&self, index: u64) -> Result<BalanceReader, ReadFault> {
+        Ok(BalanceReader {
+            index,
+            last_account: self.last_account(index)?,
+            selection: None,
+        })
+    }
+
+    /// Returns whether a period file is missing, which a read may need.
+    pub fn lacks_files(&self) -> bool {
+        let is_missing = |period| self.view.period_path(period).is_none();
+        self.view.periods().iter().any(is_missing)
+    }
+}
+
+impl BalanceReader {
+    /// Limits the balances to the transfers in `span`, with their dates as of the log index. A read
+    /// fails if it needs a date from a missing period file. [`Span::Before`] excludes a `code`.
+    /// With another span, all accounts must be of one ledger.
+    pub fn select(&mut self, span: Span, code: Option<u32>) {
+        self.selection = Some(Selection::new(span, code, self.index));
+    }
+
+    /// Returns the selected sums of all accounts that were read, by the codes of the transfers.
+    pub fn into_codes(self) -> BTreeMap<u32, Balance> {
+        self.selection
+            .and_then(|selection| selection.sums.by_code)
+            .unwrap_or_default()
+    }
+
+    /// Calls `each` for the accounts of `ledger` whose ids start with `prefix`, sorted by id.
+    pub fn for_each<E: From<ReadFault> + From<Fault>>(
+        &mut self,
+        reading: &Reading<'_>,
+        ledger: &str,
+        prefix: &str,
+        mut each: impl FnMut(&str, Balance) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let Some(&ledger) = reading.core.read()?.ledger_numbers.get(ledger) else {
+            return Ok(());
+        };
+        let few = reading.few_early_ids(self.last_account)?;
+        let mut after = None;
+        loop {
+            let wanted = IdRange {
+                ledger: Some(ledger),
+                prefix,
+                ids: few.as_ref(),
+                after: after.as_deref(),
+                limit: ACCOUNTS_AT_ONCE,
+            };
+            let listed = reading.core.account_numbers(wanted)?;
+            let (ids, numbers): (Vec<&String>, Vec<AccountNumber>) = listed
+                .iter()
+                .map(|(id, number)| (id, *number))
+                .filter(|(_, number)| *number <= self.last_account)
+                .unzip();
+            for (id, balance) in ids.into_iter().zip(self.read(reading, &numbers)?) {
+                each(id, balance)?;
+            }
+            after = listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1);
+            if after.is_none() {
+                return Ok(());
+            }
+            reading.check_deadline()?;
+        }
+    }
+
+    /// Returns the `accounts` that existed at the log index, with their balances and without pending sums.
+    pub fn of(
+        &mut self,
+        reading: &Reading<'_>,
+        mut accounts: Vec<ListedAccount>,
+    ) -> Result<Vec<AccountRow>, ReadFault> {
+        accounts.retain(|account| account.number <= self.last_account);
+        let numbers = Vec::from_iter(accounts.iter().map(|account| account.number));
+        let found = accounts.into_iter().zip(self.read(reading, &numbers)?);
+        Ok(Vec::from_iter(found.map(|(account, balance)| AccountRow {
+            balance,
+            ..account.row
+        })))
+    }
+
+    /// Returns the balance of the account `id`, which is zero if it did not exist yet.
+    pub fn of_account(&mut self, reading: &Reading<'_>, id: &str) -> Result<Balance, ReadFault> {
+        let number = reading.core.account_number(id)?;
+        let number = number.filter(|number| *number <= self.last_account);
+        Ok(self
+            .read(reading, number.as_slice())?
+            .pop()
+            .unwrap_or_default())
+    }
+
+    fn read(
+        &mut self,
+        reading: &Reading<'_>,
+        numbers: &[AccountNumber],
+    ) -> Result<Vec<Balance>, ReadFault> {
+        match &mut self.selection {
+            Some(selection) => selection.read(reading.view, numbers),
+            None => self.recorded(reading.core, numbers),
+        }
+    }
+
+    /// Returns the balances with all transfers up to the log index.
+    fn recorded(&self, core: &Core, numbers: &[AccountNumber]) -> Result<Vec<Balance>, ReadFault> {
+        let db = &core.db;
+        let live = core.read()?;
+        let in_memory = numbers.iter().map(|&number| {
+            let cached = live.accounts.cached(number);
+            let balance = cached.map(|state| state.account.balance);
+            (number, balance, may_have_changed(&live, number, self.index))
+        });
+        let in_memory: Vec<_> = in_memory.collect();
+        // The table has the present balance of each account that is not in memory.
+        let snapshot = db.snapshot();
+        drop(live);
+        // Reading the pages together and in order costs less than reading them one by one.
+        let uncached = in_memory.iter().filter(|(_, cached, _)| cached.is_none());
+        let mut slots = Vec::from_iter(uncached.map(|(number, ..)| slot(*number)));
+        slots.sort_unstable();
+        let keys = Vec::from_iter(slots.iter().map(|slot| page_key(slot / PAGE_ACCOUNTS)));
+        let keys = keys.iter().map(|key| &key[..]);
+        let in_table = db.map_sorted(Table::Balances, keys, Some(&snapshot), |place, page| {
+            Some(parse_page_row(page?, slots[place] % PAGE_ACCOUNTS)?.balance)
+        })?;
+        let stored = |number| {
+            let balance = in_table[slots.partition_point(|other| *other < slot(number))];
+            db.intact(
+                Table::Balances,
+                format_args!("of account {number}"),
+                balance,
+            )
+        };
+        let balances = in_memory.into_iter().map(|(number, cached, is_doubtful)| {
+            if is_doubtful && let Some(earlier) = core.before_next_transfer(number, self.index)? {
+                return Ok(earlier);
+            }
+            Ok(cached.map_or_else(|| stored(number), Ok)?)
+        });
+        balances.collect()
+    }
+}

@@ -1,0 +1,366 @@
+//! Reads the closes of a ledger, and adds up the transfers of a new one: see
+//! [`quorate_machine::closes`].
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_machine::closes::{
+    Boundary, Close, ClosedRow, DaySum, LedgerZone, Opening, boundary_key, carried_key, close_key,
+    days_key, opening_key, replaced_boundary_key, zone_key,
+};
+use quorate_machine::dating::Dating;
+use quorate_machine::day::{Day, DayStart};
+use quorate_machine::id::{AccountNumber, LedgerNumber};
+use quorate_machine::store::parse_row;
+use quorate_machine::zone::{Zone, ZoneRules};
+use quorate_machine::{Balance, Fault, Position};
+use serde::de::DeserializeOwned;
+
+use super::movements::{Days, Movements, Proceed, Unread, add};
+use crate::state::core::Core;
+use crate::state::db::Table;
+use crate::state::memory::closes::Closes;
+use crate::state::memory::live::Live;
+use crate::state::read::View;
+use crate::state::read::indexes::account_ids::IdRange;
+use crate::state::read::reading::Reading;
+use crate::state::read_fault::ReadFault;
+
+/// Number of accounts that are added up together.
+const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 512 };
+/// Number of positions in a [`ClosedRow::Carried`].
+const CARRIED_PER_ROW: usize = if cfg!(test) { 2 } else { 128 };
+
+/// The results of a close for some accounts.
+#[derive(Debug, Default)]
+pub struct ClosedPart {
+    /// The rows that are not stored yet.
+    pub rows: Vec<(AccountNumber, ClosedRow)>,
+    /// The oldest transfer of these accounts that was open at the close.
+    pub first_open: Option<Position>,
+    /// Id of the last of these accounts, if more may follow.
+    pub more: Option<String>,
+}
+
+/// The transfers of an account that its previous opening lacks.
+#[derive(Default)]
+struct Tally {
+    previous: Option<Opening>,
+    closed: BTreeMap<(Day, u32), Balance>,
+    last_closed: Option<Position>,
+    open: Vec<Position>,
+}
+
+impl Tally {
+    fn into_rows(mut self, before: Day) -> Vec<ClosedRow> {
+        let Some(last) = self.last_closed else {
+            return Vec::new();
+        };
+        let last = self
+            .previous
+            .map_or(last, |previous| previous.last.max(last));
+        let mut running = self
+            .previous
+            .map(|previous| previous.balance)
+            .unwrap_or_default();
+        let mut rows = Vec::new();
+        for ((day, code), own) in self.closed {
+            add(&mut running, own);
+            rows.push(ClosedRow::Sum(DaySum {
+                day,
+                code,
+                own,
+                running,
+            }));
+        }
+        self.open.retain(|at| *at < last);
+        let mut pages = 0;
+        for positions in self.open.chunks(CARRIED_PER_ROW) {
+            rows.push(ClosedRow::Carried {
+                before,
+                page: pages,
+                positions: positions.to_vec(),
+            });
+            pages += 1;
+        }
+        rows.push(ClosedRow::Opening(Opening {
+            before,
+            balance: running,
+            last,
+            pages,
+        }));
+        rows
+    }
+}
+
+impl View {
+    /// Returns the closes of the ledger `id`, if it exists.
+    #[doc(hidden)]
+    pub fn closes(&self, id: &str) -> Result<Option<Closes>, Fault> {
+        let number = self.core.read()?.ledger_numbers.get(id).copied();
+        number.map(|number| self.core.closes(number)).transpose()
+    }
+
+    /// Adds up the next accounts after the id `after` for `close`, one of `closes`. All earlier
+    /// closes must be complete.
+    #[doc(hidden)]
+    pub fn add_up_close<E: From<ReadFault> + From<Fault>>(
+        &self,
+        closes: &Closes,
+        close: &Close,
+        after: Option<&str>,
+        proceed: Proceed<'_, E>,
+    ) -> Result<ClosedPart, E> {
+        let core = &self.core;
+        let wanted = IdRange {
+            ledger: Some(closes.ledger),
+            prefix: "",
+            ids: None,
+            after,
+            limit: ACCOUNTS_AT_ONCE,
+        };
+        let listed = core.account_numbers(wanted)?;
+        let (mut tallies, mut unread) = (BTreeMap::new(), Vec::new());
+        for &account in listed.values() {
+            // If an earlier attempt has finished this account, no closed transfer is left.
+            let previous = core.opening(account, close.before)?;
+            unread.push(core.unread(account, previous)?);
+            tallies.insert(
+                account,
+                Tally {
+                    previous,
+                    ..Tally::default()
+                },
+            );
+        }
+        // A closed date cannot change, and an open one stays open.
+        Movements::new(close.index, Days::Latest).for_each(core, unread, proceed, |movement| {
+            let tally = tallies.entry(movement.account).or_default();
+            let day = movement.date(&closes.days);
+            if day < close.before {
+                add(
+                    tally.closed.entry((day, movement.code)).or_default(),
+                    movement.amount,
+                );
+                tally.last_closed = Some(movement.at);
+            } else {
+                tally.open.push(movement.at);
+            }
+        })?;
+        let first_open = tallies
+            .values()
+            .filter_map(|tally| tally.open.first().copied())
+            .min();
+        let rows = tallies.into_iter().flat_map(|(account, tally)| {
+            tally
+                .into_rows(close.before)
+                .into_iter()
+                .map(move |row| (account, row))
+        });
+        Ok(ClosedPart {
+            rows: rows.collect(),
+            first_open,
+            more: listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1),
+        })
+    }
+
+    /// Fails if a new close of the days before `before` would need a period file that is missing.
+    #[doc(hidden)]
+    pub fn check_close(&self, closes: &Closes, before: Day) -> Result<(), ReadFault> {
+        let proceed = &|| self.check_deadline();
+        let open_from = closes.all.iter().rev().find_map(|close| close.open_from);
+        let Some(index) = self.last_missing(open_from.map_or(0, |first| first.index))? else {
+            return Ok(());
+        };
+        // The files may have only other ledgers, closed transfers, or transfers without metadata.
+        let trial = Close {
+            before,
+            time_zone: closes.days.zone().name().to_owned(),
+            index,
+            open_from: None,
+        };
+        let mut after = None::<String>;
+        loop {
+            let part = self.add_up_close(closes, &trial, after.as_deref(), proceed)?;
+            after = part.more;
+            if after.is_none() {
+                return Ok(());
+            }
+            proceed()?;
+        }
+    }
+
+    /// Returns the last log index whose period file is missing, unless it is before `first`.
+    fn last_missing(&self, first: u64) -> Result<Option<u64>, ReadFault> {
+        for period in self.periods().iter().rev() {
+            if period.last >= first && self.find_period(period)?.is_none() {
+                return Ok(Some(period.last));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Reading<'_> {
+    /// Returns the closes of the ledger `id`, if it exists.
+    pub fn closes(&self, id: &str) -> Result<Option<Closes>, Fault> {
+        let existing = self.ledger(id)?.and(self.view.closes(id)?);
+        Ok(existing.map(|closes| closes.until(self.index)))
+    }
+
+    /// Returns the name of the time zone of the ledger `id`, if that is fixed.
+    pub fn time_zone(&self, id: &str) -> Result<Option<String>, Fault> {
+        let live = self.core.read()?;
+        let Some(&ledger) = live.ledger_numbers.get(id) else {
+            return Ok(None);
+        };
+        let zone = self.core.ledger_zone(&live, ledger)?;
+        Ok(zone
+            .filter(|zone| zone.index <= self.index)
+            .map(|zone| zone.name))
+    }
+}
+
+fn unknown_zone(name: &str) -> Fault {
+    Fault::new(format!("the time zone {name} needs a newer version"))
+}
+
+impl Core {
+    /// Returns the time zone that a ledger got on its own, or else with its first close.
+    pub(crate) fn ledger_zone(
+        &self,
+        live: &Live,
+        ledger: LedgerNumber,
+    ) -> Result<Option<LedgerZone>, Fault> {
+        if let Some(row) = self.auxiliary_row(live, &zone_key(ledger))? {
+            return parse_row(&row).map(Some);
+        }
+        // Most ledgers without that row have no close either, and a look-up costs far less than a cursor.
+        if self.auxiliary_row(live, &boundary_key(ledger))?.is_none() {
+            return Ok(None);
+        }
+        let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
+        let first = self.auxiliary_rows(live, &from, &to, 1)?.pop();
+        let first: Option<Close> = first.map(|(_, row)| parse_row(&row)).transpose()?;
+        Ok(first.map(|first| LedgerZone {
+            name: first.time_zone,
+            index: first.index,
+        }))
+    }
+
+    pub(crate) fn closes(&self, ledger: LedgerNumber) -> Result<Closes, Fault> {
+        let live = self.read()?;
+        let mut closes = Closes {
+            ledger,
+            created_ns: live
+                .ledger(ledger)
+                .map_or(0, |found| found.fixed.created_ns),
+            days: Arc::default(),
+            zone_since: None,
+            all: Arc::default(),
+            index: live.index,
+        };
+        let boundary = self.auxiliary_row(&live, &boundary_key(ledger))?;
+        let last: Option<Boundary> = boundary.as_deref().map(parse_row).transpose()?;
+        if let Some(known) = last.and_then(|last| self.closes.lock().get(ledger, last.before)) {
+            return Ok(Closes {
+                index: live.index,
+                ..known
+            });
+        }
+        if let Some(LedgerZone { name, index }) = self.ledger_zone(&live, ledger)? {
+            let zone = Zone::parse(&name).ok_or_else(|| unknown_zone(&name))?;
+            (closes.days, closes.zone_since) = (Arc::new(Dating::new(zone)), Some(index));
+        }
+        let Some(last) = last else {
+            return Ok(closes);
+        };
+        let [from, to] = [Day::FIRST, Day::LAST].map(|day| close_key(ledger, day));
+        let rows = self.auxiliary_rows(&live, &from, &to, usize::MAX)?;
+        drop(live);
+        closes.all = rows
+            .iter()
+            .map(|(_, row)| parse_row(row))
+            .collect::<Result<_, _>>()?;
+        closes.days = Arc::new(self.closed_days(&closes, last)?);
+        self.closes.lock().offer(&closes);
+        Ok(closes)
+    }
+
+    fn closed_days(&self, closes: &Closes, last: Boundary) -> Result<Dating, Fault> {
+        let zone = closes.days.zone();
+        let mut days = Dating::new(zone);
+        for &Close { before, .. } in &*closes.all {
+            let row = |key: Vec<u8>| self.auxiliary_row(&*self.read()?, &key);
+            if let Some(stored) = row(days_key(closes.ledger, before))? {
+                days.fix(parse_row::<Vec<DayStart>>(&stored)?);
+                continue;
+            }
+            // A close of cluster version 5 has stored only its boundary. Where that is still known, it overrides the rules.
+            let mut starts = zone
+                .starts(
+                    ZoneRules::Of2025b,
+                    days.days_to_fix(closes.created_ns, before),
+                )
+                .ok_or_else(|| unknown_zone(zone.name()))?;
+            let replaced = row(replaced_boundary_key(closes.ledger, before))?;
+            let boundary = replaced.as_deref().map_or(Ok(last), parse_row)?;
+            if let Some(open) = starts.last_mut().filter(|open| open.day == boundary.before)
+                && let Some((first_open, time_ns)) =
+                    self.next_entry(boundary.last_entry + 1, closes.index)?
+                && self.entry_since(open.start_ns, closes.index)? != Some(first_open)
+            {
+                open.start_ns = time_ns;
+            }
+            days.fix(starts);
+        }
+        Ok(days)
+    }
+
+    /// Returns the value of the last auxiliary row from `from` (inclusive) to `to` (exclusive).
+    pub(crate) fn last_row<T: DeserializeOwned>(
+        &self,
+        from: &[u8],
+        to: &[u8],
+    ) -> Result<Option<T>, Fault> {
+        let rows = self.auxiliary_rows_in(&*self.read()?, [from, to], true, 1)?;
+        rows.first().map(|(_, row)| parse_row(row)).transpose()
+    }
+
+    /// Returns the opening of an account that applies after the close of the day `before`.
+    pub(crate) fn opening(
+        &self,
+        account: AccountNumber,
+        before: Day,
+    ) -> Result<Option<Opening>, Fault> {
+        let to = opening_key(account, before);
+        // An account in use has an opening of each close, and a look-up costs far less than a cursor.
+        let own = self.auxiliary_row(&*self.read()?, &to)?;
+        if let Some(row) = own {
+            return parse_row(&row).map(Some);
+        }
+        self.last_row(&opening_key(account, Day::FIRST), &to)
+    }
+
+    /// Returns the transfers of an account that its `opening` lacks.
+    pub(crate) fn unread(
+        &self,
+        account: AccountNumber,
+        opening: Option<Opening>,
+    ) -> Result<Unread, Fault> {
+        let mut carried = Vec::new();
+        if let Some(Opening { before, pages, .. }) = opening {
+            for page in 0..pages {
+                let row =
+                    self.auxiliary_row(&*self.read()?, &carried_key(account, before, page))?;
+                let row = self.db.intact(Table::KeyedCommand, "of a close", row)?;
+                carried.extend(parse_row::<Vec<Position>>(&row)?);
+            }
+        }
+        Ok(Unread {
+            account,
+            carried,
+            after: opening.map(|opening| opening.last),
+        })
+    }
+}

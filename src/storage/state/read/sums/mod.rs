@@ -1,0 +1,7 @@
+//! Sums over many accounts, for reports and closes. `balances` is the entry: it takes recorded balances, or asks `selection`
+//! for the sums of a period. Closed days come from `closes`, and open ones from `movements`.
+
+pub mod balances;
+pub mod closes;
+pub mod movements;
+pub mod selection;
