@@ -5,8 +5,10 @@
 //! new identity. A node that has lost its identity could otherwise vote twice in the same term.
 
 mod boot;
+mod file;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+mod layout;
 mod moved;
 mod promise;
 mod restoring;
@@ -22,26 +24,19 @@ use parking_lot::Mutex;
 
 pub use super::OpenError;
 pub use boot::{Boot, Starts};
+pub use file::{FORMAT, Identity, Recovered};
 pub use moved::Moved;
 pub use restoring::Restoring;
 
+use self::file::{IDENTITY, IDENTITY_NEW, new_uuid, read, write};
+use self::layout::{LOST_AND_FOUND, SNAPSHOTS, STATE, create_log};
 use super::audit::Audit;
 use super::dir_lock::{DirLock, LOCK};
 use super::directory::{LOG, found};
 use super::log::disk::{Disk, RealDisk};
-use super::{LogId, crash, directory, io_error, log};
-use crate::checksummed::{self, ABSENT, TextFormat, exact, log_id_text};
+use super::{LogId, directory, io_error, log};
+use crate::checksummed;
 
-/// Version of the layout of a data directory.
-///
-/// | version | change |
-/// |---|---|
-/// | 1 | |
-/// | 2 | a cluster made of one node records its previous cluster and the first entry of the new one |
-pub const FORMAT: u32 = 2;
-
-const IDENTITY: &str = "identity";
-const IDENTITY_NEW: &str = "identity.new";
 /// Marks a data directory that its cluster has refused because it is a copy. No node may start on this directory again. Each start
 /// gets a higher number. After another start on the copy, the other nodes would therefore mistake the copy for the newest
 /// directory.
@@ -49,38 +44,6 @@ const REFUSED: &str = "refused";
 /// Marks a node that joins a running cluster by itself, until it has its vote. After a crash, the node finishes what it began. A
 /// node without this mark never asks for a vote, because an operator may have taken the vote away.
 const JOINING: &str = "joining";
-const STATE: &str = "state";
-const SNAPSHOTS: &str = "snapshots";
-
-/// Directory that some file systems create in their root. A new data directory may contain this directory, because it may be the
-/// root of a file system.
-const LOST_AND_FOUND: &str = "lost+found";
-
-const TEXT: TextFormat = TextFormat::of_record("quorate data directory", FORMAT);
-
-/// Content of the identity file. The file is written when the directory is created. The cluster id is added when the node becomes
-/// part of a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Identity {
-    /// Id of the cluster that this node belongs to (32 hex digits). `None` until the node is part of a cluster.
-    pub cluster_id: Option<String>,
-    /// Id of the node. Node ids are never reused.
-    pub node_id: u64,
-    /// Random id that is created with the directory. If the directory is deleted and created again, the new one has another id.
-    pub node_uuid: String,
-    /// Origin of the cluster, if it was created from this node alone after the loss of a majority, or from a backup.
-    pub recovered: Option<Recovered>,
-}
-
-/// Origin of a cluster that was created from a single node, after the loss of a majority or from a backup.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Recovered {
-    /// Id of the previous cluster (32 hex digits).
-    pub from: String,
-    /// Log id of the entry that makes this node the only member. If a crash interrupted the recovery, this entry may be missing
-    /// at the end of the log. The node then writes it at the next start.
-    pub at: LogId,
-}
 
 /// An open data directory. It stays locked until this value is dropped, and until a state that
 /// shares the lock is closed.
@@ -219,6 +182,47 @@ impl DataDir {
     /// Returns the number and the nonce of the node's current start.
     pub fn boot(&self) -> Boot {
         self.boot
+    }
+
+    /// Returns the latest known start of every other node.
+    ///
+    /// # Errors
+    /// If the file cannot be read or is damaged. The returned text describes the reason.
+    pub fn starts_heard(&self) -> Result<Starts, String> {
+        boot::read_starts(&RealDisk::new(&self.path))
+    }
+
+    /// Saves the latest known starts durably.
+    ///
+    /// # Errors
+    /// If the write fails. The file may then still have its previous content.
+    pub fn keep_starts(&self, heard: &Starts) -> io::Result<()> {
+        boot::write_starts(&RealDisk::new(&self.path), heard)
+    }
+
+    /// Returns the members whose address differs from the address that the cluster has recorded.
+    pub fn moved(&self) -> Vec<Moved> {
+        self.moved.0.lock().clone()
+    }
+
+    /// Returns the current address of the peer listener of member `id`. The result is `recorded`, the address that the cluster
+    /// has recorded, unless a new address replaces it.
+    pub fn peer_addr(&self, id: u64, recorded: &str) -> String {
+        let moved = self.moved.0.lock();
+        let new = moved
+            .iter()
+            .find(|moved| moved.id == id && moved.from == recorded);
+        new.map_or(recorded, |new| &new.peer_addr).to_owned()
+    }
+
+    /// Replaces the list of the members whose addresses have changed. On return, the new list is durable.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn set_moved(&self, moved: Vec<Moved>) -> io::Result<()> {
+        moved::write(&RealDisk::new(&self.path), &moved)?;
+        *self.moved.0.lock() = moved;
+        Ok(())
     }
 
     /// Marks the directory durably as refused by its cluster, for the reason `why`. Afterwards, no node can start on it.
@@ -364,41 +368,6 @@ impl DataDir {
     }
 }
 
-impl Identity {
-    /// Returns a copy of this identity with the id of a new cluster, which begins with log entry `at`. Fails if the node belongs to
-    /// no cluster.
-    fn recovered(&self, at: LogId) -> Result<Identity, String> {
-        let Some(from) = self.cluster_id.clone() else {
-            return Err(format!(
-                "node {} does not belong to a cluster",
-                self.node_id
-            ));
-        };
-        let salt = uuid::Uuid::new_v4().simple().to_string();
-        Ok(Identity {
-            cluster_id: Some(self.derived(&from, at, &salt)),
-            recovered: Some(Recovered { from, at }),
-            ..self.clone()
-        })
-    }
-
-    /// Derives the id of the new cluster (32 hex digits), which always differs from `from`, the id of the old one. An operator may
-    /// create two new clusters from the same old one: from two of its nodes, or from a node and a copy of that node's directory. The
-    /// two clusters must have different ids, so the hashed text includes the uuid of the directory and the random `salt`.
-    fn derived(&self, from: &str, at: LogId, salt: &str) -> String {
-        let (uuid, at) = (&self.node_uuid, log_id_text(Some(at)));
-        let mut text = format!("quorate recovered {from} {uuid} {at} {salt}");
-        loop {
-            let mut hex = blake3::hash(text.as_bytes()).to_hex().to_string();
-            hex.truncate(32);
-            if hex != from {
-                return hex;
-            }
-            text.push('+');
-        }
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum DirKind {
     /// The directory is empty, or its creation was interrupted.
@@ -456,24 +425,6 @@ fn create(path: &Path, disk: &RealDisk, node_id: u64) -> io::Result<()> {
     write(disk, &identity)
 }
 
-/// Creates the log directory in the data directory at `path`, with a file that marks the log as never opened.
-fn create_log(path: &Path) -> io::Result<()> {
-    let log_dir = path.join(LOG);
-    fs::create_dir_all(&log_dir)?;
-    let log_disk = RealDisk::new(&log_dir);
-    if log_disk.list()?.is_empty() {
-        log_disk.create(log::FRESH)?;
-    }
-    log_disk.sync_dir()?;
-    let path = path.canonicalize()?;
-    directory::sync(&path)?;
-    path.parent().map_or(Ok(()), directory::sync)
-}
-
-fn new_uuid() -> String {
-    uuid::Uuid::new_v4().simple().to_string()
-}
-
 /// Fails if the directory at `path` is marked as refused.
 fn check_refused(path: &Path) -> Result<(), OpenError> {
     let note = path.join(REFUSED);
@@ -502,56 +453,4 @@ fn check_log(path: &Path) -> Result<(), OpenError> {
          directory aside and rejoin with a new node id (quorate node replace)",
         log_dir.display()
     )))
-}
-
-fn encode(identity: &Identity) -> String {
-    let Identity {
-        node_id, node_uuid, ..
-    } = identity;
-    let cluster_id = identity.cluster_id.as_deref().unwrap_or(ABSENT);
-    let lines = format!("cluster_id {cluster_id}\nnode_id {node_id}\nnode_uuid {node_uuid}\n");
-    // Format 1 is used whenever it can represent the identity, because older versions of Quorate can read only this format.
-    let Some(Recovered { from, at }) = &identity.recovered else {
-        return TEXT.checksummed(1, &lines);
-    };
-    let at = log_id_text(Some(*at));
-    let lines = format!("{lines}recovered_from {from}\nrecovered_at {at}\n");
-    TEXT.checksummed(FORMAT, &lines)
-}
-
-/// Parses an identity file. `Err` holds the reason if it is not valid.
-fn decode(bytes: &[u8]) -> Result<Identity, String> {
-    let (format, mut lines) = TEXT.open(bytes)?;
-    let mut identity = Identity {
-        cluster_id: lines.field("cluster_id")?.present()?.map(str::to_owned),
-        node_id: lines.field("node_id")?.number()?,
-        node_uuid: lines.field("node_uuid")?.word()?.to_owned(),
-        recovered: None,
-    };
-    if format > 1 {
-        let from = lines.field("recovered_from")?.word()?.to_owned();
-        let at = lines.field("recovered_at")?.log_id()?;
-        identity.recovered = at.map(|at| Recovered { from, at });
-    }
-    exact(identity, bytes, encode)
-}
-
-fn read<D: Disk>(path: &Path, disk: &D) -> Result<Identity, OpenError> {
-    let bytes = checksummed::read(disk, IDENTITY).map_err(io_error(path))?;
-    decode(&bytes.unwrap_or_default()).map_err(|reason| {
-        OpenError(format!(
-            "cannot use the identity file {}: {reason}. Do not create a new one. Restore the correct file from a copy, or set \
-             this directory aside and rejoin with a new node id (quorate node replace)",
-            path.join(IDENTITY).display()
-        ))
-    })
-}
-
-/// Writes the identity file. After a crash, it holds either the old or the new identity.
-fn write<D: Disk>(disk: &D, identity: &Identity) -> io::Result<()> {
-    let new = checksummed::write_beside(disk, IDENTITY, encode(identity).as_bytes())?;
-    crash::at("identity:written");
-    disk.rename(&new, IDENTITY)?;
-    crash::at("identity:renamed");
-    disk.sync_dir()
 }

@@ -26,128 +26,34 @@
 //!
 //! `last` is the id of the last log entry: term, node and index. Files are sorted by name.
 
+mod content;
 mod staging;
 #[cfg(test)]
 mod tests;
 
 pub use crate::checksummed::FileEntry;
-pub use staging::{Missing, Staging};
+pub use content::{Missing, SnapshotManifest, check_inside, state_dir};
+pub use staging::Staging;
 
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 pub(crate) use super::file_check::damaged;
 
 use quorate_machine::Fault;
-use quorate_machine::mutants::{self, Mutant};
 
+use self::content::{MANIFEST, PERIOD, TABLE, check_listing, finish, names};
 use super::directory::sync as sync_dir;
-use super::file_check::{check_file, check_size};
-use super::log::disk::{Disk as _, RealDisk};
-use super::{Applied, LogId, crash, directory};
-use crate::checksummed::{self, ABSENT, TextFormat, applied_lines, file_lines, log_id_text};
+use super::file_check::check_file;
+use super::log::disk::RealDisk;
+use super::{Applied, LogId, directory};
+use crate::checksummed::{self, TextFormat, log_id_text};
 use crate::state::State;
 
-const MANIFEST: &str = "manifest";
-const MANIFEST_TEXT: TextFormat = TextFormat::of_manifest("quorate-snapshot", 1);
 const OVER: &str = "installed-over";
 const OVER_TEXT: TextFormat = TextFormat::of_manifest("quorate-installed-over", 1);
-const STATE: &str = "state";
-/// Suffix of table files. RocksDB never changes a table file once it is written.
-const TABLE: &str = ".sst";
-/// Suffix of period files, which never change either.
-const PERIOD: &str = ".ledger";
-
-/// Decoded manifest of a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SnapshotManifest {
-    /// Id of the cluster that the node belonged to when it created the snapshot.
-    pub cluster: Option<String>,
-    /// Last applied entry, and the log time, the membership and the digest as of that entry. These values come from the
-    /// checkpoint.
-    pub applied: Applied,
-    /// Files of the state, sorted by name.
-    pub files: Vec<FileEntry>,
-}
-
-impl FileEntry {
-    /// Returns true if this is a period file, and not a file of the database.
-    pub fn is_period(&self) -> bool {
-        self.name.ends_with(PERIOD)
-    }
-}
-
-impl SnapshotManifest {
-    /// Returns the total size of the table files and period files that only the snapshot in `dir` still uses, in bytes. A new snapshot
-    /// would free this space. This call blocks the thread.
-    pub fn stale_bytes(&self, dir: &Path) -> u64 {
-        let is_stale = |file: &&FileEntry| {
-            let links = state_dir(dir).join(&file.name).metadata();
-            (file.name.ends_with(TABLE) || file.is_period())
-                && links.is_ok_and(|file| file.nlink() == 1)
-        };
-        self.files
-            .iter()
-            .filter(is_stale)
-            .map(|file| file.size)
-            .sum()
-    }
-
-    /// Returns the total size of the files in bytes.
-    pub fn bytes(&self) -> u64 {
-        self.files.iter().map(|file| file.size).sum()
-    }
-
-    /// Returns the entry of the file called `name`.
-    pub fn find(&self, name: &str) -> Option<&FileEntry> {
-        let at = self
-            .files
-            .binary_search_by(|file| file.name.as_str().cmp(name));
-        at.ok().map(|at| &self.files[at])
-    }
-
-    /// Returns the file with the index `file`, if it has `offset` bytes or more.
-    #[doc(hidden)]
-    pub fn file_from(&self, file: u32, offset: u64) -> Option<&FileEntry> {
-        let entry = self.files.get(usize::try_from(file).ok()?)?;
-        (offset <= entry.size).then_some(entry)
-    }
-
-    /// Returns the number of bytes that a node with the missing files `missing` lacks.
-    #[doc(hidden)]
-    pub fn lacks(&self, missing: &[Missing]) -> u64 {
-        let lacks = |missing: &Missing| self.files[missing.file].size - missing.offset;
-        missing.iter().map(lacks).sum()
-    }
-
-    /// Encodes the manifest as text.
-    pub fn encode(&self) -> String {
-        let cluster = self.cluster.as_deref().unwrap_or(ABSENT);
-        let (applied, files) = (applied_lines(&self.applied), file_lines(&self.files));
-        MANIFEST_TEXT.checksummed(1, &format!("cluster {cluster}\n{applied}{files}"))
-    }
-
-    /// Decodes a manifest that [`SnapshotManifest::encode`] has encoded. If `bytes` are not a valid manifest, `Err` holds the
-    /// reason.
-    ///
-    /// # Errors
-    /// If the manifest is damaged, has a newer format, or contains an invalid file name.
-    pub fn decode(bytes: &[u8]) -> Result<SnapshotManifest, String> {
-        let (_, mut lines) = MANIFEST_TEXT.open(bytes)?;
-        Ok(SnapshotManifest {
-            cluster: lines.field("cluster")?.present()?.map(str::to_owned),
-            applied: lines.applied()?,
-            files: lines.files()?,
-        })
-    }
-}
-
-/// Returns the path of the checkpoint that the snapshot in `dir` contains.
-pub fn state_dir(dir: &Path) -> PathBuf {
-    dir.join(STATE)
-}
 
 /// Creates a snapshot in the directory `dir`, which must not exist. On return, the snapshot is durable. This call blocks the
 /// thread, but the node can apply entries in the meantime.
@@ -320,86 +226,10 @@ pub fn verify_all(dir: &Path) -> io::Result<SnapshotReport> {
     Ok(found)
 }
 
-/// Checks that the checkpoint of the snapshot in `dir` ends at the log entry in `manifest`, and that its tables contain exactly
-/// the rows that they must contain. The hashes of the files cannot show this, because rows may already have been wrong or missing
-/// when the snapshot was created. This call blocks the thread.
-///
-/// # Errors
-/// If the checkpoint cannot be opened, if it ends at another entry, or if rows are wrong or missing.
-pub fn check_inside(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
-    check_checkpoint(dir, manifest, State::count_checkpoint)
-}
-
-/// Does the same as [`check_inside`], and also tests the filter of ids, which only the receiver of a snapshot uses.
-fn check_received(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
-    check_checkpoint(dir, manifest, State::count_checkpoint_and_test_filter)
-}
-
-fn check_checkpoint(
-    dir: &Path,
-    manifest: &SnapshotManifest,
-    check_rows: fn(&Path) -> Result<(), Fault>,
-) -> io::Result<()> {
-    #[cfg(feature = "simulation")]
-    if manifest.find(crate::sim::STATE_FILE).is_some() {
-        return Ok(());
-    }
-    let held = State::inspect_checkpoint(&state_dir(dir)).map_err(|fault| damaged(fault.what))?;
-    if held != manifest.applied && !mutants::on(Mutant::SnapshotMislabelled) {
-        return Err(damaged(format!(
-            "snapshot {} ends at {:?}, but its manifest says {:?}",
-            dir.display(),
-            held.log_id,
-            manifest.applied.log_id
-        )));
-    }
-    check_rows(&state_dir(dir)).map_err(|fault| damaged(fault.what))
-}
-
-/// Checks that the snapshot in `dir` has exactly the files that `manifest` lists, with the same sizes.
-fn check_listing(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
-    let at = state_dir(dir);
-    for name in names(&at)? {
-        if manifest.find(&name).is_none() {
-            return Err(damaged(format!(
-                "file {} is not in the manifest",
-                at.join(name).display()
-            )));
-        }
-    }
-    for entry in &manifest.files {
-        check_size(&at.join(&entry.name), entry)?;
-    }
-    Ok(())
-}
-
 fn hash_of(path: &Path) -> io::Result<[u8; 32]> {
     let mut hasher = blake3::Hasher::new();
     hasher.update_reader(File::open(path)?)?;
     Ok(hasher.finalize().into())
-}
-
-/// Returns the names of the files in `dir`, sorted.
-fn names(dir: &Path) -> io::Result<Vec<String>> {
-    let mut names = Vec::new();
-    for entry in fs::read_dir(dir)? {
-        let name = entry?.file_name().into_string();
-        names.push(name.map_err(|name| damaged(format!("the file name {name:?} is not valid")))?);
-    }
-    names.sort_unstable();
-    Ok(names)
-}
-
-/// Completes the snapshot in `dir`: syncs the directory of the state files, and then writes the manifest.
-fn finish(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
-    sync_dir(&state_dir(dir))?;
-    let disk = RealDisk::new(dir);
-    let new = checksummed::write_beside(&disk, MANIFEST, manifest.encode().as_bytes())?;
-    crash::at("manifest:written");
-    disk.rename(&new, MANIFEST)?;
-    crash::at("manifest:renamed");
-    disk.sync_dir()?;
-    dir.parent().map_or(Ok(()), sync_dir)
 }
 
 /// Records durably that the snapshot in `dir` is about to be installed on a node whose log ends with `last`.

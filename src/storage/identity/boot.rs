@@ -10,9 +10,8 @@
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 
-use super::DataDir;
 use crate::checksummed::{self, TextFormat, Words, exact};
-use crate::log::disk::{Disk, RealDisk};
+use crate::log::disk::Disk;
 
 const BOOT: &str = "boot";
 const BOOT_TEXT: TextFormat = TextFormat::of_record("quorate start", 1);
@@ -103,24 +102,6 @@ fn write_boot<D: Disk>(disk: &D, number: u64) -> io::Result<()> {
         &[IoSlice::new(&encode_boot(number))],
     )?;
     file.sync()
-}
-
-impl DataDir {
-    /// Returns the latest known start of every other node.
-    ///
-    /// # Errors
-    /// If the file cannot be read or is damaged. The returned text describes the reason.
-    pub fn starts_heard(&self) -> Result<Starts, String> {
-        read_starts(&RealDisk::new(&self.path))
-    }
-
-    /// Saves the latest known starts durably.
-    ///
-    /// # Errors
-    /// If the write fails. The file may then still have its previous content.
-    pub fn keep_starts(&self, heard: &Starts) -> io::Result<()> {
-        write_starts(&RealDisk::new(&self.path), heard)
-    }
 }
 
 /// Reads the file with the latest known starts. If the file does not exist, the result is empty. If the file cannot be used,

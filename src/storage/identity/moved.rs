@@ -11,7 +11,7 @@ use std::path::Path;
 
 use parking_lot::Mutex;
 
-use super::{DataDir, OpenError};
+use crate::OpenError;
 use crate::checksummed::{self, TextFormat, Words, exact};
 use crate::log::disk::{Disk, RealDisk};
 
@@ -33,7 +33,7 @@ pub struct Moved {
 
 /// In-memory copy of the file that lists the members with changed addresses.
 #[derive(Debug, Default)]
-pub struct Members(Mutex<Vec<Moved>>);
+pub struct Members(pub(super) Mutex<Vec<Moved>>);
 
 impl Members {
     /// Reads the file that lists the members with changed addresses, in the data directory at `path`.
@@ -49,33 +49,6 @@ impl Members {
     }
 }
 
-impl DataDir {
-    /// Returns the members whose address differs from the address that the cluster has recorded.
-    pub fn moved(&self) -> Vec<Moved> {
-        self.moved.0.lock().clone()
-    }
-
-    /// Returns the current address of the peer listener of member `id`. The result is `recorded`, the address that the cluster
-    /// has recorded, unless a new address replaces it.
-    pub fn peer_addr(&self, id: u64, recorded: &str) -> String {
-        let moved = self.moved.0.lock();
-        let new = moved
-            .iter()
-            .find(|moved| moved.id == id && moved.from == recorded);
-        new.map_or(recorded, |new| &new.peer_addr).to_owned()
-    }
-
-    /// Replaces the list of the members whose addresses have changed. On return, the new list is durable.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn set_moved(&self, moved: Vec<Moved>) -> io::Result<()> {
-        write(&RealDisk::new(&self.path), &moved)?;
-        *self.moved.0.lock() = moved;
-        Ok(())
-    }
-}
-
 pub fn read<D: Disk>(disk: &D) -> Result<Vec<Moved>, String> {
     let bytes = checksummed::read(disk, MOVED).map_err(|error| error.to_string())?;
     let Some(bytes) = bytes else {
@@ -85,7 +58,7 @@ pub fn read<D: Disk>(disk: &D) -> Result<Vec<Moved>, String> {
     exact(lines.all("node", decode)?, &bytes, |moved| encode(moved))
 }
 
-fn write<D: Disk>(disk: &D, moved: &[Moved]) -> io::Result<()> {
+pub(super) fn write<D: Disk>(disk: &D, moved: &[Moved]) -> io::Result<()> {
     if !moved.is_empty() {
         return checksummed::replace(disk, MOVED, encode(moved).as_bytes());
     }
@@ -118,6 +91,7 @@ fn decode(mut words: Words<'_>) -> Result<Moved, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::identity::DataDir;
     use crate::log::model::ModelDisk;
 
     fn moved(id: u64) -> Moved {

@@ -8,14 +8,12 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::{
-    IDENTITY, IDENTITY_NEW, Identity, LOG, LOST_AND_FOUND, OpenError, SNAPSHOTS, STATE, create_log,
-    new_uuid, write,
-};
+use super::file::{IDENTITY, IDENTITY_NEW, Identity, new_uuid, write};
+use super::layout::{LOST_AND_FOUND, SNAPSHOTS, STATE, create_log};
 use crate::dir_lock::{DirLock, LOCK};
-use crate::directory::PERIODS;
+use crate::directory::{LOG, PERIODS};
 use crate::log::disk::{Disk, RealDisk};
-use crate::{LogId, directory, io_error};
+use crate::{LogId, OpenError, directory, io_error};
 
 /// Name of the file that marks an incomplete directory.
 pub const RESTORING: &str = "restoring";

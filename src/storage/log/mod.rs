@@ -170,11 +170,6 @@ impl Log {
         read::is_cached(&self.shared().lock(), &range)
     }
 
-    /// Returns the reason for the failure if the log has failed. A failed log never recovers, so the process must be aborted.
-    pub fn poisoned(&self) -> Option<String> {
-        self.failure().borrow().clone()
-    }
-
     /// Returns a histogram of the time taken to write and sync each group of operations since the log was opened.
     pub fn writes(&self) -> Counted {
         self.shared().writes.read()

@@ -15,12 +15,10 @@ use std::io::IoSlice;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use self::inode::Inode;
+pub use self::inode::SECTOR;
 use super::disk::{Disk, File};
 
 mod inode;
-
-/// Size of a sector in bytes. A disk writes a sector atomically.
-pub const SECTOR: usize = 512;
 
 /// A directory on the simulated disk. Clones refer to the same directory.
 #[derive(Clone, Debug, Default)]

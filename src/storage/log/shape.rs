@@ -3,7 +3,6 @@
 use std::io;
 use std::time::Duration;
 
-use super::record::BLOCK;
 use crate::{LogEntry, LogId, Vote};
 
 /// An operation of the log.
@@ -147,19 +146,6 @@ impl Default for LogOptions {
             segment_bytes: 64 << 20,
             cache_bytes: 64 << 20,
             witness_sync: Duration::from_millis(150),
-        }
-    }
-}
-
-impl LogOptions {
-    pub(super) fn bounded(self) -> LogOptions {
-        let segment_bytes = self
-            .segment_bytes
-            .clamp(2 * BLOCK, 1 << 30)
-            .next_multiple_of(BLOCK);
-        LogOptions {
-            segment_bytes,
-            ..self
         }
     }
 }

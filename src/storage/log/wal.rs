@@ -61,6 +61,19 @@ pub struct WrittenGroup {
     pub shape: Shape,
 }
 
+impl LogOptions {
+    fn bounded(self) -> LogOptions {
+        let segment_bytes = self
+            .segment_bytes
+            .clamp(2 * BLOCK, 1 << 30)
+            .next_multiple_of(BLOCK);
+        LogOptions {
+            segment_bytes,
+            ..self
+        }
+    }
+}
+
 impl<D: Disk> Wal<D> {
     /// Writes `ops` in order. On return, they are durable, and the sync mark records this.
     ///

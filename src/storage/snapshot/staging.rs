@@ -12,10 +12,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use crate::checksummed::FileEntry;
 use crate::directory::{found, sync as sync_dir};
-use crate::snapshot::{
-    FileEntry, SnapshotManifest, check_file, check_listing, check_received, damaged, finish, names,
-    state_dir,
+use crate::file_check::{check_file, damaged};
+use crate::snapshot::content::{
+    Missing, SnapshotManifest, check_listing, check_received, finish, names, state_dir,
 };
 use crate::{crash, directory};
 
@@ -26,15 +27,6 @@ pub struct Staging {
     manifest: SnapshotManifest,
     /// The file that is being received: its index in the manifest, the open file, and its current length.
     open: Option<(usize, File, u64)>,
-}
-
-/// A file that the sender must still send, either the whole file or only its end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Missing {
-    /// Index of the file in [`SnapshotManifest::files`].
-    pub file: usize,
-    /// Number of bytes that this node already has. The sender must begin at this offset.
-    pub offset: u64,
 }
 
 impl Staging {

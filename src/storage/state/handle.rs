@@ -14,7 +14,7 @@ use super::archive::periods::{Folders, Period, PeriodFiles};
 use super::core::{Core, Hook};
 use super::db::dirs::{Alarm, Unusable};
 use super::db::layout::REPLIES_END;
-use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_checksum};
+use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_check};
 use super::engine::Engine;
 use super::load::Stamps;
 use super::options::{StateOptions, StateSettings, Tuning};
@@ -435,7 +435,7 @@ impl State {
     /// If the rows differ from those that were written, or cannot be read.
     pub fn count_checkpoint(dir: &Path) -> Result<(), Fault> {
         let db = Db::read_only(dir)?;
-        table_checksum::check_all(&db)
+        table_check::check_all(&db)
     }
 
     /// Returns a path in `root`. The caller must copy a checkpoint to this path before it calls [`State::adopt`].

@@ -23,7 +23,7 @@ use super::db::meta::{
     MembershipRow, Origin, Searchable, StepLists,
 };
 use super::db::table_checksum::Seed;
-use super::db::{Db, Range, Table, anchors, meta, table_checksum};
+use super::db::{Db, Range, Table, anchors, meta, table_check};
 use super::memory::accounts::slot;
 use super::memory::derive::Reach;
 use super::memory::filter::{Bloom, Filter};
@@ -133,7 +133,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     loaded.live.access = load_access(db)?;
     check(db, &loaded.live)?;
     let BalancesTally(wanted) = meta::get(db)?.unwrap_or_default();
-    table_checksum::compare(db, Table::Balances, flush_state.balances_checksum(), wanted)?;
+    table_check::compare(db, Table::Balances, flush_state.balances_checksum(), wanted)?;
     Ok((loaded, flush_state))
 }
 

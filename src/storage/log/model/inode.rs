@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::SECTOR;
+/// Size of a sector in bytes. A disk writes a sector atomically.
+pub const SECTOR: usize = 512;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inode {

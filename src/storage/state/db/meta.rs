@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::table_checksum::{Seed, TableChecksum};
-use super::{Db, DbBatch, Table};
+use super::{Db, DbBatch, Table, unreleased_format};
 use crate::LogId;
 
 /// Newest version of the format of the tables that this program can read. The version is one more
@@ -34,10 +34,7 @@ pub fn refusal(format: u32) -> String {
             "it has format {format}, but this program supports formats up to {FORMAT}: run a newer version"
         );
     }
-    format!(
-        "it has format {format}, which no release wrote. Set the data directory aside and rejoin with a new node id \
-         (quorate node replace)"
-    )
+    unreleased_format(format)
 }
 
 /// A row of the table `meta`. Each type that implements this trait is stored in one row with a fixed key.
@@ -107,6 +104,29 @@ pub struct Tallies {
     pub keys: TableChecksum,
     /// Checksum of [`Table::KeyedCommand`].
     pub replies: TableChecksum,
+}
+
+impl Tallies {
+    /// Returns the checksum of `table`, or `None` if it does not change when an entry is applied.
+    pub fn of(&mut self, table: Table) -> Option<&mut TableChecksum> {
+        Some(match table {
+            Table::Ledgers => &mut self.ledgers,
+            Table::Accounts => &mut self.accounts,
+            Table::AccountIds => &mut self.account_ids,
+            Table::Kv => &mut self.keys,
+            Table::KeyedCommand => &mut self.replies,
+            _ => return None,
+        })
+    }
+
+    /// Applies `change` to the checksum of each table.
+    pub fn merge(&mut self, change: &Tallies) {
+        self.ledgers.merge(change.ledgers);
+        self.accounts.merge(change.accounts);
+        self.account_ids.merge(change.account_ids);
+        self.keys.merge(change.keys);
+        self.replies.merge(change.replies);
+    }
 }
 
 /// Checksum of [`Table::Balances`]. This row is written in the same batch as the changed pages of balances.

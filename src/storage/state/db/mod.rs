@@ -18,6 +18,7 @@
 //! | `meta.rs` | the rows that describe the database itself |
 //! | `range.rs` | the rows that a cursor reads |
 //! | `released_filter.rs` | the stored filter of ids that older releases load |
+//! | `table_check.rs` | the comparison of a table with its checksum |
 //! | `table_checksum.rs` | checksums over all rows of a table |
 //! | `tables.rs` | the tables, and all settings of RocksDB |
 
@@ -26,12 +27,13 @@ pub mod classes;
 pub mod dirs;
 pub mod hold_rows;
 pub mod id_keys;
-mod ingest;
+pub mod ingest;
 pub mod journal;
 pub mod layout;
 pub mod meta;
 mod range;
 pub mod released_filter;
+pub mod table_check;
 pub mod table_checksum;
 mod tables;
 
@@ -50,7 +52,6 @@ use rocksdb::{
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::dirs::{Alarm, Cause};
-pub use self::ingest::Sst;
 pub use self::range::{Caching, Range};
 pub use self::tables::{Access, Scale, Table};
 use self::tables::{all_exist, database_options, table_options};
@@ -128,7 +129,7 @@ impl Db {
         }
         // A table can be missing only in a database of format 1, which no release has ever written.
         if access != Access::Create && !all_exist(path).map_err(failed)? {
-            let what = format_args!("open: {}", meta::refusal(1));
+            let what = format_args!("open: {}", unreleased_format(1));
             return Err(Fault::new(about(path, what)));
         }
         let db = match access {
@@ -511,6 +512,14 @@ fn read_options(at: Option<&Snapshot<'_>>) -> ReadOptions {
 /// Returns a message about the database in `path`.
 fn about(path: &Path, what: impl Display) -> String {
     format!("state database {}: {what}", path.display())
+}
+
+/// Returns the reason why a database of a `format` before the first release is refused, and the remedy.
+fn unreleased_format(format: u32) -> String {
+    format!(
+        "it has format {format}, which no release wrote. Set the data directory aside and rejoin with a new node id \
+         (quorate node replace)"
+    )
 }
 
 /// Returns whether `fault` reports a full disk.

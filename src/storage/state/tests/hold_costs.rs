@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use super::{open, unsynced_dir};
 use crate::LogEntry;
 use crate::state::State;
-use crate::state::db::{Table, table_checksum};
+use crate::state::db::{Table, table_check};
 use crate::state::options::{StateOptions, Tuning};
 use crate::testing::commands;
 
@@ -95,7 +95,7 @@ impl Twins {
 
     fn check(&self) {
         assert_eq!(self.state.dump().unwrap(), self.memory.dump());
-        table_checksum::check_all(&self.state.core().db).unwrap();
+        table_check::check_all(&self.state.core().db).unwrap();
     }
 }
 

@@ -18,7 +18,7 @@ use crate::state::core::{Crash, Hook};
 use crate::state::db::journal::EntryRows;
 use crate::state::db::layout::auxiliary_row_key;
 use crate::state::db::meta::HoldsStamp;
-use crate::state::db::{Range, Table, hold_rows, table_checksum};
+use crate::state::db::{Range, Table, hold_rows, table_check};
 use crate::state::handle::State;
 use crate::state::options::{StateOptions, Tuning};
 use crate::state::write::apply::Applier;
@@ -238,7 +238,7 @@ fn a_lost_row_of_holds_is_found_by_the_checksum_and_without_it() {
         batch.delete(Table::History, &key);
         core.db.write(batch).unwrap();
         core.db.set_alarm(None);
-        assert!(table_checksum::check_all(&core.db).unwrap_err().is_damage);
+        assert!(table_check::check_all(&core.db).unwrap_err().is_damage);
         // A bug of the index flush would leave a checksum that fits the wrong rows.
         let mut stamp: HoldsStamp = hold_rows::stamp(&core.db, None).unwrap();
         stamp
@@ -248,7 +248,7 @@ fn a_lost_row_of_holds_is_found_by_the_checksum_and_without_it() {
         let row = postcard::to_allocvec(&stamp).unwrap();
         batch.put(Table::History, &hold_rows::STAMP, &row);
         core.db.write(batch).unwrap();
-        table_checksum::check_all(&core.db).unwrap();
+        table_check::check_all(&core.db).unwrap();
         drop(core);
         state.close().unwrap();
         drop(state);

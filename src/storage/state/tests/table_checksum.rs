@@ -9,7 +9,7 @@ use super::workload::Workload;
 use super::{open, tuning};
 use crate::state::Unusable;
 use crate::state::db::meta::Tallies;
-use crate::state::db::{Range, Table, meta, table_checksum};
+use crate::state::db::{Range, Table, meta, table_check};
 use crate::state::handle::State;
 use crate::testing::commands;
 use crate::{LogEntry, snapshot};
@@ -38,7 +38,7 @@ fn count(state: &State, what: &str) {
     let core = state.core();
     for table in Table::ALL {
         let at = core.db.snapshot();
-        let counted = table_checksum::check(&core.db, Some(&at), table, &mut |_| true);
+        let counted = table_check::check(&core.db, Some(&at), table, &mut |_| true);
         assert!(counted.expect(what), "{what}: nothing ended it");
     }
 }

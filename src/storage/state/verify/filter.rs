@@ -6,7 +6,7 @@ use quorate_machine::Fault;
 
 use crate::state::db::layout::parse_position;
 use crate::state::db::meta::{self, IdsTally};
-use crate::state::db::{Db, Table, table_checksum};
+use crate::state::db::{Db, Table, table_check};
 use crate::state::handle::State;
 use crate::state::load::Stamps;
 use crate::state::write::filter_file::{self, FilterFile};
@@ -24,9 +24,9 @@ impl State {
             let test = |key: &[u8]| {
                 missing += u64::from(bloom.is_some_and(|bloom| !bloom.has_key(key)));
             };
-            table_checksum::check_and_visit(&db, None, table, &mut |_| true, test)?;
+            table_check::check_and_visit(&db, None, table, &mut |_| true, test)?;
         }
-        if missing > 0 && !table_checksum::is_left_to_other_checks() {
+        if missing > 0 && !table_check::is_left_to_other_checks() {
             let what = format_args!("its filter lacks {missing} of its ids");
             return Err(db.damaged(Table::Ids, what));
         }

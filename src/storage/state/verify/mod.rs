@@ -60,7 +60,7 @@ use super::db::layout::{
 };
 use super::db::meta::Floor;
 use super::db::table_checksum::{Seed, TableChecksum};
-use super::db::{Db, Range, Table, anchors, hold_rows, table_checksum};
+use super::db::{Db, Range, Table, anchors, hold_rows, table_check};
 use super::handle::State;
 use super::load::{Stamps, load};
 use super::memory::accounts::slot;
@@ -205,7 +205,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     rebuilt.compare_transfer_lists()?;
     // Wrong rows were already reported above. This check, which a scrub makes too, also finds a stored table checksum that is
     // wrong.
-    match table_checksum::check_all(db) {
+    match table_check::check_all(db) {
         Err(fault) if fault.kind() == FaultKind::Corrupt => rebuilt.report.problem(fault.what),
         counted => counted?,
     }

@@ -7,7 +7,7 @@
 //! not changed since it was first hashed, but not that the file was correct at that time. After each start of the node, the first
 //! scrub of a table file therefore also reads the file row by row. This verifies the checksums of all blocks that are not in
 //! memory. The scrub then checks RocksDB's list of files. Finally, it compares the rows of each table with the table checksum
-//! ([`table_checksum`]), because rows can be missing or outdated although all files are intact. It also tests each transfer id against
+//! ([`table_check`]), because rows can be missing or outdated although all files are intact. It also tests each transfer id against
 //! the filter in use, because an id that the filter lacks can be posted again.
 
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use crate::file_check::check_slowly;
 use crate::snapshot::SnapshotManifest;
 use crate::state::core::Core;
 use crate::state::db::dirs::is_unreadable;
-use crate::state::db::{Range, Table, TableFile, table_checksum};
+use crate::state::db::{Range, Table, TableFile, table_check};
 use crate::state::handle::State;
 use crate::{Pace, snapshot};
 
@@ -125,12 +125,12 @@ impl Core {
         // The filter must be taken after the snapshot. An earlier one could be replaced meanwhile, and would then get no more ids.
         let filter = self.read()?.filter.in_use();
         let Some(filter) = filter.filter(|_| table == Table::Ids) else {
-            return table_checksum::check(&self.db, Some(&at), table, pace);
+            return table_check::check(&self.db, Some(&at), table, pace);
         };
         let mut missing = 0u64;
         let test = |key: &[u8]| missing += u64::from(!filter.has_key(key));
-        let is_complete = table_checksum::check_and_visit(&self.db, Some(&at), table, pace, test)?;
-        if missing > 0 && !table_checksum::is_left_to_other_checks() {
+        let is_complete = table_check::check_and_visit(&self.db, Some(&at), table, pace, test)?;
+        if missing > 0 && !table_check::is_left_to_other_checks() {
             // A new filter would not be enough, because the state may already have one of these transfers twice.
             let what = format_args!("the filter in memory lacks {missing} of its ids");
             return Err(self.db.damaged(table, what));

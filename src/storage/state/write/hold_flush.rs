@@ -19,10 +19,11 @@ use crate::state::core::Core;
 use crate::state::db::hold_rows::{
     self, HoldList, PageTimer, bit_of, page_key, page_of, push_hold, read_page,
 };
+use crate::state::db::ingest::Sst;
 use crate::state::db::layout::{as_index, auxiliary_row_key};
 use crate::state::db::meta::{HoldsStamp, PendingTally};
 use crate::state::db::table_checksum::{Seed, TableChecksum};
-use crate::state::db::{Cursor, Db, DbBatch, Range, Sst, Table, meta};
+use crate::state::db::{Cursor, Db, DbBatch, Range, Table, meta};
 use crate::state::memory::recent_holds::RecentHolds;
 
 /// Number of rows that are read from a table together.

@@ -3,7 +3,8 @@
 use quorate_machine::Fault;
 
 use crate::state::core::Core;
-use crate::state::db::{DbBatch, Sst, Table};
+use crate::state::db::ingest::Sst;
+use crate::state::db::{DbBatch, Table};
 
 /// Destination of rows that are written in key order: files that RocksDB ingests, or batches that are written to the memtables.
 pub struct Sink<'a> {
