@@ -25,6 +25,7 @@ pub mod bootstrap;
 pub mod distance;
 pub mod early_election;
 pub mod formats;
+mod handshake;
 pub mod leadership_transfer;
 pub mod link_test;
 pub mod plan;
@@ -56,7 +57,7 @@ use crate::core::{
 };
 use crate::health::forwarding::ProbeError;
 use crate::health::{LastContact, PeerContext, contact, quorum_ack_age};
-use crate::members::bootstrap::{adopt, check_free, identify};
+use crate::members::handshake::{adopt, check_free, identify};
 use crate::members::leadership_transfer::{HandOver, Reason};
 use crate::members::plan::{Plan, Proposal};
 use crate::network::ask;

@@ -12,6 +12,7 @@ pub mod snapshot;
 pub mod stream;
 #[cfg(test)]
 mod tests;
+mod upgraded;
 
 use std::fs::File;
 use std::io;
@@ -35,14 +36,15 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use crate::core::{ReportedProblems, Types, Waiter, blocking, convert, is_removed, reads, times};
 use crate::health::{PeerContext, Report, is_promised};
 use crate::peer::fence::{
-    Fence, Refusal, check_candidate, check_member, check_no_transfer, check_room,
+    Fence, Refusal, check_candidate, check_member, check_no_transfer, check_not_resigned,
+    check_room,
 };
 use crate::store::{Raft, SnapshotDir};
 use crate::wire;
 use crate::wire::{
     AboutYou, AdoptRequest, AdoptResponse, Append, CHUNK_LEN_MAX, Call, Cursor, FetchReply,
     FetchRequest, Header, HelloRequest, HelloResponse, PROTOCOL, PeerResponse, ReadIndexGiven,
-    SNAPSHOT_PROTOCOL, Segments, WireError, rare, translate,
+    Segments, WireError, rare, translate,
 };
 
 /// Reason why a request of a peer failed. The peer includes this text in its log messages.
@@ -107,21 +109,6 @@ impl Peer {
             Call::Adopt => self.adopt(&body).await,
             Call::Snapshot => Err(PeerError("a snapshot must be sent on a stream".to_owned())),
             _ => self.consensus(call, body).await,
-        }
-    }
-
-    /// Serves a connection that was upgraded to `protocol`, until it ends. On an append stream, both directions consist of
-    /// length-delimited frames. A connection for a snapshot ends once the peer has been told the result: the snapshot is installed,
-    /// was not needed, or came from an outdated leader.
-    ///
-    /// # Errors
-    /// If the connection fails, or the snapshot is refused or does not arrive completely. The text gives the reason. It is not an
-    /// error if the peer closes an append stream between two requests. The next attempt to send a snapshot reuses the data that has
-    /// arrived.
-    pub async fn serve(&self, protocol: &str, io: Box<dyn Duplex>) -> Result<(), PeerError> {
-        match protocol {
-            SNAPSHOT_PROTOCOL => snapshot::serve(self, io).await,
-            _ => stream::serve(self, io).await,
         }
     }
 }
@@ -245,7 +232,7 @@ impl Peer {
     }
 
     async fn append(&self, header: &Header, cursor: Cursor) -> Result<PeerResponse, Refusal> {
-        stream::check_not_resigned(&self.context, header)?;
+        check_not_resigned(&self.context, header)?;
         let append = Append::decode(header, cursor)?;
         check_room(&self.context.health.space, &append)?;
         check_no_transfer(&self.context, header.vote, !append.entries.is_empty())?;

@@ -12,16 +12,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{InitializeError, RaftError};
-use quorate_storage::identity::DataDir;
 
 use crate::core::{
     Initialized, LEAP_MAX, Member, MemberError, RaftMetrics, RaftStoredMembership, blocking, times,
 };
 use crate::members::Members;
-use crate::network::ask;
-use crate::network::unary::UnaryCall;
+use crate::members::handshake::{adopt, check_free, identify, unreachable};
 use crate::peer::answer_adopt;
-use crate::wire::{AdoptRequest, AdoptResponse, Call, HelloRequest, HelloResponse, PROTOCOL};
+use crate::wire::{AdoptRequest, AdoptResponse, HelloResponse};
 
 /// A node from the list of members, with the identity that it reported.
 struct Found {
@@ -182,69 +180,6 @@ impl Members {
     }
 }
 
-fn unreachable(id: u64, addr: &str, why: &str) -> MemberError {
-    MemberError::PeerUnreachable(format!("node {id} at {addr}: {why}"))
-}
-
-/// Asks the node at `addr` for its identity. Fails unless it is node `id`.
-pub async fn identify(
-    dir: &DataDir,
-    call: &UnaryCall,
-    id: u64,
-    addr: &str,
-) -> Result<HelloResponse, MemberError> {
-    let request = HelloRequest::of(dir, id);
-    let hello: Result<HelloResponse, String> = ask(call, (id, addr), Call::Hello, &request).await;
-    let hello = hello.map_err(|why| unreachable(id, addr, &why))?;
-    match (hello.node_id, hello.protocol) == (id, PROTOCOL) {
-        true => Ok(hello),
-        false => {
-            let why = format!("node {} answers at this address", hello.node_id);
-            Err(unreachable(id, addr, &why))
-        }
-    }
-}
-
-/// Checks that the node which sent `hello` from `addr` may join cluster `cluster_id`. A node that belongs to another cluster may join
-/// only if its log is empty and it has never voted.
-pub fn check_free(
-    hello: &HelloResponse,
-    addr: &str,
-    cluster_id: Option<&str>,
-) -> Result<(), MemberError> {
-    match &hello.cluster_id {
-        Some(other) if Some(other.as_str()) != cluster_id && !hello.pristine => {
-            let id = hello.node_id;
-            let why = format!("node {id} at {addr} belongs to cluster {other}");
-            Err(MemberError::PeerInOtherCluster(why))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Makes node `id` at `addr` store the id of its new cluster.
-pub async fn adopt(
-    call: &UnaryCall,
-    id: u64,
-    addr: &str,
-    node_uuid: String,
-    cluster_id: String,
-) -> Result<(), MemberError> {
-    let request = AdoptRequest {
-        to: id,
-        node_uuid,
-        cluster_id,
-    };
-    let answer = ask(call, (id, addr), Call::Adopt, &request).await;
-    match answer.map_err(|why| unreachable(id, addr, &why))? {
-        AdoptResponse::Adopted => Ok(()),
-        AdoptResponse::Refused(why) => {
-            let why = format!("node {id} at {addr} refused: {why}");
-            Err(MemberError::PeerInOtherCluster(why))
-        }
-    }
-}
-
 /// Checks that a cluster can be formed from the list of members.
 fn check_list(me: u64, members: &BTreeMap<u64, Member>) -> Result<(), MemberError> {
     if members.is_empty() {
@@ -322,7 +257,7 @@ fn is_membership(stored: &RaftStoredMembership, members: &BTreeMap<u64, Member>)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::AboutYou;
+    use crate::wire::{AboutYou, PROTOCOL};
 
     fn member(name: &str) -> Member {
         Member {

@@ -1,6 +1,6 @@
 //! Implements openraft's network interface with this crate's protocol between peers.
 //!
-//! Openraft gets one [`Link`] per peer and purpose. Replication uses an append stream (`stream`). Each snapshot transfer has a
+//! Openraft gets one [`Link`](link::Link) per peer and purpose. Replication uses an append stream (`stream`). Each snapshot transfer has a
 //! connection of its own (`snapshot`). All other requests, such as heartbeats and votes, are unary calls on separate keep-alive
 //! connections (`unary`). A heartbeat therefore never waits behind four megabytes of log entries.
 //!
@@ -23,6 +23,7 @@
 mod caller;
 mod commit_notices;
 pub mod connect;
+pub mod factory;
 mod growing_limit;
 mod heartbeats;
 mod laggards;
@@ -31,6 +32,7 @@ mod pool;
 pub mod snapshot;
 pub mod stream;
 pub mod unary;
+mod upgrade;
 pub mod window;
 
 use std::collections::BTreeMap;
@@ -38,19 +40,17 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use openraft::RaftNetworkFactory;
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use quorate_storage::identity::DataDir;
-use quorate_storage::{Vote, now, pulse};
+use quorate_storage::{Vote, now};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::core::{Member, Options, RaftStoredMembership, ReportedProblems, Types, times};
+use crate::core::{Member, Options, RaftStoredMembership, ReportedProblems, times};
 use crate::health::{PeerContext, PeerHealth};
-use crate::network::connect::{Connect, Lane, Tcp};
-use crate::network::link::Link;
-use crate::network::pool::{CallLimits, Pools};
+use crate::network::connect::{Connect, Lane};
+use crate::network::pool::Pools;
 use crate::network::unary::{CallError, UnaryCall};
 use crate::wire;
 use crate::wire::{Call, Header, PeerResponse, Segments, rare};
@@ -66,12 +66,6 @@ pub mod testing;
 /// stream of a new leader ends if the logs differ, so a second one must be ready.
 const SPARES: [(Lane, usize); 2] = [(Lane::Unary, 3), (Lane::Stream, 2)];
 
-/// Openraft's network, which creates a link per peer and purpose.
-#[derive(Clone)]
-pub struct Network<C = Tcp> {
-    shared: Arc<Shared<C>>,
-}
-
 /// State shared by all links of a node.
 pub struct Shared<C> {
     dir: Arc<DataDir>,
@@ -82,82 +76,6 @@ pub struct Shared<C> {
     health: PeerHealth,
     /// The context of the core, once that is built. The reference is weak to avoid a cycle, because the core holds the network.
     context: OnceLock<Weak<PeerContext>>,
-}
-
-#[cfg(any(test, feature = "testing"))]
-impl Network<Tcp> {
-    /// Creates the network over TCP for the node with data directory `dir`.
-    pub fn new(dir: Arc<DataDir>, options: &Options, health: PeerHealth) -> Network<Tcp> {
-        Network::with_connect(dir, options, health, Tcp::default())
-    }
-}
-
-impl<C: Connect> Network<C> {
-    /// Creates a network that uses the connections that `connect` makes.
-    pub fn with_connect(
-        dir: Arc<DataDir>,
-        options: &Options,
-        health: PeerHealth,
-        connect: C,
-    ) -> Network<C> {
-        Network {
-            shared: Arc::new(Shared {
-                dir,
-                options: options.clone(),
-                pools: Arc::new(Pools::new(connect, times::lease(options))),
-                reach: Reach::new(times::sign_of_life(options)),
-                health,
-                context: OnceLock::new(),
-            }),
-        }
-    }
-
-    /// Makes the links look up members in the core of `context`. This is necessary because openraft keeps the link to a member
-    /// even when the member's address changes. From now on, the connections to the other voters are kept open.
-    pub fn knowing(self, context: &Arc<PeerContext>) -> Network<C> {
-        let set = self.shared.context.set(Arc::downgrade(context));
-        assert!(set.is_ok(), "a network has one core");
-        // The task must not keep the data directory of a stopped node in use.
-        let shared = Arc::downgrade(&self.shared);
-        let every = times::report_every(&self.shared.options);
-        tokio::spawn(async move {
-            while shared.upgrade().map(|shared| shared.tend_pools()).is_some() {
-                pulse(every).await;
-            }
-        });
-        self
-    }
-
-    /// Returns a function that sends unary calls over the connections of this network.
-    pub fn calls(&self) -> UnaryCall {
-        // The health data keep this function, so a reference to all of `shared` would be a cycle.
-        let (pools, options) = (Arc::clone(&self.shared.pools), self.shared.options.clone());
-        Arc::new(move |(id, addr), call, body| {
-            let pool = pools.get(id, &addr, Lane::Unary);
-            let limits = CallLimits::both(pool.limit().max(call_limit(&options, call)));
-            Box::pin(async move { Ok(pool.call(call, body, limits).await?.body) })
-        })
-    }
-
-    fn link(&self, target: u64, member: &Member, lane: Lane) -> Link<C> {
-        Link::new(Arc::clone(&self.shared), target, member, lane)
-    }
-}
-
-impl<C: Connect> RaftNetworkFactory<Types> for Network<C> {
-    type Network = Link<C>;
-
-    async fn new_client(&mut self, target: u64, member: &Member) -> Link<C> {
-        self.link(target, member, Lane::Stream)
-    }
-
-    async fn new_heartbeat_client(&mut self, target: u64, member: &Member) -> Link<C> {
-        self.link(target, member, Lane::Unary)
-    }
-
-    async fn new_snapshot_client(&mut self, target: u64, member: &Member) -> Link<C> {
-        self.link(target, member, Lane::Snapshot)
-    }
 }
 
 impl<C: Connect> Shared<C> {

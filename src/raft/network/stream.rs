@@ -15,16 +15,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, BytesMut};
 use futures_util::{Stream, StreamExt};
-use http_body_util::Full;
-use hyper::header::{CONNECTION, HOST, UPGRADE};
-use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use openraft::raft::{AppendEntriesRequest, AppendResult};
 use quorate_storage::{Vote, now};
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
-use tokio::time::timeout;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::core::Types;
@@ -32,29 +27,12 @@ use crate::network::commit_notices::Requests;
 use crate::network::connect::{Connect, Lane};
 use crate::network::link::{BoxFuture, Link, RpcError, unreachable};
 use crate::network::pool::Pool;
-use crate::network::snapshot::Halves;
-use crate::network::unary::{CallError, Connection, read_body, refusal};
+use crate::network::unary::CallError;
+use crate::network::upgrade::{Outbound, StreamLink, upgraded};
 use crate::network::window::{InFlight, Window};
-use crate::wire;
-use crate::wire::{
-    ASKS_FOR_PROMISE, Call, Header, RESPONSE_LEN_MAX, STREAM_PATH, STREAM_PROTOCOL, Segments,
-    translate,
-};
+use crate::wire::{ASKS_FOR_PROMISE, Call, STREAM_PATH, STREAM_PROTOCOL, Segments, translate};
 
 type Item = Result<AppendResult<Types>, RpcError>;
-
-/// Append stream that is open between two sessions. No requests are in flight.
-pub struct StreamLink<Io> {
-    frames: FramedRead<ReadHalf<Io>, LengthDelimitedCodec>,
-    out: Outbound<Io>,
-}
-
-/// Writing half of an append stream.
-struct Outbound<Io> {
-    write: WriteHalf<Io>,
-    /// Header of the next frame. The vote in it is set before each request.
-    header: Header,
-}
 
 /// One replication session of openraft.
 pub struct Session<'s, C: Connect, S> {
@@ -238,56 +216,6 @@ impl<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static> StreamLink<Io> {
             out: Outbound { write, header },
         })
     }
-}
-
-/// Takes a connection from `pool`, and upgrades it at `path` to `protocol`. Each of these steps has the time limit `step_max`.
-pub async fn upgraded<C: Connect>(
-    pool: &Arc<Pool<C>>,
-    (path, protocol): (&str, &'static str),
-    step_max: Duration,
-) -> Result<Halves<C::Io>, CallError> {
-    let connection = pool.take(step_max).await?;
-    let upgrading = upgrade::<C::Io>(connection, pool.addr(), path, protocol);
-    timeout(step_max, upgrading).await.unwrap_or_else(|_| {
-        pool.note_timeout(step_max);
-        let why = CallError::Timeout(step_max);
-        Err(CallError::Connect(format!("{}: {why}", pool.addr())))
-    })
-}
-
-async fn upgrade<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
-    mut connection: Connection,
-    addr: &str,
-    path: &str,
-    protocol: &'static str,
-) -> Result<Halves<Io>, CallError> {
-    let failed = |error: &dyn std::fmt::Display| CallError::Connect(format!("{addr}: {error}"));
-    let request = Request::get(path)
-        .header(HOST, addr)
-        .header(CONNECTION, "upgrade")
-        .header(UPGRADE, protocol)
-        .body(Full::new(Bytes::new()))
-        .map_err(|e| failed(&e))?;
-    connection.sender.ready().await.map_err(|e| failed(&e))?;
-    let response = connection
-        .sender
-        .send_request(request)
-        .await
-        .map_err(|e| failed(&e))?;
-    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-        let status = response.status();
-        return Err(refusal(
-            status,
-            &read_body(response, RESPONSE_LEN_MAX).await?,
-        ));
-    }
-    let upgraded = hyper::upgrade::on(response).await.map_err(|e| failed(&e))?;
-    let parts = upgraded.downcast::<TokioIo<Io>>();
-    let parts = parts.expect("the upgraded connection has the type that connect() returned");
-    let (read, write) = tokio::io::split(parts.io.into_inner());
-    let mut frames = FramedRead::new(read, wire::codec());
-    frames.read_buffer_mut().extend_from_slice(&parts.read_buf);
-    Ok((frames, write))
 }
 
 /// Writes `first` and then all requests from `input`. Waits whenever the window is full.

@@ -7,8 +7,8 @@ pub(crate) use faulty::{Fault, Faulty};
 
 pub(crate) use crate::core::types::{Commands, Types};
 pub(crate) use crate::health::vote_gate::Gate;
-pub(crate) use crate::network::Network;
 pub(crate) use crate::network::connect::{Connect, Lane, Tcp};
+pub(crate) use crate::network::factory::Network;
 pub(crate) use crate::network::link::Link;
 pub use crate::network::unary::CallError;
 

@@ -279,6 +279,15 @@ pub fn check_fits(space: &Space, lacks: u64) -> Result<(), Refusal> {
     })
 }
 
+/// Fails if the sender has given up its leadership. Each append renews its lease, and those in the buffers of a slow network would
+/// keep the others from electing.
+pub fn check_not_resigned(context: &PeerContext, header: &Header) -> Result<(), Refusal> {
+    if context.health.condition.lock().has_resigned(header.vote) {
+        return Err(Refusal::new("resigned", "this leader has resigned"));
+    }
+    Ok(())
+}
+
 /// Refuses the entries of the leader with `vote` while this node still receives a snapshot from an earlier leader. The new one
 /// would otherwise find that this node lacks its log, and replace the transfer with one of its own, which begins at zero.
 pub fn check_no_transfer(

@@ -29,7 +29,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::core::{Line, Types, convert, times};
 use crate::health::PeerContext;
-use crate::peer::fence::{Fence, Refusal, check_member, check_no_transfer, check_room};
+use crate::peer::fence::{
+    Fence, Refusal, check_member, check_no_transfer, check_not_resigned, check_room,
+};
 use crate::peer::{Duplex, Peer, PeerError, failed};
 use crate::wire;
 use crate::wire::{Append, Call, Cursor, Header, PeerResponse, ResponseMeta, Segments, translate};
@@ -210,15 +212,6 @@ fn check_sender(server: &Peer, header: &Header, began: Instant) -> Result<(), Re
             "silent",
             "this leader sends no health reports",
         ));
-    }
-    Ok(())
-}
-
-/// Fails if the sender has given up its leadership. Each append renews its lease, and those in the buffers of a slow network would
-/// keep the others from electing.
-pub fn check_not_resigned(context: &PeerContext, header: &Header) -> Result<(), Refusal> {
-    if context.health.condition.lock().has_resigned(header.vote) {
-        return Err(Refusal::new("resigned", "this leader has resigned"));
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use crate::core::{Health, Member, Options, Profile, Status};
 use crate::handle::RaftHandle;
 use crate::health::{BootHistory, Clocks, PeerHealth};
-use crate::network::Network;
+use crate::network::factory::Network;
 use crate::peer::Peer;
 use crate::sim::dice::Dice;
 use crate::sim::disk::{Drive, STATE_SPEED, Speed};

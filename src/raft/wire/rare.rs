@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::core::Member;
-use crate::wire::{Cursor, HEADER_LEN, Header, Segments, WireError};
+use crate::wire::{Cursor, HEADER_LEN, Header, PROTOCOL, Segments, WireError};
 
 /// Request for a vote or a pre-vote. The header contains the term and the candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,16 +115,6 @@ pub fn decode<T: DeserializeOwned>(bytes: &Bytes) -> Result<T, WireError> {
         Err(error) => Err(WireError::malformed(error.to_string())),
     }
 }
-
-/// Version of the handshake and of all other messages between peers.
-///
-/// | version | change |
-/// |---|---|
-/// | 1 | |
-/// | 2 | responses contain the clock of their sender |
-/// | 3 | a hello names the data directory of its sender, and the response gives the sender's status |
-/// | 4 | requests name the start of their sender and the data directory of the receiver |
-pub const PROTOCOL: u32 = 4;
 
 /// Asks a node for its identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

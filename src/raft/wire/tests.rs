@@ -1,8 +1,11 @@
+use std::io::IoSlice;
+
 use bytes::{Buf, Bytes};
 use proptest::prelude::*;
 use quorate_machine::entry;
+use quorate_storage::identity::Boot;
 use quorate_storage::testing::log_id as id;
-use quorate_storage::{Kind, LogEntry};
+use quorate_storage::{Kind, LogEntry, Vote};
 
 use crate::wire::*;
 

@@ -1,6 +1,7 @@
 //! Links to peers that answer wrongly or not at all.
 
 use futures_util::FutureExt;
+use openraft::network::v2::RaftNetworkV2;
 use quorate_storage::testing::log_id;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -8,8 +9,8 @@ use tokio::net::TcpListener;
 use super::*;
 use crate::core::Options;
 use crate::health::PeerHealth;
-use crate::network::Network;
 use crate::network::connect::Tcp;
+use crate::network::factory::Network;
 use crate::network::scenarios::append;
 use crate::network::testing::Stranger;
 use crate::tests::cluster::PATIENCE;

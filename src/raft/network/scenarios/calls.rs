@@ -166,7 +166,7 @@ pub async fn a_peer_that_is_away_is_unreachable_and_found_again(serve: Serve) {
 /// Sends a handshake from node 1 to `node`, which is addressed as node `to`.
 pub(crate) async fn say_hello(node: &Node, to: u64) -> Result<Bytes, CallError> {
     let request = rare::HelloRequest {
-        protocol: rare::PROTOCOL,
+        protocol: crate::wire::PROTOCOL,
         from: 1,
         to,
         uuid: "a directory".to_owned(),
