@@ -57,7 +57,7 @@ fn access(bytes: &[u8]) {
 /// Reads the body of a batch of transfers.
 fn batch(bytes: &[u8]) {
     if let Ok(drafts) = batch::read(bytes, BATCH_LEN_MAX) {
-        check_command(draft::command(&drafts));
+        check_command(draft::groups::command(&drafts));
     }
 }
 
@@ -95,7 +95,7 @@ fn json(bytes: &[u8]) {
         ),
         b'0' => {
             if let Ok(draft) = read_object(body, draft::Draft::read) {
-                check_command(draft::command(&[draft]));
+                check_command(draft::groups::command(&[draft]));
             }
         }
         b'1' => {
@@ -118,7 +118,7 @@ fn json(bytes: &[u8]) {
         b'4' => drop(read_object(body, read_addition)),
         b'5' => {
             if let Ok(chain) = read_object(body, transactions::read) {
-                check_command(draft::command(&chain));
+                check_command(draft::groups::command(&chain));
             }
             drop(batch::read_transactions(body, 8));
         }

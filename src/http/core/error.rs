@@ -7,8 +7,7 @@
 pub use crate::core::code::{Code, Outcome};
 
 use axum::http::{HeaderName, HeaderValue, header};
-use axum::response::{IntoResponse, Response as HttpResponse};
-use quorate_client::api::problem::{InvalidPart, ProblemBody};
+use quorate_client::api::problem::InvalidPart;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::reply::fields;
 use quorate_machine::{
@@ -17,13 +16,10 @@ use quorate_machine::{
 };
 use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
 use quorate_storage::state::ReadFault;
-use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use crate::core::budget::Budget;
 use crate::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
-use crate::core::request::ClientRequest;
-use crate::core::response::Response;
 use crate::core::shown::Shown;
 
 /// The content of an error response.
@@ -43,17 +39,6 @@ pub struct Problem {
     pub headers: Vec<(HeaderName, HeaderValue)>,
     /// Set for an error that only the API of etcd has. Its clients get this code and the detail.
     pub grpc_code: Option<tonic::Code>,
-}
-
-/// The fields of an error response beside those of [`ProblemBody`].
-#[derive(Serialize)]
-struct ProblemContext<'a> {
-    r#type: String,
-    title: &'a str,
-    instance: &'a str,
-    raft: &'a Value,
-    #[serde(flatten)]
-    extra: &'a Map<String, Value>,
 }
 
 impl Problem {
@@ -115,53 +100,7 @@ impl Problem {
         self.headers.push((name, value));
         self
     }
-
-    /// Creates the HTTP response to the request `call`. `raft` is a JSON object with this node's id, the current leader, the term and the
-    /// applied log index.
-    pub fn render(&self, call: &ClientRequest, raft: &Value) -> HttpResponse {
-        let code = self.code;
-        // A read never changes anything, even if it fails.
-        let outcome = if call.is_safe() {
-            Outcome::NotApplied
-        } else {
-            self.outcome
-        };
-        let body = ProblemBody {
-            status: code.status().as_u16(),
-            code: code.name().into(),
-            detail: self.detail.as_str().into(),
-            outcome: outcome.name().into(),
-            retryable: code.retryable() && (outcome == Outcome::NotApplied || call.is_retry_safe()),
-            request_id: call.request_id.as_str().into(),
-            extra: ProblemContext {
-                r#type: format!("/errors/{}", code.name()),
-                title: code.title(),
-                instance: call.uri.path(),
-                raft,
-                extra: &self.extra,
-            },
-            errors: self.errors.iter().map(ValidationErrors::json).collect(),
-        };
-        // A JSON value sorts the fields, and has each name only once.
-        let body = json!(body);
-        let mut response = (code.status(), format!("{body}\n")).into_response();
-        let headers = response.headers_mut();
-        headers.insert(
-            header::CONTENT_TYPE,
-            HeaderValue::from_static("application/problem+json"),
-        );
-        if let Some(seconds) = self.code.retry_after() {
-            headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
-        }
-        for (name, value) in &self.headers {
-            headers.insert(name.clone(), value.clone());
-        }
-        response
-    }
 }
-
-/// The result of a request handler, or of a part of it.
-pub type Result<T = Response, E = ApiError> = std::result::Result<T, E>;
 
 /// The error of a request handler.
 #[derive(Clone, Debug)]
@@ -628,7 +567,7 @@ impl Problems {
     }
 
     /// Returns an error response that lists all recorded errors. Returns `Ok` if there are none.
-    pub fn finish(self) -> Result<()> {
+    pub fn finish(self) -> Result<(), ApiError> {
         match self.count {
             0 => Ok(()),
             _ => Err(self.into()),

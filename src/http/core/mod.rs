@@ -7,6 +7,7 @@ pub mod headers;
 pub mod limits;
 pub mod page;
 pub mod peers;
+mod problem_document;
 pub mod read_terms;
 pub mod reader;
 pub mod reading;
@@ -17,8 +18,7 @@ pub mod shown;
 pub use budget::{Budget, Purpose, Share, Turn};
 pub use code::{Code, Outcome};
 pub use error::{
-    ApiError, LISTED_MAX, Place, Problem, Problems, Result, ValidationErrors, describe_refusal,
-    too_many,
+    ApiError, LISTED_MAX, Place, Problem, Problems, ValidationErrors, describe_refusal, too_many,
 };
 pub use headers::{
     ACKNOWLEDGED_BY, ACKS, APPLIED, CONSISTENCY_HEADER, Headers, INDEX, LENGTH_HEADER, LEVELS,
@@ -35,5 +35,5 @@ pub use request::{
     BYTES, ClientRequest, Credential, DURATION_UNITS, JSON, METADATA, Matched, Params, TEXT,
     TIME_ZONE, choose_media, deadline, halfway_to, parse_duration, values,
 };
-pub use response::{Response, created_status, location};
+pub use response::{Response, Result, created_status, location};
 pub use shown::Shown;

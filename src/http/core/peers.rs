@@ -14,9 +14,10 @@ use quorate_client::answer::parsed;
 use quorate_client::{Content, Pool, SendError, Session, authority};
 use quorate_raft::Lineage;
 
-use crate::core::error::{ApiError, Code, Result};
+use crate::core::error::{ApiError, Code};
 use crate::core::headers::{FORWARDED_HEADER, SERVED_BY};
 use crate::core::read_terms::{SESSION, session_token};
+use crate::core::response::Result;
 
 /// Header with the id of the only node that may serve a request of another node.
 const ADDRESSEE: HeaderName = HeaderName::from_static("quorate-addressee");

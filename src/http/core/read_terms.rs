@@ -13,9 +13,10 @@ use quorate_client::answer::parsed;
 use quorate_client::session::SESSION_HEADER;
 use quorate_raft::{Lineage, ReadError, ReadLevel};
 
-use crate::core::error::{ApiError, Code, Place, Problem, Problems, Result};
+use crate::core::error::{ApiError, Code, Place, Problem, Problems};
 use crate::core::headers::{APPLIED, INDEX, Piece, REQUESTED, STALENESS, join_pieces};
 use crate::core::request::{ClientRequest, DURATION_UNITS, Params, parse_duration};
+use crate::core::response::Result;
 
 /// Query parameters that every read accepts.
 pub const READ_PARAMS: &[&str] = &[

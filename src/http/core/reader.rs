@@ -12,8 +12,9 @@ use quorate_storage::state::{At, Reading, View};
 use tokio::time::timeout_at;
 
 use crate::core::budget::{Budget, SMALL_BYTES_MAX, Share, Turn};
-use crate::core::error::{Result, no_turn};
+use crate::core::error::no_turn;
 use crate::core::request::{ClientRequest, deadline};
+use crate::core::response::Result;
 
 /// The most that a read can cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,8 +11,9 @@ use quorate_raft::{Permit, ReadLevel};
 use quorate_storage::state::{At, ReadFault, Reading, View};
 
 use crate::core::budget::Share;
-use crate::core::error::{ApiError, Code, Result};
+use crate::core::error::{ApiError, Code};
 use crate::core::reader::{Cost, ReadHandle};
+use crate::core::response::Result;
 use crate::core::shown::Shown;
 
 /// A read that this node may serve from its own state.

@@ -25,11 +25,12 @@ use quorate_raft::{ReadLevel, WriteStages};
 
 use crate::access::{Access, Caller, Need, Scope};
 use crate::core::budget::{Budget, Drawn, Purpose, Share};
-use crate::core::error::{ApiError, Code, Place, Problem, Problems, Result};
+use crate::core::error::{ApiError, Code, Place, Problem, Problems};
 use crate::core::headers::{
     CONSISTENCY_HEADER, FORWARDED_HEADER, LEVELS, REQUEST_ID, SENDER_HEADER, TIMEOUT_HEADER, Timing,
 };
 use crate::core::limits::{Limits, Repeat, Rules};
+use crate::core::response::Result;
 
 /// Part of the remaining time that the leader must not use, so that its answer reaches this node before the deadline.
 const RESERVE: Duration = Duration::from_millis(20);

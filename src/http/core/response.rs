@@ -15,9 +15,12 @@ use quorate_raft::Written;
 use quorate_storage::state::At;
 use serde::Serialize;
 
-use crate::core::error::{ApiError, Code, Result};
+use crate::core::error::{ApiError, Code};
 use crate::core::headers::{Headers, INDEX, REPLAYED, Timing};
 use crate::core::shown::Shown;
+
+/// The result of a request handler, or of a part of it.
+pub type Result<T = Response, E = ApiError> = std::result::Result<T, E>;
 
 /// An answer without the headers that every answer has.
 #[derive(Debug)]

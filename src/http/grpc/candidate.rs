@@ -17,8 +17,8 @@ use quorate_etcd::request_op::Request;
 use quorate_etcd::response_op::Response;
 use quorate_etcd::{
     CampaignRequest, CampaignResponse, Compare, KeyValue, LeaderKey, LeaseGrantRequest,
-    LeaseRevokeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseHeader,
-    TxnRequest, TxnResponse,
+    LeaseRevokeRequest, LockRequest, LockResponse, PutRequest, RangeRequest, RangeResponse,
+    RequestOp, ResponseHeader, TxnRequest, TxnResponse,
 };
 use tokio::sync::{oneshot, watch};
 use tonic::{Code, Result, Status};
@@ -54,6 +54,20 @@ pub async fn campaign(
     let (result, receipt) = answer.await.map_err(|_| interrupted())?;
     receipt.send(()).map_err(|()| interrupted())?;
     result
+}
+
+pub async fn lock(sender: Sender, request: Received<LockRequest>) -> Result<LockResponse> {
+    let Received { message, share } = request;
+    let message = CampaignRequest {
+        name: message.name,
+        lease: message.lease,
+        value: Bytes::new(),
+    };
+    let elected = campaign(sender, Received { message, share }).await?;
+    Ok(LockResponse {
+        header: elected.header,
+        key: elected.leader.unwrap_or_default().key,
+    })
 }
 
 fn expired() -> Status {

@@ -42,7 +42,7 @@ pub fn find(path: &str) -> Option<(Kind, Serve)> {
         etcd::MAINTENANCE_MOVE_LEADER => (Unary, write::<etcd::MoveLeaderRequest>),
         etcd::AUTH_AUTHENTICATE => (Public, read::<etcd::AuthenticateRequest>),
         etcd::HEALTH_CHECK => (Public, read::<etcd::HealthCheckRequest>),
-        etcd::LOCK_LOCK => (Unary, |call, reader| unary(call, reader, recipes::lock)),
+        etcd::LOCK_LOCK => (Unary, |call, reader| unary(call, reader, candidate::lock)),
         etcd::LOCK_UNLOCK => (Unary, |call, reader| unary(call, reader, recipes::unlock)),
         etcd::ELECTION_CAMPAIGN => (Unary, |call, reader| {
             unary(call, reader, candidate::campaign)

@@ -6,16 +6,14 @@ use quorate_etcd::compare::CompareTarget;
 use quorate_etcd::range_request::{SortOrder, SortTarget};
 use quorate_etcd::request_op::Request;
 use quorate_etcd::{
-    CampaignRequest, Compare, DeleteRangeRequest, Event, LeaderKey, LeaderRequest, LeaderResponse,
-    LockRequest, LockResponse, ProclaimRequest, ProclaimResponse, PutRequest, RangeRequest,
-    RequestOp, ResignRequest, ResignResponse, ResponseHeader, TxnRequest, UnlockRequest,
-    UnlockResponse, WatchCreateRequest,
+    Compare, DeleteRangeRequest, Event, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
+    ProclaimResponse, PutRequest, RangeRequest, RequestOp, ResignRequest, ResignResponse,
+    ResponseHeader, TxnRequest, UnlockRequest, UnlockResponse, WatchCreateRequest,
 };
 use quorate_machine::KEY_LEN_MAX;
 use tonic::{Result, Status};
 
 use super::call::{Messages, Sender, interrupted, stopped};
-use super::candidate::campaign;
 use super::frames::Received;
 use crate::etcd::watch::Update;
 use crate::listener::Phase;
@@ -100,20 +98,6 @@ fn as_leader(
     let leader = leader.ok_or_else(|| Status::unknown("\"leader\" field must be provided"))?;
     let leads = created_at(leader.key.clone(), leader.rev);
     Ok(only_if(leads, change(leader)))
-}
-
-pub async fn lock(sender: Sender, request: Received<LockRequest>) -> Result<LockResponse> {
-    let Received { message, share } = request;
-    let message = CampaignRequest {
-        name: message.name,
-        lease: message.lease,
-        value: Bytes::new(),
-    };
-    let elected = campaign(sender, Received { message, share }).await?;
-    Ok(LockResponse {
-        header: elected.header,
-        key: elected.leader.unwrap_or_default().key,
-    })
 }
 
 pub async fn unlock(sender: Sender, request: Received<UnlockRequest>) -> Result<UnlockResponse> {

@@ -4,7 +4,7 @@
 use quorate_machine::decimal::{self, DecimalError};
 use quorate_machine::id;
 
-use crate::input::json::Value;
+use crate::input::value::Value;
 
 /// Largest integer that every JSON parser represents exactly.
 const EXACT_MAX: u64 = (1 << 53) - 1;

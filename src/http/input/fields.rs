@@ -20,7 +20,7 @@ use utoipa::openapi::schema::{
 
 use crate::core::{Code, DURATION_UNITS, Place, Problems, parse_duration};
 use crate::input::amount::{AVAILABLE, OWED, SentAmount, TransferAmount};
-use crate::input::json::{Pairs, Value};
+use crate::input::value::{Pairs, Value};
 
 /// Describes a valid id.
 const AN_ID: &str = "an id: 1 to 128 letters, digits or : _ . @ -, the first a letter or digit";

@@ -4,6 +4,7 @@
 pub mod amount;
 pub mod fields;
 pub mod json;
+pub mod value;
 
 use std::fmt::Display;
 use std::future::poll_fn;

@@ -1,5 +1,6 @@
 //! The endpoints that show and list accounts, now or in the past.
 
+mod report;
 mod sheet;
 
 use std::borrow::Cow;
@@ -9,19 +10,18 @@ use quorate_client::api::answer::{Indexed, Page};
 use quorate_client::api::ledgers::AccountBody;
 use quorate_client::api::schema;
 use quorate_machine::id;
-use quorate_storage::state::{
-    AccountPage, AccountQuery, AccountRow, Reading, Span, Standing, View,
-};
+use quorate_storage::state::{AccountQuery, Span, Standing, View};
 
+use self::report::Report;
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ClientRequest, Code, Cost, EarlierState, METADATA, Params, Permitted, READ_PARAMS, Range,
-    ReadTerms, Response, Result, Rules, list_params,
+    ClientRequest, Code, Cost, METADATA, Params, READ_PARAMS, Range, Response, Result, Rules,
+    list_params,
 };
 use crate::ledger::backdated::{self, Subject};
 use crate::ledger::ledgers::{ACCOUNTS, account_body, check_ledger};
-use crate::ledger::past::{self, CUTOFF, Cutoff, Past};
+use crate::ledger::past::{CUTOFF, Cutoff, Past};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -197,74 +197,6 @@ fn ids(params: &mut Params<'_>) -> Option<BTreeSet<String>> {
         params.wrong("ids", detail);
     }
     Some(text.split(',').map(str::to_owned).collect())
-}
-
-/// A list of accounts, now or in the past.
-struct Report {
-    query: AccountQuery,
-    cutoff: Cutoff,
-    past: Option<Past>,
-}
-
-impl Report {
-    /// Waits until this node may read the list, and finds its state. `page` is the log index of the earlier pages.
-    async fn begin<'c>(
-        app: &Shared,
-        call: &'c ClientRequest,
-        terms: ReadTerms,
-        query: AccountQuery,
-        cutoff: Cutoff,
-        page: Option<u64>,
-    ) -> Result<(Permitted<'c>, Report)> {
-        let (permit, past) = past::permit(app, call, terms, cutoff.moment, page).await?;
-        Ok((
-            permit,
-            Report {
-                query,
-                cutoff,
-                past,
-            },
-        ))
-    }
-
-    /// Lets the report show the `closed` state, if a close covers its days.
-    fn use_close<'c>(&mut self, permit: Permitted<'c>, closed: Option<Past>) -> Permitted<'c> {
-        let Some(closed) = closed else {
-            return permit;
-        };
-        self.past = Some(closed);
-        permit.of(EarlierState::Report(closed.index))
-    }
-
-    /// Returns the field `final`. A list that selects by later metadata can change with it.
-    fn is_final(&self, reading: &Reading<'_>) -> Option<bool> {
-        let Past { index, is_final } = self.past?;
-        Some(is_final && (self.query.metadata.is_empty() || reading.index() == index))
-    }
-
-    fn page(
-        &self,
-        reading: &Reading<'_>,
-        after: Option<String>,
-        limit: usize,
-    ) -> Result<AccountPage<AccountBody>> {
-        let AccountPage { rows, more } = reading.accounts(&self.query, after, limit)?;
-        let Some(past) = self.past else {
-            let rows = Vec::from_iter(reading.with_sums(rows)?.into_iter().map(account_body));
-            return Ok(AccountPage { rows, more });
-        };
-        // The pending sums of the distant past are not known.
-        let body = |row: AccountRow| AccountBody {
-            debits_pending: None,
-            credits_pending: None,
-            available: None,
-            is_final: self.is_final(reading),
-            ..account_body(row.into())
-        };
-        let mut balances = self.cutoff.select(reading.balances(past.index)?);
-        let rows = Vec::from_iter(balances.of(reading, rows)?.into_iter().map(body));
-        Ok(AccountPage { rows, more })
-    }
 }
 
 async fn show_account(app: &Shared, call: &ClientRequest) -> Result {

@@ -23,10 +23,13 @@ use crate::core::{
 };
 use crate::idempotency::{Terms, WRITE_PARAMS};
 use crate::input::fields::{self, Fields};
-use crate::input::json::{Pairs, Value, read_list};
+use crate::input::json::read_list;
+use crate::input::value::{Pairs, Value};
+use crate::ledger::draft::Draft;
+use crate::ledger::draft::groups::{drop_skipped, place_in_request};
 use crate::ledger::draft::permission::write_postings;
+use crate::ledger::draft::reasons::find_units;
 use crate::ledger::draft::warnings::{skipped_in, warning};
-use crate::ledger::draft::{Draft, drop_skipped, find_units, place_in_request};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::scales;

@@ -1,11 +1,12 @@
 //! A transfer as a request describes it: its fields, and the command that they become.
 
-mod amounts;
+pub mod amounts;
 pub mod codes;
-mod groups;
+pub mod groups;
 pub mod permission;
-mod reasons;
-mod version4;
+pub mod reasons;
+mod referred;
+pub mod version4;
 pub mod version6;
 pub mod warnings;
 
@@ -21,21 +22,14 @@ use quorate_machine::units::nanos;
 use quorate_machine::{AccountRef, Left, NO_MAXIMUM, NewTransfer, Position, Step, id, reply};
 use quorate_storage::state::{SimpleHold, TransferRow};
 
-pub use self::amounts::resolve_amounts;
-use self::amounts::{Unresolved, field_of};
-pub use self::groups::{
-    command, drop_skipped, link, payments_in_question, place_in_request, renumber,
-};
-pub use self::reasons::find_units;
-use self::reasons::{Referred, Unit};
-pub use self::version4::as_version4;
+use self::referred::Referred;
 use crate::core::{ClientRequest, Result};
 use crate::input::amount::{SentAmount, TransferAmount};
 use crate::input::fields::Fields;
 use crate::ledger::describe_differences;
 use crate::ledger::facts::Recorded;
 use crate::ledger::metadata::{original_metadata, read_metadata, shown};
-use crate::ledger::parts::{self, Part};
+use crate::ledger::parts::{self, Part, field_of};
 use crate::ledger::transfer_row::check_both_accounts;
 
 /// The transfer that a request body describes. Its strings borrow from the body, unless they contain escape sequences.
@@ -46,7 +40,7 @@ pub struct Draft<'a> {
     credit: Cow<'a, str>,
     /// Minor units, or their maximum for `available` and `owed`. Valid only without `unresolved`.
     amount: u128,
-    /// A decimal amount, a fee or splits, until [`resolve_amounts`] has completed the transfer.
+    /// A decimal amount, a fee or splits, until [`amounts::resolve_amounts`] has completed the transfer.
     unresolved: Option<Box<Unresolved<'a>>>,
     /// Set if the node has added this posting, for the same posting of the request as the one before it.
     pub is_added: bool,
@@ -67,10 +61,27 @@ pub struct Draft<'a> {
     step: Step,
     /// The earlier transfer that the step refers to: see [`id::names_transfer`].
     pub of: Option<Cow<'a, str>>,
-    /// Unit of the amounts in a refusal, see [`find_units`].
+    /// Unit of the amounts in a refusal, see [`reasons::find_units`].
     unit: Option<Box<Unit>>,
     /// The transfer that `of` names, after [`Draft::refer_to`].
     referred: Option<Box<Referred>>,
+}
+
+/// The fields of a transfer that need the scale of its ledger.
+#[derive(Clone, Debug)]
+struct Unresolved<'a> {
+    amount: SentAmount,
+    parts: Vec<Part<'a>>,
+}
+
+/// The unit of the amounts in a ledger, and the credit limit of the account that refused them.
+#[derive(Clone, Debug)]
+struct Unit {
+    asset: String,
+    scale: u8,
+    /// Set if the balance of the account is debits minus credits.
+    counts_debits: bool,
+    credit_limit: Option<u128>,
 }
 
 /// The origin of the code of a transfer.
@@ -537,7 +548,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Returns the transfer as a command for the state machine. [`resolve_amounts`] comes first.
+    /// Returns the transfer as a command for the state machine. [`amounts::resolve_amounts`] comes first.
     pub fn command(&self) -> NewTransfer<'_> {
         NewTransfer {
             id: &self.id,
@@ -627,7 +638,7 @@ impl Draft<'_> {
         self.terms.as_ref().map_or(Tie::First, |terms| terms.tie)
     }
 
-    /// Returns the number of postings that [`resolve_amounts`] will add for this one.
+    /// Returns the number of postings that [`amounts::resolve_amounts`] will add for this one.
     pub fn part_count(&self) -> usize {
         self.unresolved
             .as_ref()

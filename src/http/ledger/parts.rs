@@ -25,6 +25,14 @@ pub struct Part<'a> {
     pub code: u32,
 }
 
+/// Returns the field of a posting that has the parts with this role.
+pub fn field_of(role: Role) -> &'static str {
+    match role {
+        Role::Fee => "fee",
+        Role::Split => "splits",
+    }
+}
+
 /// Reads the fee of a posting, and then its splits.
 pub fn read<'a>(fields: &mut Fields<'_, 'a>) -> Vec<Part<'a>> {
     let fee = fields

@@ -11,12 +11,13 @@ use quorate_storage::state::SimpleHold;
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
 use crate::ledger::claims::recall;
+use crate::ledger::draft::amounts::resolve_amounts;
 use crate::ledger::draft::codes::keep_older_codes;
+use crate::ledger::draft::groups::{payments_in_question, renumber};
 use crate::ledger::draft::permission::{check_kept_fees, check_unresolved};
+use crate::ledger::draft::version4::as_version4;
 use crate::ledger::draft::version6::as_version6;
-use crate::ledger::draft::{
-    Draft, as_version4, mark_shared, payments_in_question, renumber, resolve_amounts,
-};
+use crate::ledger::draft::{Draft, mark_shared};
 use crate::ledger::facts::Facts;
 
 /// The meaning of linked transfers in a request.

@@ -9,7 +9,8 @@ use quorate_raft::Written;
 
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Cost, Problem, Result};
-use crate::ledger::draft::{Draft, find_units};
+use crate::ledger::draft::Draft;
+use crate::ledger::draft::reasons::find_units;
 use crate::ledger::transfer_row::check_seen;
 
 /// Description of a refusal if the client may not see the existing transfer.

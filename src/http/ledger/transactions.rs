@@ -26,9 +26,10 @@ use crate::core::{
 use crate::idempotency::Terms;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
+use crate::ledger::draft::groups::{drop_skipped, link, place_in_request};
 use crate::ledger::draft::permission::write_postings;
 use crate::ledger::draft::warnings::{skipped_in, warning};
-use crate::ledger::draft::{Draft, drop_skipped, link, place_in_request, repeated, show_as_made};
+use crate::ledger::draft::{Draft, repeated, show_as_made};
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::references::postings;

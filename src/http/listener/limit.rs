@@ -24,6 +24,50 @@ const PARTING: Duration = Duration::from_secs(1);
 /// closing the connection would reset it, and the client might not receive the reason.
 pub(crate) const PARTING_LEN_MAX: usize = 2 << 20;
 
+/// Limits on the connections of a listener.
+#[derive(Clone, Copy, Debug)]
+pub struct ConnectionLimits {
+    /// Maximum number of connections. Further ones are refused, except those of probes and of other nodes.
+    pub connections_max: usize,
+    /// Maximum number of connections from one address.
+    pub per_address_max: usize,
+    /// Maximum time between the first and the last byte of a request head.
+    pub head: Duration,
+    /// Maximum time that a connection may be idle between two requests.
+    pub idle: Duration,
+    /// Maximum number of headers of a request.
+    pub headers_max: usize,
+    /// Maximum length of a request head, in bytes.
+    pub head_len_max: usize,
+    /// Set if clients can use HTTP/2, too.
+    pub has_http2: bool,
+}
+
+impl ConnectionLimits {
+    /// Returns the limits of the listener for other nodes. Only a few nodes connect to this listener.
+    pub fn peers() -> ConnectionLimits {
+        ConnectionLimits {
+            connections_max: 512,
+            per_address_max: 256,
+            ..ConnectionLimits::default()
+        }
+    }
+}
+
+impl Default for ConnectionLimits {
+    fn default() -> ConnectionLimits {
+        ConnectionLimits {
+            connections_max: 4096,
+            per_address_max: 1024,
+            head: Duration::from_secs(5),
+            idle: Duration::from_secs(75),
+            headers_max: 64,
+            head_len_max: 32 << 10,
+            has_http2: false,
+        }
+    }
+}
+
 /// The reason why a listener refuses a connection or a request head.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refused {

@@ -12,11 +12,13 @@
 mod batched;
 mod http2;
 pub(crate) mod limit;
+mod phase;
 mod reserve;
 mod stream;
 
 pub(crate) use http2::{CALLS_MAX, Connection, InUse};
-pub use limit::{Encryption, Refuse, Refused};
+pub use limit::{ConnectionLimits, Encryption, Refuse, Refused};
+pub use phase::Phase;
 
 use std::convert::Infallible;
 use std::io;
@@ -67,63 +69,6 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(QUEUED_MAX)
-}
-
-/// The progress of a node's shutdown. A node never returns to an earlier phase.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Phase {
-    /// The node serves all requests.
-    Serving,
-    /// The node reports that it is not ready, so that load balancers choose other nodes. The node still serves all requests.
-    Draining,
-    /// The node accepts no new connections, and each answer asks the client to close the connection.
-    Closing,
-    /// The node closes idle connections immediately, and busy ones after the current answer.
-    Closed,
-}
-
-/// Limits on the connections of a listener.
-#[derive(Clone, Copy, Debug)]
-pub struct ConnectionLimits {
-    /// Maximum number of connections. Further ones are refused, except those of probes and of other nodes.
-    pub connections_max: usize,
-    /// Maximum number of connections from one address.
-    pub per_address_max: usize,
-    /// Maximum time between the first and the last byte of a request head.
-    pub head: Duration,
-    /// Maximum time that a connection may be idle between two requests.
-    pub idle: Duration,
-    /// Maximum number of headers of a request.
-    pub headers_max: usize,
-    /// Maximum length of a request head, in bytes.
-    pub head_len_max: usize,
-    /// Set if clients can use HTTP/2, too.
-    pub has_http2: bool,
-}
-
-impl ConnectionLimits {
-    /// Returns the limits of the listener for other nodes. Only a few nodes connect to this listener.
-    pub fn peers() -> ConnectionLimits {
-        ConnectionLimits {
-            connections_max: 512,
-            per_address_max: 256,
-            ..ConnectionLimits::default()
-        }
-    }
-}
-
-impl Default for ConnectionLimits {
-    fn default() -> ConnectionLimits {
-        ConnectionLimits {
-            connections_max: 4096,
-            per_address_max: 1024,
-            head: Duration::from_secs(5),
-            idle: Duration::from_secs(75),
-            headers_max: 64,
-            head_len_max: 32 << 10,
-            has_http2: false,
-        }
-    }
 }
 
 /// Counts a connection as open. A request to upgrade the connection carries this value, so that the connection is also counted

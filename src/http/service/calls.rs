@@ -11,7 +11,6 @@ use crate::app::Shared;
 use crate::core::{Budget, Limits};
 use crate::listener::Phase;
 use crate::routes::Routes;
-use crate::service::ClientService;
 use crate::streams::{Lobby, Quota};
 
 /// Maximum number of renewals of leases that all calls have in progress. On a follower, each needs a connection to the leader.
@@ -46,25 +45,15 @@ impl Calls {
             is_leader_lost: OnceLock::new(),
         }
     }
-}
-
-impl ClientService {
-    pub(crate) fn calls(&self) -> &Calls {
-        &self.calls
-    }
-
-    pub(crate) fn app(&self) -> &Shared {
-        &self.app
-    }
 
     /// Returns when this node has been without a leader for longer than an election takes.
-    pub(crate) async fn leader_lost(&self) {
+    pub(super) async fn leader_lost(&self, app: &Shared) {
         let begin = || {
             let (sender, receiver) = watch::channel(false);
-            tokio::spawn(follow_leader(self.app.clone(), sender));
+            tokio::spawn(follow_leader(app.clone(), sender));
             receiver
         };
-        let mut is_lost = self.calls.is_leader_lost.get_or_init(begin).clone();
+        let mut is_lost = self.is_leader_lost.get_or_init(begin).clone();
         if is_lost.wait_for(|is_lost| *is_lost).await.is_err() {
             // This node stops, which says nothing about the leader.
             std::future::pending::<()>().await;

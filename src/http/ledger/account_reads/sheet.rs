@@ -7,8 +7,9 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_machine::{Freeze, decimal};
 use quorate_storage::state::{AccountRow, BalanceReader, ReadFault, Reading};
 
-use super::{Report, account_body};
+use super::report::Report;
 use crate::core::{ApiError, Permitted, Response, Result, Scan};
+use crate::ledger::ledgers::account_body;
 use crate::ledger::spreadsheet::{CSV_WITH_HEADER, MetadataColumns, SURVEYED_ROWS};
 
 /// The columns before those of the metadata.

@@ -8,16 +8,8 @@ use quorate_machine::postings::{PostingTerms, Tie, divide};
 use super::{Draft, DraftCode};
 use crate::access::{Access, Scope};
 use crate::core::{ApiError, ClientRequest, Place, Result};
-use crate::input::amount::SentAmount;
 use crate::ledger::facts::Facts;
-use crate::ledger::parts::Part;
-
-/// The fields of a transfer that need the scale of its ledger.
-#[derive(Clone, Debug)]
-pub(super) struct Unresolved<'a> {
-    pub(super) amount: SentAmount,
-    pub(super) parts: Vec<Part<'a>>,
-}
+use crate::ledger::parts::{Part, field_of};
 
 /// Completes the amounts of `drafts`, whose accounts must be known. `pointer` returns the JSON
 /// pointer to a posting by its place in the request.
@@ -99,14 +91,6 @@ pub async fn resolve_amounts<'a>(
         resolved.append(&mut parts);
     }
     Ok(resolved)
-}
-
-/// Returns the field of a posting that has the parts with this role.
-pub(super) fn field_of(role: Role) -> &'static str {
-    match role {
-        Role::Fee => "fee",
-        Role::Split => "splits",
-    }
 }
 
 impl<'a> Draft<'a> {

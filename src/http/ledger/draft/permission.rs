@@ -14,7 +14,8 @@ use quorate_machine::{Position, Step};
 use quorate_raft::{ReadLevel, Written};
 use quorate_storage::state::{ReadFault, Reading};
 
-use super::{Draft, command};
+use super::Draft;
+use super::groups::command;
 use crate::access::{Caller, Scope};
 use crate::app::{Served, Shared};
 use crate::core::{ApiError, ClientRequest, Code, Cost, Result};

@@ -2,99 +2,24 @@
 //! texts describe the moment of the refusal and not the present state. The exception is the credit limit, which has
 //! no history.
 
-use quorate_client::api::transfers::SkippedPosting;
 use quorate_machine::notes::{Source, Statement};
 use quorate_machine::postings::Tie;
 use quorate_machine::reply::{Obstacle, fields};
 use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
 use quorate_storage::state::{AccountWithCredit, Reading};
 
-use super::Draft;
+use super::referred::Referred;
+use super::{Draft, Unit};
 use crate::app::Shared;
 use crate::core::{Cost, Result, describe_refusal};
-use crate::ledger::facts::Recorded;
 
 /// Maximum number of later transfers that one request reads of each side, to find the amounts of its refused refunds.
 const LATER_MAX: usize = 1000;
-
-/// What a response can say about the earlier transfer of a step.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Referred {
-    pub(super) step: Step,
-    amount: u128,
-    is_refused: bool,
-    is_reversal: bool,
-    pub(super) is_chargeback: bool,
-    /// Set if it is a fee or a split, and the step is not taken for its payment too.
-    pub(super) is_lone_part: bool,
-    /// The id of a plain refund of its refund, with which the payer has paid again.
-    pub(super) repaid_by: Option<String>,
-    /// Set if an earlier member of the same chain refers to this transfer, too.
-    pub(super) is_shared: bool,
-    /// The amount that a refund without an amount would have moved, see [`find_units`].
-    left: Option<u128>,
-    /// This transfer, if `of` stands for more, so that the state machine can skip it.
-    pub(super) posting: Option<SkippedPosting>,
-    /// In the first step for a transaction, its postings that cannot have this step.
-    pub(super) passed_over: Vec<SkippedPosting>,
-    /// In the first step of a reversal, a reference to a refund in the transaction that it names.
-    pub(super) reversible: Option<String>,
-}
-
-impl Referred {
-    pub(super) fn new(earlier: &Recorded) -> Referred {
-        Referred {
-            step: earlier.step,
-            amount: earlier.amount,
-            is_refused: earlier.is_refused,
-            is_reversal: earlier.note.label.is_reversal,
-            is_chargeback: earlier.is_chargeback,
-            ..Referred::default()
-        }
-    }
-
-    /// Describes an accepted hold of this `amount`. No refusal names its duration.
-    pub(super) fn hold(amount: u128) -> Referred {
-        Referred {
-            step: Step::Hold { lasts_ns: 0 },
-            amount,
-            ..Referred::default()
-        }
-    }
-
-    /// Explains why a step does not fit this transfer, whose name is `of`, and what the client can do instead.
-    fn wrong_kind(&self, of: &str) -> String {
-        let why = match self.step {
-            _ if self.is_refused => "was refused, so it has neither held nor moved money",
-            Step::Hold { .. } | Step::SweepHold { .. } => {
-                "is a hold, which moves no money itself: name its capture in a refund, or void the hold while it is open"
-            }
-            Step::Void { .. } => "is a void, which neither holds nor moves money",
-            Step::Capture { .. } => {
-                "is not a hold, but a capture: name its hold, or refund the capture"
-            }
-            Step::Transfer | Step::Sweep | Step::Refund { .. } => {
-                "is not a hold: its money has moved, and only a refund moves it back"
-            }
-        };
-        format!("Transfer {of} {why}")
-    }
-}
 
 fn paid_again(of: &str, repayment: &str) -> String {
     format!(
         "Nothing is left of {of}, but the payer has paid again with {repayment}: refund that transfer"
     )
-}
-
-/// The unit of the amounts in a ledger, and the credit limit of the account that refused them.
-#[derive(Clone, Debug)]
-pub struct Unit {
-    asset: String,
-    scale: u8,
-    /// Set if the balance of the account is debits minus credits.
-    counts_debits: bool,
-    credit_limit: Option<u128>,
 }
 
 /// Finds the units for the descriptions of the refusals in `results` that name amounts, and the amounts that the client left out.

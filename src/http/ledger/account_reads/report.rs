@@ -1,0 +1,81 @@
+//! Reads the pages of a list of accounts, now or in the past.
+
+use quorate_client::api::ledgers::AccountBody;
+use quorate_storage::state::{AccountPage, AccountQuery, AccountRow, Reading};
+
+use crate::app::Shared;
+use crate::core::{ClientRequest, EarlierState, Permitted, ReadTerms, Result};
+use crate::ledger::ledgers::account_body;
+use crate::ledger::past::{self, Cutoff, Past};
+
+/// A list of accounts, now or in the past.
+pub(super) struct Report {
+    pub(super) query: AccountQuery,
+    pub(super) cutoff: Cutoff,
+    pub(super) past: Option<Past>,
+}
+
+impl Report {
+    /// Waits until this node may read the list, and finds its state. `page` is the log index of the earlier pages.
+    pub(super) async fn begin<'c>(
+        app: &Shared,
+        call: &'c ClientRequest,
+        terms: ReadTerms,
+        query: AccountQuery,
+        cutoff: Cutoff,
+        page: Option<u64>,
+    ) -> Result<(Permitted<'c>, Report)> {
+        let (permit, past) = past::permit(app, call, terms, cutoff.moment, page).await?;
+        Ok((
+            permit,
+            Report {
+                query,
+                cutoff,
+                past,
+            },
+        ))
+    }
+
+    /// Lets the report show the `closed` state, if a close covers its days.
+    pub(super) fn use_close<'c>(
+        &mut self,
+        permit: Permitted<'c>,
+        closed: Option<Past>,
+    ) -> Permitted<'c> {
+        let Some(closed) = closed else {
+            return permit;
+        };
+        self.past = Some(closed);
+        permit.of(EarlierState::Report(closed.index))
+    }
+
+    /// Returns the field `final`. A list that selects by later metadata can change with it.
+    pub(super) fn is_final(&self, reading: &Reading<'_>) -> Option<bool> {
+        let Past { index, is_final } = self.past?;
+        Some(is_final && (self.query.metadata.is_empty() || reading.index() == index))
+    }
+
+    pub(super) fn page(
+        &self,
+        reading: &Reading<'_>,
+        after: Option<String>,
+        limit: usize,
+    ) -> Result<AccountPage<AccountBody>> {
+        let AccountPage { rows, more } = reading.accounts(&self.query, after, limit)?;
+        let Some(past) = self.past else {
+            let rows = Vec::from_iter(reading.with_sums(rows)?.into_iter().map(account_body));
+            return Ok(AccountPage { rows, more });
+        };
+        // The pending sums of the distant past are not known.
+        let body = |row: AccountRow| AccountBody {
+            debits_pending: None,
+            credits_pending: None,
+            available: None,
+            is_final: self.is_final(reading),
+            ..account_body(row.into())
+        };
+        let mut balances = self.cutoff.select(reading.balances(past.index)?);
+        let rows = Vec::from_iter(balances.of(reading, rows)?.into_iter().map(body));
+        Ok(AccountPage { rows, more })
+    }
+}
