@@ -43,7 +43,7 @@ use crate::config::urls::warn_of_uncovered;
 use crate::config::{Config, Layout, NodeConfig, Stop};
 use hosts::Hosts;
 use join::Join;
-use process::Signals;
+use process::{Signals, notify};
 
 mod first_host;
 mod hosts;
@@ -195,13 +195,6 @@ async fn run(config: NodeConfig, clients: Handle, mut signals: Signals) -> anyho
     notify(NotifyState::Stopping);
     tracing::info!("{name}: stopping; another signal ends this process at once");
     node.shut_down().await
-}
-
-/// Notifies the service manager. Does nothing if no service manager expects notifications from this process.
-fn notify(state: NotifyState<'_>) {
-    if let Err(error) = sd_notify::notify(&[state]) {
-        tracing::warn!(%error, "cannot notify the service manager");
-    }
 }
 
 /// A running node.

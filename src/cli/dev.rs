@@ -30,14 +30,12 @@ use super::output::{Exit, Failure, Result, at, note, print};
 use crate::config::{LogFormat, cgroup};
 use laboratory::LaboratoryServer;
 use layout::{LOCAL, Layout, PORT_MAX, host_of};
-use node::DevNode;
+use node::{DevNode, POLL};
 
 /// Default client port of node 1. All other commands use this port if the user names no endpoint.
 const PORT_DEFAULT: u16 = 7001;
 /// Time limit for all nodes to become ready.
 const START_MAX: Duration = Duration::from_secs(60);
-/// Interval at which the command checks the processes of the nodes, and whether a node is ready.
-const POLL: Duration = Duration::from_millis(10);
 /// The smallest value of the setting `memory_max`, in MiB.
 const MEMORY_MIB_MIN: u64 = 64;
 /// Name of the file that stores the [`Layout`].

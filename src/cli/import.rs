@@ -4,7 +4,9 @@
 //! A command reads the whole file first, and reports each problem with its line number. It then reads the existing accounts that the
 //! file refers to. Only then does it send anything.
 
+mod accounts;
 mod edits;
+mod file;
 mod journal;
 mod known;
 mod post;
@@ -14,32 +16,25 @@ mod transactions;
 mod units;
 mod whole;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::collections::BTreeMap;
 
-use clap::{Args, ValueEnum};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::api::ledgers::{Account, AccountBody};
+use clap::Args;
 use quorate_client::ledgers::NewTransfer;
-use quorate_client::{Ask, Client, Level, Page};
 use quorate_interchange::journal::{DATE, is_day};
-use quorate_interchange::{
-    Amount, Dropped, Format, Options, Problem, Remedy, Transfer, Unreadable,
-};
-use quorate_machine::day::Day;
+use quorate_interchange::{Amount, Transfer};
 use quorate_machine::{BATCH_LEN_MAX, SCALE_MAX};
 
 use super::Global;
 use super::amount::Number;
-use super::arguments::read as read_file;
-use super::output::{Exit, Failure, Progress, Result, note};
-use super::past::ClosedDays;
-use super::unit::Unit;
+use super::output::{Exit, Failure, Result, note};
+use accounts::Accounts;
+pub use accounts::find_accounts;
+pub use file::message;
+use file::{File, SourceFile, sent};
 pub use journal::{ImportJournal, name_of};
 pub use post::{CreateAll, create_account};
 pub use selection::Selection;
 pub use transactions::{Gap, Posted, Sources, Transactions, set_date};
-use whole::GROUP_LEN_MAX;
 pub use whole::{AT_ONCE, Pages, each, find, list as whole_list};
 
 /// Post the transfers in a file, in batches.
@@ -63,7 +58,7 @@ in one batch. The command stops at the first batch that fails. It is safe to run
 their ids. The exit code is 5 if any transfer was refused, and 10 if the command stopped after some batches.")]
 pub struct Import {
     #[command(flatten)]
-    source: Source,
+    source: SourceFile,
     /// All amounts are in the unit of the asset, also 12 and 12,50. Their decimal places are those of the ledger. PLACES is only for
     /// ledgers of scale 0 that count a smaller unit, such as cents.
     #[arg(
@@ -184,112 +179,6 @@ impl Import {
     }
 }
 
-/// Returns the transfer to send for a row of a file. `amount` is in minor units.
-fn sent(transfer: &Transfer, amount: u128) -> NewTransfer {
-    NewTransfer {
-        id: transfer.id.clone(),
-        debit_account: transfer.debit_account.clone(),
-        credit_account: transfer.credit_account.clone(),
-        amount,
-        code: transfer.code,
-        linked: transfer.linked,
-        metadata: transfer.metadata.clone(),
-    }
-}
-
-/// Maximum number of problems that an error message lists.
-const LISTED_MAX: usize = 20;
-
-/// The file that a command reads, and its form.
-#[derive(Debug, Args)]
-struct Source {
-    /// The file, or - for standard input.
-    file: PathBuf,
-    /// Format of the file [default: by its name or content].
-    #[arg(long, value_enum)]
-    format: Option<Lines>,
-    /// Encoding of a file that is not UTF-8, such as windows-1252.
-    #[arg(long, value_name = "NAME")]
-    encoding: Option<String>,
-}
-
-/// The format of a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Lines {
-    /// A JSON object on each line.
-    #[value(alias = "ndjson")]
-    Jsonl,
-    /// Values under a heading.
-    Csv,
-}
-
-/// A function of [`quorate_interchange`] that reads a file.
-type ReadRows<T> = fn(&[u8], &Options<'_>, &mut Dropped) -> Result<Vec<T>, Unreadable>;
-
-/// A file that was read successfully.
-struct File<T> {
-    /// Name of the file, for messages.
-    name: String,
-    /// The transfers, in posting order, or the accounts.
-    rows: Vec<T>,
-    dropped: Dropped,
-}
-
-impl<T> File<T> {
-    fn warn(&self, warning: Option<String>) {
-        if let Some(warning) = warning {
-            note(&format!("warning: {}: {warning}", self.name));
-        }
-    }
-}
-
-impl Source {
-    /// Reads the file with `read`. `major_units` tells whether amounts are in major units.
-    fn read<T>(&self, major_units: bool, read: ReadRows<T>) -> Result<File<T>> {
-        let name = match self.file.as_os_str() == "-" {
-            true => "standard input".to_owned(),
-            false => self.file.display().to_string(),
-        };
-        let bytes =
-            read_file(&self.file).map_err(|why| Failure::usage(format!("{name}: {why}")))?;
-        let extension = self.file.extension().map(|end| end.to_ascii_lowercase());
-        let format = self
-            .format
-            .or(match extension.as_ref().and_then(|end| end.to_str()) {
-                Some("csv" | "tsv") => Some(Lines::Csv),
-                Some("jsonl" | "ndjson" | "json") => Some(Lines::Jsonl),
-                _ => None,
-            });
-        let options = Options {
-            format: format.map(|format| match format {
-                Lines::Jsonl => Format::Jsonl,
-                Lines::Csv => Format::Csv,
-            }),
-            encoding: self.encoding.as_deref(),
-            major_units,
-        };
-        let mut dropped = Dropped::default();
-        let rows = read(&bytes, &options, &mut dropped).map_err(|why| {
-            let why = message(&name, &why);
-            Failure::usage(format!("nothing was sent\n{why}"))
-        })?;
-        if rows.is_empty() {
-            // A program that fails at the beginning of a pipe leaves such input.
-            if quorate_interchange::is_blank(&bytes, &options) {
-                return Err(Failure::usage(format!(
-                    "nothing was sent\n{name} is empty: it has neither a row nor a heading"
-                )));
-            }
-            note(&format!("{name} has no rows to send"));
-        }
-        Ok(File {
-            name,
-            rows,
-            dropped,
-        })
-    }
-}
-
 impl File<Transfer> {
     /// Warns about ids that stand in several rows, because only one transfer is posted for each id.
     fn warn_of_repeated_ids(&self) {
@@ -345,216 +234,6 @@ impl File<Transfer> {
             ));
         }
     }
-
-    /// Calls `check` for every transfer. The error lists the first transfers that failed the check, with their line
-    /// numbers.
-    fn check(&self, mut check: impl FnMut(&Transfer) -> Result<(), String>) -> Result<(), String> {
-        let mut wrong = Vec::new();
-        for transfer in &self.rows {
-            if let Err(why) = check(transfer) {
-                wrong.push(format!("{}, line {}: {why}", self.name, transfer.line));
-            }
-        }
-        let count = wrong.len();
-        wrong.truncate(LISTED_MAX);
-        match count {
-            0 => Ok(()),
-            _ => Err(listed(&wrong, count)),
-        }
-    }
-}
-
-/// Joins `lines`, the first of `count` lines in total. If `lines` does not contain all of them, adds the number of the
-/// missing ones.
-fn listed(lines: &[String], count: usize) -> String {
-    let text = lines.join("\n");
-    match count - lines.len() {
-        0 => text,
-        more => format!("{text}\nand {more} more"),
-    }
-}
-
-/// Describes the problems of the file `name`.
-pub fn message(name: &str, why: &Unreadable) -> String {
-    let line = |problem: &Problem| {
-        let option = match problem.remedy {
-            None => String::new(),
-            Some(Remedy::Encoding(label)) => format!(", or name its encoding: --encoding {label}"),
-            Some(Remedy::MajorUnits) => ", or use --decimal".to_owned(),
-        };
-        format!("{name}, {problem}{option}")
-    };
-    let lines: Vec<String> = why.problems.iter().map(line).collect();
-    listed(&lines, why.count)
-}
-
-/// Maximum length of the ids in one request. Nodes and proxies accept URLs of 8 KiB.
-const GROUP_BYTES_MAX: usize = 6000;
-
-/// The accounts that a file refers to and that exist in the cluster.
-struct Accounts(BTreeMap<String, AccountBody>);
-
-impl Accounts {
-    /// Reads the accounts of all `transfers` from the cluster.
-    async fn of(transfers: &[Transfer], global: &Global, client: &Client) -> Result<Accounts> {
-        let sides = transfers
-            .iter()
-            .flat_map(|t| [&t.debit_account, &t.credit_account]);
-        let ids: BTreeSet<&str> = sides.map(String::as_str).collect();
-        let ids: Vec<&str> = ids.into_iter().collect();
-        let (mut progress, mut done) = (Progress::new("accounts", ids.len() as u64), 0);
-        let groups = stream::iter(groups(&ids)).map(|group| async move {
-            let found = together(global, client, group).await;
-            let found = found.map_err(|failure| failure.within("nothing was sent"))?;
-            Ok::<_, Failure>((group.len(), found))
-        });
-        let mut groups = groups.buffer_unordered(AT_ONCE);
-        let mut accounts = BTreeMap::new();
-        while let Some((count, found)) = groups.try_next().await? {
-            accounts.extend(found);
-            done += count;
-            progress.at(done as u64);
-        }
-        Ok(Accounts(accounts))
-    }
-
-    /// Returns the existing accounts.
-    fn all(&self) -> impl Iterator<Item = &Account> + Clone {
-        self.0.values().map(|body| &body.posted)
-    }
-
-    /// Reads the first open day of each closed ledger among those of the accounts.
-    async fn first_open_days(&self, global: &Global) -> Result<BTreeMap<&str, Day>> {
-        let mut days = BTreeMap::new();
-        for ledger in BTreeSet::from_iter(self.all().map(|account| account.ledger.as_str())) {
-            days.extend(
-                ClosedDays::read(global, ledger)
-                    .await?
-                    .map(|closed| (ledger, closed.before)),
-            );
-        }
-        Ok(days)
-    }
-
-    /// Fails if one of the transfers in `file` has a closed date.
-    async fn check_dates(&self, file: &File<Transfer>, global: &Global) -> Result {
-        let open = self.first_open_days(global).await?;
-        let mut date = None;
-        let checked = file.check(|transfer| {
-            // Only the first posting of a transaction has the metadata.
-            date = transfer
-                .metadata
-                .get(DATE)
-                .map_or(date, |text| Day::parse(text));
-            let before = transfer.ledger.as_deref().and_then(|id| open.get(id));
-            match date.zip(before) {
-                Some((date, before)) if date < *before => Err(format!("the date {date} is closed")),
-                _ => Ok(()),
-            }
-        });
-        checked.map_err(|why| Failure::new(Exit::Refused, format!("nothing was sent\n{why}")))
-    }
-
-    /// Returns the unit of the amounts in the account `id`, if it exists.
-    fn unit(&self, id: &str) -> Option<Unit> {
-        self.0.get(id).map(|body| Unit::of_account(&body.posted))
-    }
-
-    /// Fails if `--decimal=PLACES` would multiply or divide amounts. If all ledgers have the scale 0,
-    /// the user may want that, so it only warns.
-    fn check_places(&self, places: u8) -> Result {
-        let scale = |account: &Account| Unit::of_account(account).scale;
-        let Some(account) = self.all().find(|account| scale(account) != places) else {
-            return Ok(());
-        };
-        let why = format!(
-            "--decimal={places} turns 1 into 1{} minor units, but the ledger {} has {} decimal places. --decimal alone takes those of each ledger",
-            "0".repeat(places.into()),
-            account.ledger,
-            scale(account)
-        );
-        if self.all().any(|account| scale(account) > 0) {
-            return Err(Failure::usage(format!("nothing was sent\n{why}")));
-        }
-        note(&format!("warning: {why}"));
-        Ok(())
-    }
-
-    /// Checks that both accounts of `transfer` exist.
-    fn check_exist(&self, transfer: &Transfer) -> Result<(), String> {
-        let sides = [&transfer.debit_account, &transfer.credit_account];
-        match sides.iter().find(|id| !self.0.contains_key(**id)) {
-            None => Ok(()),
-            Some(id) => Err(format!("the account {id} does not exist")),
-        }
-    }
-
-    /// If the file names a ledger for `transfer`, checks that both accounts belong to this ledger.
-    fn check_ledger(&self, transfer: &Transfer) -> Result<(), String> {
-        let Some(ledger) = &transfer.ledger else {
-            return Ok(());
-        };
-        let sides = [&transfer.debit_account, &transfer.credit_account];
-        let mut accounts = sides.iter().filter_map(|id| Some(&self.0.get(*id)?.posted));
-        match accounts.find(|account| account.ledger != *ledger) {
-            None => Ok(()),
-            Some(Account {
-                id, ledger: own, ..
-            }) => Err(format!(
-                "the account {id} belongs to the ledger {own}, not {ledger}"
-            )),
-        }
-    }
-}
-
-/// Reads the accounts with these `ids`, as far as they exist.
-pub async fn find_accounts(global: &Global, ids: &[&str]) -> Result<BTreeMap<String, AccountBody>> {
-    let (client, mut accounts) = (global.client()?, BTreeMap::new());
-    for group in groups(ids) {
-        accounts.extend(together(global, &client, group).await?);
-    }
-    Ok(accounts)
-}
-
-/// Divides `ids` into groups that fit into the URL of one request.
-fn groups<'a, 'i>(mut ids: &'a [&'i str]) -> Vec<&'a [&'i str]> {
-    let mut groups = Vec::new();
-    while !ids.is_empty() {
-        let mut bytes = 0;
-        let fitting = ids.iter().take(GROUP_LEN_MAX).take_while(|id| {
-            bytes += id.len() + 1;
-            bytes <= GROUP_BYTES_MAX
-        });
-        let (group, rest) = ids.split_at(fitting.count());
-        groups.push(group);
-        ids = rest;
-    }
-    groups
-}
-
-/// Reads the accounts with these `ids` in one request. If the node does not know such requests yet, reads them one by one.
-async fn together(
-    global: &Global,
-    client: &Client,
-    ids: &[&str],
-) -> Result<BTreeMap<String, AccountBody>> {
-    let target = format!("/v1/accounts?ids={}&limit={GROUP_LEN_MAX}", ids.join(","));
-    let ask = Ask::read(target, Level::Leader);
-    global.explain(&client.endpoints()[0], &ask);
-    match client.ask(&ask).await {
-        Ok(answer) => {
-            let page: Result<Page<AccountBody>, _> = serde_json::from_slice(&answer.body);
-            let wrong = |error| Failure::refused(format!("the answer on accounts: {error}"));
-            let accounts = page.map_err(wrong)?.data.into_iter();
-            Ok(accounts
-                .map(|account| (account.posted.id.clone(), account))
-                .collect())
-        }
-        Err(error) if error.code() == Some("unknown_parameter") => {
-            find(global, client, "accounts", ids.iter().copied()).await
-        }
-        Err(error) => Err(Failure::of(error, client)),
-    }
 }
 
 #[cfg(test)]
@@ -567,35 +246,5 @@ mod tests {
         assert_eq!(scale("ledger"), Ok(Scale::OfLedger));
         assert_eq!(scale("2"), Ok(Scale::Given(2)));
         assert!(scale("39").is_err() && scale("x").is_err());
-    }
-
-    #[test]
-    fn a_message_names_file_line_value_and_option() {
-        let text = b"id,debit_account,credit_account,amount\nt,a,b,12.50\n";
-        let why = quorate_interchange::read(text, &Options::default()).unwrap_err();
-        assert_eq!(
-            message("t.csv", &why),
-            "t.csv, line 2: amount \"12.50\" is not a whole number of minor units: write 1250 for 12.50, or use --decimal"
-        );
-        let many = "t,a,b,-1\n".repeat(30);
-        let text = format!("id,debit_account,credit_account,amount\n{many}");
-        let why = quorate_interchange::read(text.as_bytes(), &Options::default()).unwrap_err();
-        assert!(message("t.csv", &why).ends_with("\nand 10 more"));
-    }
-
-    #[test]
-    fn the_ids_of_a_group_fit_into_a_page_and_into_a_url() {
-        let short: Vec<String> = (0..2500).map(|number| format!("{number}")).collect();
-        let long: Vec<String> = (0..100).map(|number| format!("{number:0128}")).collect();
-        for ids in [&short, &long] {
-            let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
-            let groups = groups(&ids);
-            assert_eq!(groups.concat(), ids);
-            assert_eq!(groups.len(), 3);
-            for group in groups {
-                let (len, bytes) = (group.len(), group.join(",").len());
-                assert!(len <= 1000 && bytes <= 6000, "{len} ids, {bytes} bytes");
-            }
-        }
     }
 }

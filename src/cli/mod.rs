@@ -199,7 +199,7 @@ pub fn main() -> ExitCode {
     }
     let level = &cli.global.log;
     let format = match &cli.command {
-        Command::Serve(serve) => serve.log_format(),
+        Command::Serve(serve) => serve.log_format(Cli::command),
         _ => LogFormat::Text,
     };
     if let Err(error) = logging::start(level, format) {
@@ -247,13 +247,15 @@ fn run(cli: Cli) -> Result {
 
 fn run_command(command: Command, global: &Global) -> Result {
     match command {
-        Command::Serve(serve) => serve.run(),
+        Command::Serve(serve) => serve.run(Cli::command),
         Command::Dev(dev) => asking(dev.run(global)),
-        Command::Config(config) => config.run(global),
+        Command::Config(config) => config.run(global, Cli::command),
         Command::Verify(verify) => verify.run(global),
         Command::Recover(recover) => asking(recover.run(global)),
         Command::Backup(backup) => backup.run(global),
-        Command::Restore(restore) => restore.run(global, serve::node_settings),
+        Command::Restore(restore) => {
+            restore.run(global, |file| serve::node_settings(file, Cli::command))
+        }
         Command::Etcd(etcd) => asking(etcd.run(global)),
         Command::Log(log) => log.run(global),
         Command::History(history) => asking(history.run(global)),

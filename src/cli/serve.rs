@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::{Arg, ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches, Subcommand};
+use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
 use quorate_machine::text::Text;
 use quorate_net::laboratory::Laboratory;
 use quorate_storage::clock_offset::ClockOffset;
@@ -21,6 +21,9 @@ use crate::config::settings::{Kind, Place, SETTINGS, example, find, spelling};
 use crate::config::sources::{Derivation, FILE_ENV, Given, Origin};
 use crate::config::{BESIDE_BYTES, LogFormat, NodeConfig, cgroup};
 use crate::node;
+
+/// Builds the whole command line. The variables of its options are no misspelled settings.
+type CommandLine = fn() -> Command;
 
 /// Run a node.
 #[derive(Debug, Args)]
@@ -59,19 +62,19 @@ impl Serve {
 
     /// Returns the log format. Log output starts before the settings are checked, so this function reads the format
     /// separately.
-    pub fn log_format(&self) -> LogFormat {
-        self.flags.given().log_format()
+    pub fn log_format(&self, cli: CommandLine) -> LogFormat {
+        self.flags.given(cli).log_format()
     }
 
     /// Runs the node until a signal or a fault ends it.
-    pub fn run(&self) -> Result {
+    pub fn run(&self, cli: CommandLine) -> Result {
         if let Some(parent) = self.parent {
             follow(parent)?;
         }
         if let Some(path) = &self.laboratory_clock {
             ClockOffset::follow(path.clone()).map_err(at(path))?;
         }
-        let given = self.flags.given();
+        let given = self.flags.given(cli);
         let derivations = given.derivations();
         let mut config = given.finish_all().map_err(Failure::usage)?;
         for derivation in derivations {
@@ -129,10 +132,10 @@ Example:
 
 impl Config {
     /// Runs the command.
-    pub fn run(&self, global: &Global) -> Result {
+    pub fn run(&self, global: &Global, cli: CommandLine) -> Result {
         match self {
             Config::Show(flags) => {
-                let given = flags.given();
+                let given = flags.given(cli);
                 tell(global.output, &rows(&given), &json!(report(&given)));
                 given.check_all().map(drop).map_err(Failure::usage)
             }
@@ -279,7 +282,7 @@ pub struct Flags {
 impl Flags {
     /// Reads the settings from the file, the environment and the flags. Later sources in this order override earlier
     /// ones.
-    fn given(&self) -> Given {
+    fn given(&self, cli: CommandLine) -> Given {
         let mut given = Given::default();
         if let Some(path) = &self.file {
             given.file(path);
@@ -288,7 +291,7 @@ impl Flags {
         let vars = std::env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
-        given.env(vars, &other_variables());
+        given.env(vars, &other_variables(cli));
         for (place, text) in &self.values {
             given.flag(*place, text);
         }
@@ -298,13 +301,13 @@ impl Flags {
 }
 
 /// Returns the settings that `quorate serve` would take from `file` and the environment.
-pub fn node_settings(file: Option<PathBuf>) -> Result<NodeConfig, String> {
+pub fn node_settings(file: Option<PathBuf>, cli: CommandLine) -> Result<NodeConfig, String> {
     let values = Vec::new();
-    Flags { file, values }.given().finish_all()
+    Flags { file, values }.given(cli).finish_all()
 }
 
 /// Returns the names of all environment variables that set command-line options and are not settings of a node.
-fn other_variables() -> Vec<String> {
+fn other_variables(cli: CommandLine) -> Vec<String> {
     fn collect(command: &Command, names: &mut Vec<String>) {
         let vars = command.get_arguments().filter_map(Arg::get_env);
         let is_setting =
@@ -318,7 +321,7 @@ fn other_variables() -> Vec<String> {
         }
     }
     let mut names = Vec::new();
-    collect(&super::Cli::command(), &mut names);
+    collect(&cli(), &mut names);
     names
 }
 

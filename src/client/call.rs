@@ -21,13 +21,13 @@ use tokio::time::timeout_at;
 use super::answer::{Answer, Error, OF_A_NODE, Read, Unavailable, Unknown, Written};
 use super::attempt::{Attempt, Fate, Step, judge, refuses_deadline};
 use super::balancer::Contact;
+use super::client::{CALLS_MAX, Client, Options};
 use super::cluster::view_ask;
 use super::end_mark::{END_MARK, EndMark};
 use super::pool::{Content, Deadlines, Lost, SendError, url};
 use super::request::{Ask, Place, Repeat};
 use super::session::Current;
 use super::token::TokenSource;
-use super::{CALLS_MAX, Client, Options};
 
 /// Minimum time for a repetition. With less time, it could only turn a certain outcome into an unknown one.
 const REPETITION_MIN: Duration = Duration::from_millis(50);

@@ -10,7 +10,6 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request};
 use serde::Serialize;
 
-use super::Level;
 use super::answer::Error;
 use super::pool::url;
 
@@ -20,6 +19,31 @@ pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 pub(super) const LEVEL: &str = "consistency";
 /// Maximum timeout that a node with default settings grants to a request.
 pub(super) const SERVER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+
+/// The read level, which determines how current the data of a read must be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Level {
+    /// The read sees every write that was acknowledged before the read began. A majority confirms that the leader still
+    /// leads.
+    #[default]
+    Leader,
+    /// The same guarantee as `Leader` without a round trip to a majority, as long as the clocks of the nodes drift
+    /// apart by less than 20 %.
+    Lease,
+    /// The node that receives the request reads its own state, which may be old.
+    Follower,
+}
+
+impl Level {
+    /// Returns the name of the level in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Level::Leader => "leader",
+            Level::Lease => "lease",
+            Level::Follower => "follower",
+        }
+    }
+}
 
 /// The rule for repeating a request.
 #[derive(Clone, Debug, PartialEq, Eq)]

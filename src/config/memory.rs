@@ -4,19 +4,9 @@
 
 use quorate_raft::MemoryLimit;
 
-use super::NodeConfig;
+use super::{BESIDE_BYTES, NodeConfig};
 
 const MIB: u64 = 1 << 20;
-
-/// The part of the memory budget that no setting changes, in bytes:
-///
-/// - The memtables of RocksDB, which are flushed at 96 MiB. If the disk falls far behind, they grow to 240 MiB.
-/// - The program, its threads and connections, and free memory that the allocator keeps.
-/// - The values that recent entries have overwritten, which get 32 MiB even in a small `state_cache_bytes`.
-/// - Buffers for replication, entries that wait to be applied, snapshots, backups, archiving and the checks for damage.
-///
-/// The budget does not cover the two bytes for each account, which stay in memory whatever the settings are.
-pub const BESIDE_BYTES: u64 = 384 * MIB;
 
 /// A setting that needs memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use std::fmt;
 use quorate_machine::decimal::{self, DecimalError};
 use quorate_machine::id::is_digits;
 
-use super::api::Remedy;
+use super::problem::Remedy;
 
 /// The amount of a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,8 @@ use quorate_machine::id::{self, ID_LEN_MAX};
 use quorate_machine::{METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX};
 
 use super::amount::Amount;
-use super::api::{Problem, Transfer, Unreadable, metadata_json};
+use super::api::{Transfer, metadata_json};
+use super::problem::{Problem, Unreadable};
 use super::row::{Draft, Row, shown};
 
 /// Name of the account that takes what does not balance in one commodity.

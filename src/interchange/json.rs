@@ -1,13 +1,11 @@
 //! Reads JSON Lines: one JSON object for each transfer or account, with the fields of the API.
 
 use std::collections::HashSet;
-use std::fmt;
-use std::marker::PhantomData;
 
-use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::api::Problem;
+use super::object::{Object, reason};
+use super::problem::Problem;
 use super::row::{Draft, Field, Found, Row, fields, shown};
 use super::text::{Piece, line_ends};
 
@@ -15,51 +13,6 @@ use super::text::{Piece, line_ends};
 const EXACT_MAX: u64 = (1 << 53) - 1;
 
 const ONE_ARRAY: &str = "the file is one JSON array. Write one object on each line, without [ ] and commas between them";
-
-/// The members of a JSON object in their original order. A name may occur more than once.
-pub struct Object<V>(Vec<(String, V)>);
-
-impl<V: DeserializeOwned> Object<V> {
-    /// Parses an object whose values have the type `V`.
-    pub fn parse(text: &str) -> Result<Vec<(String, V)>, String> {
-        let object: Result<Object<V>, _> = serde_json::from_str(text);
-        object
-            .map(|object| object.0)
-            .map_err(|error| reason(&error))
-    }
-}
-
-impl<'de, V: Deserialize<'de>> Deserialize<'de> for Object<V> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Object<V>, D::Error> {
-        struct Members<V>(PhantomData<V>);
-
-        impl<'de, V: Deserialize<'de>> Visitor<'de> for Members<V> {
-            type Value = Object<V>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Object<V>, A::Error> {
-                let mut members = Vec::new();
-                while let Some(member) = map.next_entry()? {
-                    members.push(member);
-                }
-                Ok(Object(members))
-            }
-        }
-
-        deserializer.deserialize_map(Members(PhantomData))
-    }
-}
-
-/// Returns the parser's message without line and column. The parser counts them from the start of the JSON value, not
-/// from the start of the file.
-fn reason(error: &serde_json::Error) -> String {
-    let text = error.to_string();
-    let end = text.rfind(" at line ").unwrap_or(text.len());
-    text[..end].to_owned()
-}
 
 /// Reads the objects in `text`, such as transfers, and adds the results to `found`.
 pub fn read_all<R: Row>(text: &str, found: &mut Found<R>) {

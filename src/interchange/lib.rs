@@ -8,13 +8,14 @@
 //! |---|---|
 //! | bytes to text: byte-order marks, UTF-8, UTF-16, named encodings; packed files, such as workbooks, are refused | `text` |
 //! | CSV text to records and columns | `table` |
-//! | JSON Lines to objects | `json` |
+//! | JSON Lines to objects | `json`, `object` |
 //! | values to a [`Transfer`] or an [`Account`], for both formats | `row` |
 //! | the columns that these leave out | `dropped` |
 //! | values to the rows of whole books | `books` |
 //! | a file of any size, piece by piece | `stream` |
 //! | postings of a journal to transfers | `journal` |
 //! | amounts in minor or major units | `amount` |
+//! | what is wrong with a file | `problem` |
 //! | rules across rows: repeated ids, chains, the order of an export | `check` in this file |
 
 mod amount;
@@ -26,6 +27,8 @@ mod dropped;
 pub mod fuzzing;
 pub mod journal;
 mod json;
+mod object;
+mod problem;
 mod row;
 #[doc(hidden)]
 mod stream;
@@ -37,11 +40,9 @@ mod text;
 use std::collections::HashMap;
 
 pub use amount::Amount;
-pub use api::{
-    Account, AccountInFile, CreditAccount, Format, Options, Problem, Remedy, Transfer, Unreadable,
-    metadata_json,
-};
+pub use api::{Account, AccountInFile, CreditAccount, Format, Options, Transfer, metadata_json};
 pub use dropped::Dropped;
+pub use problem::{Problem, Remedy, Unreadable};
 use row::{Found, Row};
 pub use text::decode;
 use text::format_of;

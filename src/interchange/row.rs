@@ -7,11 +7,10 @@ use quorate_machine::{
 };
 
 use super::amount::Amount;
-use super::api::{
-    Account, AccountInFile, CreditAccount, Problem, Remedy, Transfer, Unreadable, metadata_json,
-};
+use super::api::{Account, AccountInFile, CreditAccount, Transfer, metadata_json};
 use super::dropped::Dropped;
-use super::json::Object;
+use super::object::Object;
+use super::problem::{Problem, Remedy, Unreadable};
 
 /// Maximum length of a wrong value in an error message, in characters. A longer value is shortened.
 const SHOWN_MAX: usize = 80;

@@ -4,8 +4,9 @@ use std::io::{self, Read};
 
 use encoding_rs::{Decoder, DecoderResult};
 
-use super::api::{Format, Options, Problem, Unreadable};
+use super::api::{Format, Options};
 use super::json;
+use super::problem::{Problem, Unreadable};
 use super::row::{Found, Row};
 use super::table::{self, Heading};
 use super::text::{Piece, encoding_of, format_of, line_ends, malformed};

@@ -5,7 +5,7 @@ use std::collections::hash_map::Entry;
 
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
-use super::api::{LISTED_MAX, Problem, Unreadable};
+use super::problem::{LISTED_MAX, Problem, Unreadable};
 use super::row::{Draft, Field, Found, Row, field, fields, shown};
 use super::text::{Piece, line_ends};
 

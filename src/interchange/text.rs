@@ -4,7 +4,8 @@ use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_8};
 
-use super::api::{Format, Problem, Remedy};
+use super::api::Format;
+use super::problem::{Problem, Remedy};
 
 /// Whole lines of the text of a file.
 #[derive(Clone, Copy, Debug)]

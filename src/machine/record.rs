@@ -40,8 +40,8 @@ use super::commands::{
     AccountRecord, ChangeRecord, CreditLimitRecord, EndedRecord, KeyRecord, KvPutRecord,
     LedgerRecord, ModIndex, StepRecord, TransferRecord, Window, truncation_key,
 };
-use super::idempotency::{ForgottenRecord, ReplyRecord};
-use super::store::{self, RowChange, Side};
+use super::effects::{self, RowChange, Side};
+use super::reply_records::{ForgottenRecord, ReplyRecord};
 use crate::commands::hold_state::HoldChange;
 use crate::commands::{notes, timers};
 pub use crate::position::Position;
@@ -189,13 +189,13 @@ impl<'a> Record<'a> {
         )
     }
 
-    /// Returns the effects of the record on the balances of two accounts: see [`store::sides`].
+    /// Returns the effects of the record on the balances of two accounts: see [`sides`](crate::store::sides).
     #[inline]
     pub fn sides(&self) -> Option<[Side; 2]> {
         if let Record::Step(step) = self {
             return step.sides();
         }
-        store::sides(self.transfer()?)
+        effects::sides(self.transfer()?)
     }
 
     /// Returns the auxiliary rows that the record sets or removes. They follow from the record and

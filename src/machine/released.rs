@@ -5,10 +5,10 @@ use crate::commands::{
     AccountRecord, ChangeRecord, CreditLimitRecord, EndedRecord, KeyRecord, KvPutRecord,
     LedgerRecord, ModIndex, Past, StepRecord, TransferRecord, Window,
 };
-use crate::idempotency::{ForgottenRecord, ReplyRecord};
+use crate::effects::{RowChange, Side};
 use crate::position::Position;
 use crate::record::Record;
-use crate::store::{RowChange, Side};
+use crate::reply_records::{ForgottenRecord, ReplyRecord};
 
 /// Defines the released enum and its conversions. The arguments are the variants that both forms share.
 macro_rules! released_record {

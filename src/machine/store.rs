@@ -8,14 +8,14 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::commands::{Balance, KeyRange, KvMeta, Limits, NewTransfer, Past, TransferRecord};
+use super::commands::{Balance, KeyRange, KvMeta, Limits, NewTransfer, Past};
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
 use crate::commands::hold_state::Referred;
 use crate::commands::timers::{self, Clock, Upcoming};
 use crate::commands::{Left, left_row_key, parse_pending};
+pub use crate::effects::{RowChange, Side, sides};
 pub use crate::fault::{Archived, Fault, FaultKind};
-use crate::mutants::{self, Mutant};
 use crate::released::ReleasedRecord;
 use crate::row_write::RowKey;
 
@@ -151,9 +151,6 @@ pub struct OldReply {
 
 /// Key and value of an auxiliary row.
 pub type AuxiliaryRow = (Vec<u8>, Vec<u8>);
-
-/// Key and new value of an auxiliary row that changes. The value is `None` if the row is removed.
-pub type RowChange = (Vec<u8>, Option<Vec<u8>>);
 
 /// Receives a key, its metadata and the length of its value. Returns whether it wants the next key.
 pub type KeyVisitor<'a> = dyn FnMut(&str, KvMeta, usize) -> bool + 'a;
@@ -341,71 +338,6 @@ pub trait Store {
     /// changes. These records contain only transfers and changes of auxiliary rows, because only
     /// linked chains of transfers are undone.
     fn undo_to(&mut self, mark: u32) -> Result<(), Fault>;
-}
-
-/// The effect of a posted transfer on one account.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Side {
-    /// Number of the account.
-    pub account: AccountNumber,
-    /// Balance before the transfer.
-    pub before: Balance,
-    /// Balance after the transfer.
-    pub after: Balance,
-}
-
-/// Returns the effects of a transfer on the debit account and on the credit account, in this order. Returns `None` for
-/// a refused transfer, which changes no balance.
-///
-/// # Panics
-/// If the record contradicts itself: a sum after the transfer is smaller than the amount that the transfer added to it.
-/// The state machine never creates such a record.
-#[inline]
-pub fn sides(transfer: &TransferRecord<'_>) -> Option<[Side; 2]> {
-    if transfer.refusal != 0 {
-        return leg_of_refused(transfer).filter(|_| mutants::on(Mutant::RefusalLeavesLeg));
-    }
-    let before = |sum: u128| {
-        sum.checked_sub(transfer.amount)
-            .expect("a sum after a transfer holds its amount")
-    };
-    let (debit, credit) = (transfer.debit_after, transfer.credit_after);
-    Some([
-        Side {
-            account: transfer.debit,
-            before: Balance {
-                debits: before(debit.debits),
-                ..debit
-            },
-            after: debit,
-        },
-        Side {
-            account: transfer.credit,
-            before: Balance {
-                credits: before(credit.credits),
-                ..credit
-            },
-            after: credit,
-        },
-    ])
-}
-
-/// Returns the debit of a refused transfer between existing accounts, without the matching credit. Only the deliberate
-/// bug [`Mutant::RefusalLeavesLeg`] uses this function.
-fn leg_of_refused(transfer: &TransferRecord<'_>) -> Option<[Side; 2]> {
-    let (debit, credit) = (transfer.debit_after, transfer.credit_after);
-    let has_both = transfer.debit != 0 && transfer.credit != 0 && transfer.debit != transfer.credit;
-    let debits = debit.debits.checked_add(transfer.amount)?;
-    let unmoved = |account, balance| Side {
-        account,
-        before: balance,
-        after: balance,
-    };
-    let debited = Side {
-        after: Balance { debits, ..debit },
-        ..unmoved(transfer.debit, debit)
-    };
-    has_both.then_some([debited, unmoved(transfer.credit, credit)])
 }
 
 /// Changes `held`, the balance in the store, from `side.before` to `side.after`, and adjusts the totals of `ledger`,

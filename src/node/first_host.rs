@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::hosts::Hosts;
-use super::notify;
+use super::process::notify;
 use crate::config::NodeConfig;
 use crate::config::join::HostList;
 

@@ -22,6 +22,7 @@ use sd_notify::NotifyState;
 use tokio::sync::watch;
 
 use super::hosts::{HostView, Hosts};
+use super::process::notify;
 use crate::config::join::{HostList, ListedHost};
 
 /// Pause between two rounds of questions to the other hosts.
@@ -97,7 +98,7 @@ impl Join {
         }
         if self.shown.send_replace(None).is_some() {
             tracing::info!("this node belongs to a cluster");
-            super::notify(NotifyState::Status("member of a cluster"));
+            notify(NotifyState::Status("member of a cluster"));
         }
         self.get_vote().await;
         Ok(())
@@ -106,7 +107,7 @@ impl Join {
     fn show(&self, waits_for: String) {
         self.shown.send_if_modified(|shown| match shown {
             Some(joining) if joining.waits_for != waits_for => {
-                super::notify(NotifyState::Status(&format!("waits for {waits_for}")));
+                notify(NotifyState::Status(&format!("waits for {waits_for}")));
                 joining.waits_for = waits_for;
                 true
             }

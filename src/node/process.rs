@@ -1,4 +1,4 @@
-//! Prepares the process of a node: the memory allocator, and the signals that end the node.
+//! Prepares the process of a node: the memory allocator, the signals that end the node, and the messages to the service manager.
 //!
 //! The first SIGTERM or SIGINT makes the node stop, and the second one ends the process at once. A separate thread waits for the
 //! signals. While a node starts or stops, a disk that does not respond can block all other threads, and the second signal must end
@@ -12,6 +12,7 @@ use std::thread::{self, available_parallelism};
 
 use anyhow::Context;
 use rustix::process::{Signal, getpid, kill_process};
+use sd_notify::NotifyState;
 use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -106,6 +107,13 @@ fn end(name: &str) -> ! {
         tracing::error!(%error, "cannot kill this process");
     }
     std::process::abort();
+}
+
+/// Notifies the service manager. Does nothing if no service manager expects notifications from this process.
+pub(super) fn notify(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(&[state]) {
+        tracing::warn!(target: "quorate::node", %error, "cannot notify the service manager");
+    }
 }
 
 // Configures the memory allocator of glibc: huge pages, few arenas, larger caches for small blocks, and no large ones in arenas.

@@ -17,8 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::POLL;
-use super::node::{Demand, DevNode};
+use super::node::{Demand, DevNode, POLL};
 use crate::node::raise_open_files;
 
 /// Maximum length of the first line of a connection, in bytes. The order from the largest body that a node accepts is shorter.

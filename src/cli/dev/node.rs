@@ -14,6 +14,8 @@ use tokio::process::{Child, Command};
 
 use crate::cli::output::{Failure, Result, note};
 
+/// Interval at which the command checks the processes of the nodes, and whether a node is ready.
+pub(super) const POLL: Duration = Duration::from_millis(10);
 /// Pause before a killed node is restarted. It is long enough for the user to see the other nodes elect a leader.
 const AWAY: Duration = Duration::from_secs(5);
 /// Minimum age of a process that is paused. By then, the process has asked the system to kill it when this process ends. A younger

@@ -21,14 +21,16 @@ use quorate_interchange::journal::{
 };
 use quorate_machine::{BATCH_LEN_MAX, decimal, id};
 
+use super::accounts::Accounts;
 use super::edits::{Edits, Versions};
+use super::file::{File, LISTED_MAX, SourceFile, message, sent};
 use super::known::Known;
 use super::post::{self, Results, RowResult, create_account};
+use super::preview;
 use super::selection::Selection;
 use super::transactions::{REVERSED, Sources, Transactions};
 use super::units::Units;
 use super::whole::{each, find, list};
-use super::{Accounts, File, LISTED_MAX, Source, message, preview, sent};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, optional, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note, print};
@@ -55,7 +57,7 @@ or if a transaction looks like an edited version of a posted one: then choose wi
 the command looks for such versions. A transaction that was removed from the journal stays in the ledger.")]
 pub struct ImportJournal {
     #[command(flatten)]
-    source: Source,
+    source: SourceFile,
     #[command(flatten)]
     units: Units,
     #[command(flatten)]

@@ -17,7 +17,7 @@ use quorate_interchange::{AccountInFile, Amount, CreditAccount};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{File, Source};
+use super::file::{File, SourceFile};
 use crate::cli::Global;
 use crate::cli::amount::Number;
 use crate::cli::format::{
@@ -306,7 +306,7 @@ Nothing is sent if a row cannot be read. It is safe to run the command again: ac
 are. The exit code is 5 if any account was refused, and 10 if the command stopped after some accounts.")]
 pub struct CreateAll {
     #[command(flatten)]
-    source: Source,
+    source: SourceFile,
     /// All credit limits are in the unit of the asset, also whole numbers.
     #[arg(long)]
     decimal: bool,

@@ -23,8 +23,9 @@ use quorate_machine::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::accounts::Accounts;
+use super::file::File;
 use super::post::{RowResult, lines, refusals};
-use super::{Accounts, File};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, fields, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note, print};

@@ -9,16 +9,22 @@ use quorate_machine::decimal;
 use quorate_machine::zone::Zone;
 use serde::de::DeserializeOwned;
 
-use super::{Statement, cells, columns_by_date, note_unread_date};
+use super::lines::{cells, columns_by_date, note_unread_date};
 use crate::cli::Global;
 use crate::cli::format::{Format, WithJson, decode};
 use crate::cli::list::{Length, list_with};
 use crate::cli::output::{Failure, Result};
-use crate::cli::past::{ClosedDays, date_for_older_node};
+use crate::cli::past::{ClosedDays, ZoneOption, date_for_older_node};
 use crate::cli::unit::{Unit, scale_of};
 
-/// Prints the `statement` of the account `id`.
-pub async fn print(global: &Global, id: &str, statement: Statement) -> Result {
+/// Prints the statement of the account `id`, from the day `from` until before the day `to`.
+pub async fn print(
+    global: &Global,
+    id: &str,
+    from: Option<String>,
+    to: Option<String>,
+    zone: ZoneOption,
+) -> Result {
     if global.output == Format::Spreadsheet {
         return Err(Failure::usage(
             "this node is too old for a spreadsheet by date. Use -o csv, which has decimal amounts too",
@@ -28,9 +34,9 @@ pub async fn print(global: &Global, id: &str, statement: Statement) -> Result {
     let account: Account = decode(&global.ask(&account).await?)?;
     let closed = ClosedDays::read(global, &account.ledger).await?;
     let mut sorter = ByDate {
-        from: statement.from,
-        to: statement.to,
-        zone: statement.zone.of_dates(closed),
+        from,
+        to,
+        zone: zone.of_dates(closed),
         ..ByDate::default()
     };
     if let Some(closed) = closed.filter(|closed| closed.zone == sorter.zone) {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::Posting;
-use crate::api::Unreadable;
+use crate::problem::Unreadable;
 use crate::row::{Draft, Row, shown};
 use crate::table;
 

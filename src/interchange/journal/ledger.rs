@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{ID, OPENING, Posting, date, real};
-use crate::api::{Problem, Unreadable};
+use crate::problem::{Problem, Unreadable};
 use crate::row::Row as _;
 
 /// Returns true if `text` begins like the output of `ledger csv`.

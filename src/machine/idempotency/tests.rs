@@ -1,6 +1,6 @@
 use super::*;
 use crate::entry::assemble;
-use crate::{Expect, KvMeta, KvPut, Memory, ModIndex, TransferResult, testing};
+use crate::{Expect, KvMeta, KvPut, Memory, ModIndex, Position, TransferResult, testing};
 
 const HOUR_NS: u64 = 3_600_000_000_000;
 

@@ -14,9 +14,9 @@ use tokio_rustls::rustls::{
 };
 use tokio_rustls::{TlsConnector, TlsStream};
 
+use super::crypto::provider;
 use super::files::{authorities, certificates, private_key, read};
 use super::names::Expiry;
-use super::provider;
 
 /// Files with the authorities that a machine trusts. Each distribution has at least one of them.
 const SYSTEM_AUTHORITIES: [&str; 5] = [

@@ -10,6 +10,7 @@
 //! then users with their common name, and the other listeners do not trust them.
 
 pub mod connector;
+mod crypto;
 pub mod files;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
@@ -19,32 +20,15 @@ pub mod names;
 pub mod node;
 mod server;
 
-use std::sync::Arc;
-
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_util::either::Either;
 
 pub use connector::Connector;
+#[doc(hidden)]
+pub use crypto::install_provider;
 pub use files::TlsFiles;
 pub use node::NodeTls;
 
 /// A connection that may be encrypted. The encrypted one is much larger, so it is stored elsewhere.
 pub type MaybeTls = Either<TcpStream, Box<TlsStream<TcpStream>>>;
-
-/// Gives libraries that make their own connections the same cryptography, unless the program has
-/// already chosen one.
-#[doc(hidden)]
-pub fn install_provider() {
-    let _ = Arc::unwrap_or_clone(provider()).install_default();
-}
-
-/// Returns the functions that encrypt and sign.
-#[expect(
-    deprecated,
-    reason = "the replacement with post-quantum algorithms takes much longer to compile"
-)]
-fn provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
-}

@@ -10,9 +10,9 @@ use tokio_rustls::rustls::{
 };
 
 use super::connector::{Outgoing, client};
+use super::crypto::provider;
 use super::files::{Content, TlsFiles, authorities, certificates, private_key};
 use super::names::{self, Expiry, Owner};
-use super::provider;
 
 /// The parsed content of [`TlsFiles`].
 pub(super) struct Credentials<'a> {

@@ -11,10 +11,11 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::*;
 use crate::tls::connector::{Outgoing, client};
+use crate::tls::crypto::provider;
 use crate::tls::files::authorities;
 use crate::tls::names::Owner;
 use crate::tls::node::{Accepted, Certified, Side, Warned};
-use crate::tls::{Connector, NodeTls, TlsFiles, connector, provider};
+use crate::tls::{Connector, NodeTls, TlsFiles, connector};
 
 fn load(dir: &Path, issued: &Issued, id: u64) -> Result<NodeTls, String> {
     let files = TlsFiles {
