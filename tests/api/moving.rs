@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::cli::{Ran, expect, file, prepared, quorate};
+use crate::market::{Market, pay};
 use crate::nodes::{Nodes, run};
 
 const LEDGERS: &str =
@@ -200,6 +201,31 @@ fn reports_by_the_time_of_posting_point_to_the_dates() {
             );
         }
         cluster.nodes.end().await;
+    });
+}
+
+#[test]
+fn the_hint_at_dates_does_not_tell_a_token_with_a_prefix_when_a_ledger_was_created() {
+    run(async {
+        let mut market = Market::open().await;
+        let old = [pay("ann", "bob", "5")];
+        let dated = json!({ "id": "old", "postings": old, "metadata": { "date": "2025-01-10" } });
+        market.must("POST", "transactions", dated).await;
+        for (name, scope, is_warned) in [
+            ("all", "ledger:read", true),
+            ("few", "ledger:read:s:", false),
+        ] {
+            market.act_as(name, &[scope]).await;
+            let list = "accounts?ledger=usd&at=2025-02-01";
+            let listed = market.ask("GET", list, Value::Null).await;
+            assert_eq!(listed.status, 200, "{listed:?}");
+            assert_eq!(
+                listed.header("quorate-warning").contains("by=date"),
+                is_warned,
+                "{name}"
+            );
+        }
+        market.nodes.end().await;
     });
 }
 

@@ -51,6 +51,32 @@ fn a_later_page_shows_the_state_of_the_first_one_or_names_a_later_one() {
 }
 
 #[test]
+fn a_later_page_of_a_statement_does_not_take_the_time_zone_of_a_later_close() {
+    run(async {
+        // At any moment, one of these zones has another day than UTC.
+        for zone in ["Pacific/Kiritimati", "Pacific/Pago_Pago"] {
+            let market = Market::open().await;
+            market
+                .post("both", &[pay("ann", "bob", "1"), pay("ann", "bob", "2")])
+                .await;
+            let statement = "accounts/bob/statement?limit=1";
+            let first = market.get(statement).await;
+            let next = format!("{statement}&cursor={}", text(&first["next_cursor"]));
+            let before = market.get(&next).await;
+            assert!(before["data"][0]["date"].is_string(), "{before}");
+            let close = json!({ "before": "2020-01-01", "time_zone": zone });
+            market.must("PUT", "ledgers/usd/close", close).await;
+            assert_eq!(
+                market.get(&next).await["data"][0],
+                before["data"][0],
+                "{zone}"
+            );
+            market.nodes.end().await;
+        }
+    });
+}
+
+#[test]
 fn the_open_holds_at_the_index_of_an_account_are_exact_or_refused() {
     run(async {
         let mut market = with_cart().await;

@@ -137,6 +137,7 @@ class Payments:
             self.pay(self.q)
         forced = [
             self.q.transfer(f"{self.tid}f", self.wallet, self.bank, "1.00", force=True),
+            self.q.hold(f"{self.tid}fh", self.wallet, self.bank, "1.00", force=True),
             *self.q.capture(f"{self.tid}c", hold, force=True),
             *self.q.refund(f"{self.tid}r", self.name, amount="1.00", force=True),
         ]

@@ -91,6 +91,12 @@ enum RowError {
     Failed(Failure),
 }
 
+impl From<&str> for RowError {
+    fn from(why: &str) -> RowError {
+        why.to_owned().into()
+    }
+}
+
 impl From<String> for RowError {
     fn from(why: String) -> RowError {
         RowError::Wrong(why)
@@ -101,12 +107,6 @@ impl From<Failure> for RowError {
     fn from(failure: Failure) -> RowError {
         RowError::Failed(failure)
     }
-}
-
-/// Fails with the reason of the first of `mistakes` that was made.
-fn check<const N: usize>(mistakes: [(bool, &str); N]) -> Result<(), String> {
-    let made = mistakes.iter().find(|(is_made, _)| *is_made);
-    made.map_or(Ok(()), |(_, why)| Err((*why).to_owned()))
 }
 
 fn is_zero(amount: &Amount) -> bool {
@@ -175,17 +175,15 @@ impl Resolver<'_> {
         }
         let payment = &booking.legs[0];
         let is_refund = payment.kind == Kind::Refund;
-        check([
-            (
-                !is_alone,
-                "in a transaction with several rows, a fee needs a row of its own, with the role fee",
-            ),
-            (
-                !payment.moves(),
-                "a hold or a void has no fee: put it into the row of the capture",
-            ),
-            (!is_refund && fee_account.is_none(), "no fee_account"),
-        ])?;
+        if !is_alone {
+            return Err("in a transaction with several rows, a fee needs a row of its own, with the role fee".into());
+        }
+        if !payment.moves() {
+            return Err("a hold or a void has no fee: put it into the row of the capture".into());
+        }
+        if !is_refund && fee_account.is_none() {
+            return Err("no fee_account".into());
+        }
         let mut part = PostingRow {
             line: payment.line,
             amount: fee,
@@ -247,7 +245,9 @@ impl Resolver<'_> {
         let scale = self.chart.ledgers[ledger].row.scale;
         let minor = |name, amount: &Option<Amount>| self.folder.minor(name, amount.as_ref(), scale);
         let amount = minor("amount", &row.amount)?.filter(|_| kind != Kind::Void);
-        check([(amount == Some(0), "the amount is 0: remove the row")])?;
+        if amount == Some(0) {
+            return Err("the amount is 0: remove the row".into());
+        }
         let stated = Stated {
             status: row.status,
             dispute: row.dispute,
@@ -334,20 +334,15 @@ impl Resolver<'_> {
                 .ledger;
         }
         let id = &self.chart.ledgers[ledgers[DEBIT]].row.id;
-        check([
-            (
-                accounts[DEBIT] == accounts[CREDIT],
-                "the two accounts are the same",
-            ),
-            (
-                ledgers[DEBIT] != ledgers[CREDIT],
-                "the two accounts belong to different ledgers",
-            ),
-            (
-                named.is_some_and(|named| named != id),
-                "the accounts belong to another ledger",
-            ),
-        ])?;
+        if accounts[DEBIT] == accounts[CREDIT] {
+            return Err("the two accounts are the same".into());
+        }
+        if ledgers[DEBIT] != ledgers[CREDIT] {
+            return Err("the two accounts belong to different ledgers".into());
+        }
+        if named.is_some_and(|named| named != id) {
+            return Err("the accounts belong to another ledger".into());
+        }
         Ok(ledgers[DEBIT])
     }
 
@@ -397,26 +392,26 @@ impl Resolver<'_> {
         let (of, terms, left) = (link.posting_id(), &mut leg.terms, earlier.rest.left);
         let is_refund = leg.kind == Kind::Refund;
         let is_payment = earlier.kind != Kind::Refund && earlier.terms.role.is_none();
-        check([
-            (
-                is_refund && !earlier.moves(),
-                "has moved no money: a refund of a hold must name its capture",
-            ),
-            (!is_refund && earlier.kind != Kind::Hold, "is no hold"),
-            (
-                !is_refund && left == 0,
-                "has ended: a capture that leaves the rest held needs keep",
-            ),
-            (
-                terms.is_reversal && earlier.kind != Kind::Refund,
-                "is no refund, so it cannot be reversed",
-            ),
-            (
-                terms.dispute_step == DisputeStep::Chargeback && !is_payment,
-                "is no payment, so it has no chargeback",
-            ),
-        ])
-        .map_err(|why| format!("{of} {why}"))?;
+        if is_refund && !earlier.moves() {
+            return Err(format!(
+                "{of} has moved no money: a refund of a hold must name its capture"
+            )
+            .into());
+        }
+        if !is_refund && earlier.kind != Kind::Hold {
+            return Err(format!("{of} is no hold").into());
+        }
+        if !is_refund && left == 0 {
+            return Err(
+                format!("{of} has ended: a capture that leaves the rest held needs keep").into(),
+            );
+        }
+        if terms.is_reversal && earlier.kind != Kind::Refund {
+            return Err(format!("{of} is no refund, so it cannot be reversed").into());
+        }
+        if terms.dispute_step == DisputeStep::Chargeback && !is_payment {
+            return Err(format!("{of} is no payment, so it has no chargeback").into());
+        }
         let rest = left.checked_sub(leg.amount).filter(|_| leg.amount > 0);
         let rest =
             rest.ok_or_else(|| format!("only {} is left of {of}", decimal::format(left, scale)))?;
@@ -457,36 +452,30 @@ fn check_columns(row: &PostingRow, kind: Kind) -> Result<(), String> {
         Kind::Capture => matches!(status, Status::Posted | Status::Captured),
         Kind::Transfer | Kind::Refund => status == Status::Posted,
     });
-    check([
-        (
-            !fits_status,
-            "the status does not fit the kind: remove the rows of what has not happened",
-        ),
-        (
-            is_step && row.of.is_none(),
-            "no of, which a capture, a void or a refund needs",
-        ),
-        (
-            !is_step && row.of.is_some(),
-            "of needs the kind capture, void or refund",
-        ),
-        (
-            row.keep && kind != Kind::Capture,
-            "keep needs the kind capture",
-        ),
-        (
-            row.expires_ns.is_some() && kind != Kind::Hold,
-            "expires_at needs the kind hold",
-        ),
-        (
-            row.is_reversal && kind != Kind::Refund,
-            "reversal needs the kind refund",
-        ),
-        (
-            is_chargeback && kind != Kind::Refund,
-            "a chargeback with its dispute needs a row of the kind refund",
-        ),
-    ])
+    if !fits_status {
+        return Err(
+            "the status does not fit the kind: remove the rows of what has not happened".to_owned(),
+        );
+    }
+    if is_step && row.of.is_none() {
+        return Err("no of, which a capture, a void or a refund needs".to_owned());
+    }
+    if !is_step && row.of.is_some() {
+        return Err("of needs the kind capture, void or refund".to_owned());
+    }
+    if row.keep && kind != Kind::Capture {
+        return Err("keep needs the kind capture".to_owned());
+    }
+    if row.expires_ns.is_some() && kind != Kind::Hold {
+        return Err("expires_at needs the kind hold".to_owned());
+    }
+    if row.is_reversal && kind != Kind::Refund {
+        return Err("reversal needs the kind refund".to_owned());
+    }
+    if is_chargeback && kind != Kind::Refund {
+        return Err("a chargeback with its dispute needs a row of the kind refund".to_owned());
+    }
+    Ok(())
 }
 
 /// Returns the accounts of `row`. Those of a step follow from the `earlier` posting.

@@ -26,7 +26,8 @@ pub struct Fact {
     pub author: Option<String>,
     /// The objects that the event has created or changed.
     pub changes: Vec<ObjectChange>,
-    /// What the cluster has not recorded or cannot read, such as `author` or `before.credit_limit`. Absent if nothing is missing.
+    /// The names of the values that this event lacks, because the cluster has not recorded them or cannot read them, such as `author` or
+    /// `before.credit_limit`. Absent if the event is complete.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
     /// The period file with the `changes`, if the node cannot reach it.

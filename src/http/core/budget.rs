@@ -4,7 +4,8 @@
 //! threads. There are only a few turns, so they also bound the memory that such work needs before its result can be counted.
 //!
 //! No request waits for memory while it has a turn or a part of its answer, so requests cannot deadlock. A read whose answer does not fit
-//! gives everything back, waits in order of arrival ([`Budget::reserve`]), and starts again.
+//! gives everything back, waits in order of arrival ([`Budget::reserve`]), and starts again. Only a download has memory while it waits
+//! for its next part: [`Kept`], which never stops a large share that is alone.
 
 use std::future::poll_fn;
 use std::num::NonZero;
@@ -37,11 +38,12 @@ pub struct Budget {
     parse_turns: Arc<Semaphore>,
 }
 
-/// The bytes of all small and of all large shares.
+/// The bytes of all small shares, of all large ones, and of all that downloads keep.
 #[derive(Debug, Default)]
 struct Taken {
     small: usize,
     large: usize,
+    kept: usize,
 }
 
 impl Taken {
@@ -117,6 +119,18 @@ impl Budget {
         }
         let mut share = self.share();
         share.cover(bytes.len(), purpose).then(|| share.hold(bytes))
+    }
+
+    /// Counts `bytes` that a download keeps between its parts. Returns `None` if the downloads would have more than a quarter of the
+    /// memory, unless this one is the first. It cannot wait, because the others end only when their clients read.
+    pub fn keep(self: &Arc<Budget>, bytes: usize) -> Option<Kept> {
+        let mut taken = self.taken.lock();
+        if taken.kept > 0 && taken.kept.saturating_add(bytes) > self.max / 4 {
+            return None;
+        }
+        taken.kept += bytes;
+        let of = self.clone();
+        Some(Kept { of, bytes })
     }
 
     /// Waits in order of arrival until there are `bytes` for a read. The caller must not have a turn.
@@ -214,13 +228,14 @@ impl Share {
         let max = self.of.max;
         let mut taken = self.of.taken.lock();
         *taken.total_for(self.bytes) -= self.bytes;
+        let others = taken.large + taken.kept;
         let fits = if bytes <= SMALL_BYTES_MAX {
-            taken.small + bytes + taken.large.min(Purpose::Request.ceiling(max)) <= max
+            taken.small + bytes + others.min(Purpose::Request.ceiling(max)) <= max
         } else {
             // A request within its own limits must be possible even with a small budget.
             let is_alone = taken.large == 0;
             let small_excess = taken.small.saturating_sub(max / 8);
-            is_alone || bytes.saturating_add(taken.large + small_excess) <= purpose.ceiling(max)
+            is_alone || bytes.saturating_add(others + small_excess) <= purpose.ceiling(max)
         };
         if fits {
             self.bytes = bytes;
@@ -243,6 +258,20 @@ impl Share {
 impl Drop for Share {
     fn drop(&mut self) {
         self.shrink_to(0);
+    }
+}
+
+/// The bytes that a download keeps between its parts. A [`Budget`] counts them until this is dropped.
+#[derive(Debug)]
+pub struct Kept {
+    of: Arc<Budget>,
+    bytes: usize,
+}
+
+impl Drop for Kept {
+    fn drop(&mut self) {
+        self.of.taken.lock().kept -= self.bytes;
+        self.of.freed.notify_one();
     }
 }
 
@@ -382,6 +411,19 @@ mod tests {
             assert!(covered(&budget, 2 * MIB, purpose).is_none(), "{purpose:?}");
             assert!(budget.share().grow(SMALL_BYTES_MAX), "{purpose:?}");
         }
+    }
+
+    #[test]
+    fn downloads_keep_a_quarter_and_can_always_read_their_next_part() {
+        let budget = Budget::new(80 * MIB);
+        let kept = [budget.keep(15 * MIB), budget.keep(5 * MIB)].map(Option::unwrap);
+        assert!(budget.keep(1).is_none());
+        let read = covered(&budget, 30 * MIB, Purpose::Read).unwrap();
+        assert!(covered(&budget, 2 * MIB, Purpose::Read).is_none());
+        drop((kept, read));
+
+        let _alone = budget.keep(100 * MIB).unwrap();
+        assert!(budget.reserve(2 * MIB).now_or_never().is_some());
     }
 
     #[test]

@@ -1,5 +1,5 @@
 //! The only way from a handler to the state. A [`ReadHandle`] gives each read its state, its thread, its turn, its deadline and
-//! its memory. The handler only says what the read can [`Cost`].
+//! its memory. A [`Turn`] is one of the few places for long work. The handler only says what the read can [`Cost`].
 //!
 //! Handlers know consensus as [`quorate_raft::Consensus`], which has no reads, and the fields here are private. A handler that
 //! reads the state in another way therefore does not compile.
@@ -11,7 +11,7 @@ use quorate_raft::{RaftHandle, Written};
 use quorate_storage::state::{At, Reading, View};
 use tokio::time::timeout_at;
 
-use crate::core::budget::{Budget, SMALL_BYTES_MAX, Share, Turn};
+use crate::core::budget::{Budget, Kept, SMALL_BYTES_MAX, Share, Turn};
 use crate::core::error::no_turn;
 use crate::core::request::{ClientRequest, deadline};
 use crate::core::response::Result;
@@ -201,11 +201,13 @@ impl ReadHandle<'_> {
     }
 
     /// Counts `bytes` that a response keeps while it is being sent, until the result is dropped.
-    pub fn keep(&self, bytes: usize) -> Result<Option<Share>> {
+    pub fn keep(&self, bytes: usize) -> Result<Option<Kept>> {
         // Like a small response, a small scan is part of what each connection may use.
-        let call = self.call.filter(|_| bytes > SMALL_BYTES_MAX);
-        call.map(|call| call.cover_answer(&self.access.budget, bytes))
-            .transpose()
+        if bytes <= SMALL_BYTES_MAX {
+            return Ok(None);
+        }
+        let budget = &self.access.budget;
+        Ok(Some(budget.keep(bytes).ok_or_else(|| budget.exhausted())?))
     }
 
     /// Returns one page of the applied log: see [`RaftHandle::applied_page`].

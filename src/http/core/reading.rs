@@ -2,6 +2,9 @@
 //!
 //! A request gets one [`Permitted`], and one read uses it up. That read returns its data together with the [`Shown`] that the
 //! response needs. Only a [`Download`] shows the results of several reads.
+//!
+//! A handler gets the permit from `App::permit`, which waits for the read level. `show_ledger` in `ledger/ledgers.rs` is the
+//! shortest example. The handler still checks which objects the token may see.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,7 +13,7 @@ use quorate_machine::Fault;
 use quorate_raft::{Permit, ReadLevel};
 use quorate_storage::state::{At, ReadFault, Reading, View};
 
-use crate::core::budget::Share;
+use crate::core::budget::Kept;
 use crate::core::error::{ApiError, Code};
 use crate::core::reader::{Cost, ReadHandle};
 use crate::core::response::Result;
@@ -189,7 +192,7 @@ pub struct Download<S> {
     /// The state of the last part.
     pub shown: Shown,
     pub scan: S,
-    _memory: Option<Arc<Share>>,
+    _memory: Option<Arc<Kept>>,
 }
 
 impl<S: Scan> Download<S> {

@@ -24,7 +24,7 @@ use quorate_net::tls::names::Owner;
 use quorate_raft::{ReadLevel, WriteStages};
 
 use crate::access::{Access, Caller, Need, Scope};
-use crate::core::budget::{Budget, Drawn, Purpose, Share};
+use crate::core::budget::{Budget, Drawn, Share};
 use crate::core::error::{ApiError, Code, Place, Problem, Problems};
 use crate::core::headers::{
     CONSISTENCY_HEADER, FORWARDED_HEADER, LEVELS, REQUEST_ID, SENDER_HEADER, TIMEOUT_HEADER, Timing,
@@ -147,16 +147,6 @@ impl ClientRequest {
     pub fn answer_share(&self, budget: &Arc<Budget>) -> Share {
         let share = self.drawn.lock().answer.take();
         share.unwrap_or_else(|| budget.share())
-    }
-
-    /// Returns a share of `bytes` for the response to a read. After an error, the service waits for that memory and starts again.
-    pub fn cover_answer(&self, budget: &Arc<Budget>, bytes: usize) -> Result<Share> {
-        let mut share = self.answer_share(budget);
-        if share.cover(bytes, Purpose::Read) {
-            return Ok(share);
-        }
-        self.drawn.lock().answer = Some(share);
-        Err(budget.exhausted().into())
     }
 
     /// Returns whether the request is a read (GET or HEAD), which changes nothing.

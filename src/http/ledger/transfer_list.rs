@@ -341,13 +341,13 @@ impl Asked<Selection> {
 /// Parses a cursor. Returns the log index of the first page, and the position where the previous page ended. A list can
 /// add further words.
 pub fn parse_cursor(text: &str) -> Option<(u64, Position)> {
-    let (pin, after) = text.split(' ').next()?.split_once(':')?;
-    Some((pin.parse().ok()?, position::parse(after).ok()?))
+    let (first_index, after) = text.split(' ').next()?.split_once(':')?;
+    Some((first_index.parse().ok()?, position::parse(after).ok()?))
 }
 
 /// Formats the output of [`parse_cursor`].
-pub fn cursor(pin: u64, after: Position) -> String {
-    format!("{pin}:{after}")
+pub fn cursor(first_index: u64, after: Position) -> String {
+    format!("{first_index}:{after}")
 }
 
 #[cfg(test)]

@@ -151,7 +151,12 @@ impl ClientService {
                 lost.into()
             });
         }
-        Ok(call.cover_answer(budget, bytes.len())?.hold(bytes))
+        let mut share = call.answer_share(budget);
+        if share.cover(bytes.len(), Purpose::Read) {
+            return Ok(share.hold(bytes));
+        }
+        call.drawn.lock().answer = Some(share);
+        Err(budget.exhausted().into())
     }
 
     /// Counts an error response, which can list thousands of results. If it does not fit, only its status and headers are sent.

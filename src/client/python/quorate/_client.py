@@ -202,10 +202,11 @@ class AsyncClient:
 
     async def hold(
         self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available | Owed, *,
-        expires_in: Duration | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
+        expires_in: Duration | None = None, force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transfer:
         """Reserves an amount. With `expires_in`, the hold ends by itself after that time."""
-        return (await self._step(id, Posting(debit_account, credit_account, amount, "hold", expires_in=expires_in, code=code), metadata))[0]
+        posting = Posting(debit_account, credit_account, amount, "hold", expires_in=expires_in, code=code, force=force)
+        return (await self._step(id, posting, metadata))[0]
 
     async def capture(
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep: bool = False, fee: Fee | None = None,

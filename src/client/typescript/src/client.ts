@@ -221,7 +221,7 @@ export class Client {
     debitAccount: string,
     creditAccount: string,
     amount: Amount | MinorUnits | Available | Owed,
-    options: Described & { expiresIn?: Duration; code?: number } = {},
+    options: Described & Pick<NewPosting, "expiresIn" | "force" | "code"> = {},
   ): Promise<Transfer> {
     return (await this.#step(id, options, { kind: "hold", debitAccount, creditAccount, amount }))[0]!;
   }

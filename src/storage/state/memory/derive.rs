@@ -47,7 +47,7 @@ impl Reach {
         exact: true,
     };
 
-    /// Selects the parts for a new entry, whose auxiliary rows need their old values.
+    /// Selects the parts for a new entry. `write/apply.rs` writes its auxiliary rows, because it must save their old values.
     pub const APPLY: Reach = Reach {
         auxiliary_rows: false,
         ..Reach::ALL
@@ -55,7 +55,7 @@ impl Reach {
 }
 
 impl Live {
-    /// Applies all changes that follow from `record`, which is at journal position `at`. The creation times of new accounts and
+    /// Applies the changes within `reach` that follow from `record`, which is at journal position `at`. The creation times of new accounts and
     /// ledgers are set later, by [`Live::end_entry`]. Accounts that are not in memory come from `db`.
     pub fn derive(
         &mut self,
@@ -305,9 +305,9 @@ impl Live {
         }
     }
 
-    /// Reverts the changes that [`Live::derive`] made for `transfer`, which must be the newest transfer of the entry that is
+    /// Rolls back the changes that [`Live::derive`] made for `transfer`, which must be the newest transfer of the entry that is
     /// being applied. `sides` are its effects on the balances.
-    pub fn undo(&mut self, transfer: &TransferRecord<'_>, sides: Option<[Side; 2]>) {
+    pub fn roll_back(&mut self, transfer: &TransferRecord<'_>, sides: Option<[Side; 2]>) {
         let back = self
             .transfer_index
             .pop(self.seed.hash(transfer.id.as_bytes()));

@@ -3,7 +3,7 @@
 //! Two searches have no index that leaves out what they do not want. The last change of the ledger before a moment can lie
 //! behind gigabytes of key writes, which are a *pause* of the ledger. And the transfer list of a pair keeps the transfers whose
 //! metadata has changed. A node notes such gaps when it meets them. They are only in memory, so the first search after a start
-//! reads them once more.
+//! reads them once more. `Core` owns both kinds, as `ledger_pauses` and `pair_gaps`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

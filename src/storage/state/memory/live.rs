@@ -1,7 +1,8 @@
 //! The live state: a *materialized view* of the journal, as in event sourcing, in front of a *write-back* cache for the tables.
 //!
 //! The journal is the only truth. [`Live::derive`] applies one of its records to this view, and is the same function when an
-//! entry is applied, when the journal is replayed after a start, and when `quorate verify` rebuilds the state. What the tables
+//! entry is applied, when the journal is replayed after a start, and when `quorate verify` rebuilds the state. For a new
+//! entry, `write/apply.rs` changes the holds and the auxiliary rows itself, because it must save their old values. What the tables
 //! lack waits here until enough has come together for one write.
 //!
 //! # Example
@@ -200,7 +201,7 @@ impl Live {
     }
 
     /// Sets or removes an auxiliary row, and the mark that follows from it. Returns the write that
-    /// undoes the change.
+    /// rolls the change back.
     #[inline]
     pub fn write_row(&mut self, db: &Db, write: RowWrite) -> Result<RowWrite, Fault> {
         let RowWrite { key, value, before } = write;
@@ -219,7 +220,7 @@ impl Live {
         Ok(RowWrite::new(key, old))
     }
 
-    /// Adds or changes a hold that belongs in a page. Returns what [`Holds::undo`] needs.
+    /// Adds or changes a hold that belongs in a page of holds (`db/hold_rows.rs`). Returns what [`Holds::undo`] needs.
     #[inline]
     pub fn write_hold(&mut self, hold: Hold) -> Option<Hold> {
         if hold.is_open() && hold.ends_ns != 0 {
@@ -245,7 +246,7 @@ impl Live {
         }
     }
 
-    /// Begins the lists and the pages of `cluster_version` after the entry at `index`, whose log
+    /// Begins the lists and the pages of holds of `cluster_version` after the entry at `index`, whose log
     /// time is `time_ns`. Does nothing if they have begun.
     pub fn begin_version(&mut self, cluster_version: u8, index: u64, time_ns: u64) {
         let later = Searchable {

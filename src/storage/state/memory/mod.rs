@@ -12,6 +12,7 @@
 //! | `recent_holds.rs` | the holds that have changed since the last index flush |
 //! | `pending_sums.rs` | the cache of pending sums |
 //! | `old_values.rs` | the undo log, with the values that recent entries have overwritten |
+//! | `closes.rs` | the closes of the ledgers whose dates are being read |
 //! | `gaps.rs` | ranges that searches can skip |
 //! | `filter.rs` | the Bloom filter over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |

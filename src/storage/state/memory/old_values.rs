@@ -4,8 +4,8 @@
 //! Applying an entry only appends to a vector. The first reader that needs these values sorts them, so a node
 //! without such readers pays almost nothing. No reader keeps a value alive: the oldest ones leave at a fixed size.
 //!
-//! The first old value of a key within an entry is that before the entry. A failed chain therefore need not take
-//! its old values back.
+//! Readers use only the first old value of a key within an entry, which is the value before the entry. If linked transfers are
+//! rolled back, their old values can therefore stay.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -58,7 +58,7 @@ pub struct Versions<K, V> {
     /// All values are here that the entries after this log index have overwritten.
     since: u64,
     generation_bytes: usize,
-    /// The oldest generation comes first. Only readers contend for the lock, because they share that of the state.
+    /// The oldest generation comes first. Only readers contend for this lock, because a writer has the whole state locked.
     generations: Mutex<VecDeque<Generation<K, V>>>,
 }
 

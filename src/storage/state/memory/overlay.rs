@@ -1,7 +1,7 @@
 //! The results of applied entries that are not in the tables yet. They are written in one batch with their journal records.
 //!
-//! Among them are the auxiliary rows: the ordered map of the state machine for everything that needs no structure of its own.
-//! These are stored in the table of idempotency keys, after the replies.
+//! Among them are the auxiliary rows: the ordered map of the state machine for everything that needs no structure of its own, such as
+//! credit limits and leases. These are stored in `Table::KeyedCommand`, after the replies to idempotency keys.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

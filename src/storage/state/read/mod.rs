@@ -1,8 +1,9 @@
 //! Reads of the state, with snapshot isolation by multi-version concurrency control (MVCC).
 //!
-//! The tables and the memory have only the present value of everything. A read in many steps must nevertheless show one state,
+//! Log entries overwrite values in place, in the memory and in the tables. A read in many steps must nevertheless show one state,
 //! while later entries are applied. So a [`Reading`](reading::Reading) fixes a log index, and each entry that overwrites a value
-//! first saves the old one in an *undo log*: [`old_values`](crate::state::memory::old_values).
+//! first saves the old one in an *undo log*: [`old_values`](crate::state::memory::old_values). That happens in `write/apply.rs`
+//! (`change_hold`, `change_rows`) and in `memory/derive.rs` (`derive_posting`).
 //!
 //! # Example
 //! A client lists the open holds, one on each page:
@@ -14,11 +15,13 @@
 //! | 9 | an entry places `c` | `a`, `c` | before 8, `b` held 50 |
 //! | 9 | page 2 is read at index 7 | `a`, `c` | before 8, `b` held 50 |
 //!
-//! Page 2 takes its candidates from both columns. `c` was recorded after index 7, so it does not exist for this page. For `b`,
-//! the first change after index 7 has the value of that time, and the page shows `b` as open with 50.
+//! Page 2 takes its candidates from both columns (`open_holds_of` in `reading.rs`). `c` was recorded after index 7, so it does not
+//! exist for this page. For `b`, the first change after index 7 has the value of that time (`left_of_hold`), and the page shows
+//! `b` as open with 50.
 //!
 //! No reader pins the undo log, whose oldest part leaves at a fixed size. If a reading needs a value that has left,
-//! [`View::read`] calls its function again with the present state, and the result names that later index.
+//! [`View::read`] calls its function again with the present state, and the result names that later index. A request for
+//! exactly the earlier index then fails.
 //!
 //! # Where an old value comes from
 //!

@@ -10,12 +10,13 @@ use quorate_machine::testing::{account, ledger, transfer};
 use quorate_machine::{AccountRef, Command, Limits, Memory, entry};
 use tempfile::TempDir;
 
+use super::archiving::archive_all;
 use super::{open, tuning, unsynced_dir};
 use crate::LogEntry;
 use crate::state::core::Hook;
 use crate::state::db::id_keys::is_digest;
 use crate::state::db::meta::{self, Indexed};
-use crate::state::db::{Range, Row, Table};
+use crate::state::db::{ROWS_READ, Range, Row, Table};
 use crate::state::options::Tuning;
 use crate::state::write::filter_file;
 use crate::state::{State, StateOptions, StateSettings, scaled};
@@ -356,6 +357,25 @@ fn an_index_flush_that_ends_between_a_look_up_and_its_entry_hides_no_id() {
         seal.join().unwrap();
     });
     model.close(state);
+}
+
+#[test]
+fn repeated_archived_ids_are_read_before_the_state_is_locked() {
+    let hook: Hook = Arc::new(|point| {
+        if point == "apply:looked-up" {
+            ROWS_READ.set(0);
+        }
+        None
+    });
+    let (mut model, state) = Model::with_hook(by_hand(), Some(hook));
+    model.upgrade(&state);
+    let ids = flush_scattered(&mut model, &state, "a", 2000);
+    let last = state.view().index();
+    model.apply(&state, &[Command::Cut { last }]);
+    archive_all(&state).unwrap();
+    assert_eq!(state.core().floor(), last);
+    model.post(&state, &ids);
+    assert!(ROWS_READ.get() < 5, "{} rows", ROWS_READ.get());
 }
 
 #[test]

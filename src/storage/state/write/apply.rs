@@ -966,7 +966,7 @@ impl Store for Applier<'_> {
                 .expect("records are counted without gaps");
             let record = Record::decode(bytes).expect("the applier has encoded it");
             match record.transfer() {
-                Some(transfer) => self.live.undo(transfer, record.sides()),
+                Some(transfer) => self.live.roll_back(transfer, record.sides()),
                 None => {
                     let changes_rows = self.undos.last().is_some_and(|(of, _)| *of == newest);
                     assert!(changes_rows, "{record:?} cannot be undone");

@@ -48,7 +48,6 @@ impl<'a> OldIds<'a> {
                 found.insert_unique(hash, (hash, id, at), |(hash, ..)| *hash);
                 earlier.extend(at);
             }
-            core.point("apply:looked-up")?;
         }
         // In the order of their positions, each row is read once.
         earlier.sort_unstable();
@@ -56,6 +55,9 @@ impl<'a> OldIds<'a> {
         let (mut reader, mut pasts) = (PastReader::default(), Vec::with_capacity(earlier.len()));
         for at in earlier {
             pasts.extend(reader.find(core, at)?.map(|past| (at, past)));
+        }
+        if !found.is_empty() {
+            core.point("apply:looked-up")?;
         }
         Ok(OldIds { found, pasts })
     }

@@ -1,4 +1,5 @@
-//! Ledgers, accounts and transfers as they were at the log index of a [`Reading`](super::reading::Reading).
+//! Ledgers, accounts and transfers as they were at the log index of a [`Reading`](super::reading::Reading). Only `holds.rs`
+//! reads the present, because it prepares writes.
 
 pub mod accounts;
 mod disputes;

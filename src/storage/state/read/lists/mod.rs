@@ -10,7 +10,8 @@
 //! | `scan.rs` | fills one page after the other with the candidates that the query keeps |
 //!
 //! A new filter is right as soon as `query.rs` compares it. It is fast once `plan.rs` has a source for it. The test in
-//! `state/tests/list_costs.rs` counts the rows that each filter reads.
+//! `state/tests/list_costs.rs` counts the rows that each filter reads. Its parameter belongs in `http/ledger/transfer_query.rs`,
+//! where an absent filter must leave the fingerprint of a cursor unchanged.
 
 pub mod accounts;
 pub mod by_date;
