@@ -216,7 +216,7 @@ fn the_hint_at_dates_does_not_tell_a_token_with_a_prefix_when_a_ledger_was_creat
             ("few", "ledger:read:s:", false),
         ] {
             market.act_as(name, &[scope]).await;
-            let list = "accounts?ledger=usd&at=2025-02-01";
+            let list = "accounts?ledger=usd&prefix=s:&at=2025-02-01";
             let listed = market.ask("GET", list, Value::Null).await;
             assert_eq!(listed.status, 200, "{listed:?}");
             assert_eq!(

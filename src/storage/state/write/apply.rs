@@ -257,8 +257,9 @@ impl Core {
             ));
         }
         let decoded = DecodedEntry::new(&entry.body, index)?;
-        let old_ids = OldIds::look_up(self, &decoded)?;
+        let mut old_ids = OldIds::look_up(self, &decoded)?;
         let mut live = self.write()?;
+        old_ids.keep_notes(&mut live.overlay)?;
         let slots_before = live.transfer_index.next_slot();
         let mut applier = Applier::new(self, &mut live, rows);
         applier.old_ids = old_ids;

@@ -1,10 +1,15 @@
 //! Reads the older transfers that a log entry names before the state is locked, so that no reader waits for the disk.
 
 use hashbrown::HashTable;
+use quorate_machine::notes::ByPosition;
+use quorate_machine::row_write::{RowKey, RowValue};
 use quorate_machine::{DecodedEntry, Fault, Past, Position};
 
 use crate::state::core::Core;
+use crate::state::db::Table;
+use crate::state::db::layout::auxiliary_row_key;
 use crate::state::id_lookup::IdLookup;
+use crate::state::memory::overlay::Overlay;
 use crate::state::pasts::PastReader;
 
 /// The results of the look-ups for one entry.
@@ -14,6 +19,8 @@ pub struct OldIds<'a> {
     found: HashTable<(u64, &'a str, Option<Position>)>,
     /// These older transfers, and the archived ones that steps refer to, sorted by position.
     pasts: Vec<(Position, Past)>,
+    /// The notes of the transfers with these ids, with which a repetition is compared. A note never changes.
+    notes: Vec<(RowKey, Option<RowValue>)>,
 }
 
 impl<'a> OldIds<'a> {
@@ -56,10 +63,24 @@ impl<'a> OldIds<'a> {
         for at in earlier {
             pasts.extend(reader.find(core, at)?.map(|past| (at, past)));
         }
+        let mut notes = Vec::new();
         if !found.is_empty() {
+            notes = read_notes(core, found.iter().filter_map(|(.., at)| *at).collect())?;
             core.point("apply:looked-up")?;
         }
-        Ok(OldIds { found, pasts })
+        Ok(OldIds {
+            found,
+            pasts,
+            notes,
+        })
+    }
+
+    /// Moves the notes to `overlay`, where the commands find them.
+    pub fn keep_notes(&mut self, overlay: &mut Overlay) -> Result<(), Fault> {
+        for (key, stored) in self.notes.drain(..) {
+            overlay.keep_row(key, |_| Ok(stored))?;
+        }
+        Ok(())
     }
 
     /// Returns the result for `id`, which has this `hash`, if it was looked up.
@@ -73,4 +94,25 @@ impl<'a> OldIds<'a> {
         let place = self.pasts.binary_search_by_key(&at, |(own, _)| *own);
         place.ok().map(|place| &self.pasts[place].1)
     }
+}
+
+/// Returns the key and the stored value of the note of each transfer at `positions`.
+fn read_notes(
+    core: &Core,
+    mut positions: Vec<Position>,
+) -> Result<Vec<(RowKey, Option<RowValue>)>, Fault> {
+    positions.sort_unstable();
+    let keys = Vec::from_iter(
+        positions
+            .into_iter()
+            .map(|at| RowKey::new(&ByPosition::Notes.key(at))),
+    );
+    let in_table = Vec::from_iter(keys.iter().map(|key| auxiliary_row_key(key)));
+    let in_table = in_table.iter().map(|key| &key[..]);
+    let values = core
+        .db
+        .map_sorted(Table::KeyedCommand, in_table, None, |_, value| {
+            value.map(RowValue::new)
+        })?;
+    Ok(keys.into_iter().zip(values).collect())
 }
