@@ -1,6 +1,7 @@
 //! Tests `quorate books import` with the files of another database, and the warning of an ordinary import about dropped columns.
 
 mod forms;
+mod late_request;
 mod random;
 
 use quorate_test_support::wait::PATIENCE;
