@@ -268,6 +268,7 @@ pub(crate) fn fire_due<S: Store>(
                 continue;
             }
             let timer = Timer::parse(&key).expect("the range contains only timers");
+            assert!(timer.due_ns <= now_ns, "no timer fires before its time");
             end(store, reviser, &timer, now_ns)?;
         }
     }

@@ -282,6 +282,7 @@ pub(super) fn post_batch<S: Store>(
             }
         }
     }
+    assert_eq!(results.len(), batch.len(), "each transfer has one result");
     disputes::record_batch(store, batch, &results)?;
     Ok(results)
 }
@@ -595,6 +596,7 @@ pub(super) fn remember<S: Store>(
     transfer: &NewTransfer<'_>,
     refusal: u16,
 ) -> Result<(), Fault> {
+    assert_ne!(refusal, 0, "a record without a refusal counts as posted");
     let (debit, debit_id, debit_after) = as_it_is(store, transfer.debit)?;
     let (credit, credit_id, credit_after) = as_it_is(store, transfer.credit)?;
     let record = TransferRecord {

@@ -92,6 +92,10 @@ impl<K: Ord + Clone, V: Clone> Versions<K, V> {
             Some(newest) if newest.bytes < self.generation_bytes => newest,
             _ => self.add_generation(),
         };
+        assert!(
+            newest.last <= index,
+            "old values arrive in the order of the log"
+        );
         newest.unsorted.push(((key, index), old));
         newest.last = index;
         newest.bytes += Self::ITEM_BYTES + heap_bytes;
