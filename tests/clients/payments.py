@@ -137,10 +137,10 @@ class Payments:
             self.pay(self.q)
         forced = [
             self.q.transfer(f"{self.tid}f", self.wallet, self.bank, "1.00", force=True),
-            self.q.hold(f"{self.tid}fh", self.wallet, self.bank, "1.00", force=True),
             *self.q.capture(f"{self.tid}c", hold, force=True),
             *self.q.refund(f"{self.tid}r", self.name, amount="1.00", force=True),
         ]
+        self.assertTrue(self.q.hold(f"{self.tid}fh", self.wallet, self.bank, "1.00", force=True)["forced"])
         self.assertIsNone(self.q.unfreeze_account(self.wallet)["frozen"])
         self.assertTrue(self.pay(self.q)["created"])
         self.assertEqual(fields(self.q.transfers(self.wallet, forced=True), "id", "forced"), [(id, True) for id in ids(forced)])
