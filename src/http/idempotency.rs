@@ -273,7 +273,7 @@ pub fn write<'c>(
     write_if(permission, app, call, terms, command)
 }
 
-/// Does what [`write`] does, for a caller that has checked the `permission` for the command by itself.
+/// Does what [`write()`] does, for a caller that has checked the `permission` for the command by itself.
 pub fn write_if<'c>(
     permission: Result<(), String>,
     app: &Served,

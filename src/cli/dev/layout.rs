@@ -108,7 +108,7 @@ impl Layout {
         Err(Failure::refused("this machine has too few free ports"))
     }
 
-    /// Parses the text of [`Layout::fmt`].
+    /// Parses the text that [`Display`](std::fmt::Display) writes.
     pub fn parse(text: &str) -> Option<Layout> {
         let mut words = text.split_whitespace();
         let layout = Layout {

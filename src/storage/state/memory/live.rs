@@ -130,7 +130,7 @@ pub struct Live {
     /// Log index after which all changes of keys have their links and anchors. Readers must scan
     /// the journal for earlier changes.
     pub anchored_after: u64,
-    /// Modification index of [`ACCESS_KEY`], if the key exists.
+    /// Modification index of [`ACCESS_KEY`](quorate_machine::ACCESS_KEY), if the key exists.
     pub access: Option<ModIndex>,
     /// Key of the hash function, as stored in the database.
     pub seed: Seed,
