@@ -237,7 +237,8 @@ class Cases:
         changes = ["init", "leader/transfer", "members", "upgrade", "members/{id}/demote", "members/{id}/promote", "members/{id}/replace"]
         changes += ["backups/full", "backups/forget"]
         others = ["PUT /v1/cluster/members/{id}", "PUT /v1/history", "POST /v1/tokens/{name}/rotate", "POST /v1/ledgers", "POST /v1/leases"]
-        others += ["PUT /v1/accounts/{id}/freeze", "PUT /v1/ledgers/{id}/close"]
+        others += ["PUT /v1/accounts/{id}/freeze", "PUT /v1/ledgers/{id}/close", "PUT /v1/ledgers/{id}/time-zone"]
+        others += ["PUT /v1/transfers/{id}/dispute"]
         fields = compact({f"x{number}": 0 for number in range(VALUES - 1)}).ljust(MIB)
         for target in [*(f"POST /v1/cluster/{path}" for path in changes), *others, "POST /v1/tokens", "PUT /v1/kv-revision"]:
             self.permitted(target, "most fields", lambda: fields, (400,), "unknown_field")
@@ -258,6 +259,8 @@ class Cases:
         for target, path in lists.items():
             add(target, "spreadsheet", lambda path=path: Http("GET", f"{path()}&layout=spreadsheet", None, {"Accept": "text/csv"}))
         lists["GET /v1/transactions"] = lambda: f"/v1/transactions?account={data.busy_account}"
+        lists["GET /v1/accounts/{id}/history"] = lambda: f"/v1/accounts/{data.busy_account}/history?"
+        lists["GET /v1/transfers/{id}/history"] = lambda: f"/v1/transfers/{data.posted_transaction()['id']}/history?"
         lists["GET /v1/ledgers"] = lambda: "/v1/ledgers?"
         lists["GET /v1/kv"] = lambda: f"/v1/kv?prefix={data.large.decode()}&at_index={data.index()}"
         lists["GET /v1/kv-history/{key}"] = lambda: f"/v1/kv-history/{data.pair.decode()}0?"
