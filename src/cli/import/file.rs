@@ -58,9 +58,10 @@ impl<T> File<T> {
 impl SourceFile {
     /// Reads the file with `read`. `major_units` tells whether amounts are in major units.
     pub(super) fn read<T>(&self, major_units: bool, read: ReadRows<T>) -> Result<File<T>> {
-        let name = match self.file.as_os_str() == "-" {
-            true => "standard input".to_owned(),
-            false => self.file.display().to_string(),
+        let name = if self.file.as_os_str() == "-" {
+            "standard input".to_owned()
+        } else {
+            self.file.display().to_string()
         };
         let bytes =
             read_file(&self.file).map_err(|why| Failure::usage(format!("{name}: {why}")))?;

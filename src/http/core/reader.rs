@@ -202,7 +202,7 @@ impl ReadHandle<'_> {
 
     /// Counts `bytes` that a response keeps while it is being sent, until the result is dropped.
     pub fn keep(&self, bytes: usize) -> Result<Option<Kept>> {
-        // Like a small response, a small scan is part of what each connection may use.
+        // A small scan is not counted, because the number of connections already limits the memory of all small ones.
         if bytes <= SMALL_BYTES_MAX {
             return Ok(None);
         }

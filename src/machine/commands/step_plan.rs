@@ -107,7 +107,7 @@ pub(super) fn plan<S: Store>(
     }
 }
 
-/// What all kinds of steps know. Each pair has the debit account first.
+/// The inputs that the rules of every kind of step need. In each array of two, the debit account comes first.
 struct Planner<'a, S> {
     store: &'a mut S,
     numbers: [AccountNumber; 2],

@@ -5,7 +5,7 @@ use quorate_machine::Step;
 
 use crate::ledger::facts::Recorded;
 
-/// What a response can say about the earlier transfer of a step.
+/// The hold or payment that a capture, void or refund refers to, as far as a response needs it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Referred {
     pub(super) step: Step,
@@ -50,7 +50,7 @@ impl Referred {
         }
     }
 
-    /// Explains why a step does not fit this transfer, whose name is `of`, and what the client can do instead.
+    /// Explains why this transfer, whose id is `of`, cannot be captured, voided or refunded, and what the client can do instead.
     pub(super) fn wrong_kind(&self, of: &str) -> String {
         let why = match self.step {
             _ if self.is_refused => "was refused, so it has neither held nor moved money",

@@ -36,7 +36,7 @@ const WEB: &str = r#"{"channel":"web"}"#;
 const ORDER: &str = r#"{"order":"77"}"#;
 const PENDING: &str = r#"{"state":"pending"}"#;
 
-/// What happens once in each round.
+/// A kind of write. The test fills its ledger in rounds, and each round has one write of each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Activity {
     Payment,

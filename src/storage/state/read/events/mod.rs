@@ -1,4 +1,4 @@
-//! What has changed in the ledger: the changes for the feed, the fact of each change, and the history of one object.
+//! Reads the changes of the ledger: for the feed, and for the history of one account or payment.
 
 pub mod changes;
 pub mod facts;
