@@ -39,7 +39,7 @@ pub fn ledger(LedgerBody { ledger, time_zone }: &LedgerBody, closed: Option<Clos
     record_lines(&[
         ("ledger", ledger.id.clone()),
         ("asset", ledger.asset.clone()),
-        ("scale", nonzero(ledger.scale)),
+        ("scale", ledger.scale.to_string()),
         ("debits", unit.text(ledger.totals.debits_posted)),
         ("credits", unit.text(ledger.totals.credits_posted)),
         ("created", seconds(&ledger.created_at)),
@@ -62,7 +62,7 @@ pub fn new_ledger(created: &Created<LedgerBody>) -> String {
         ("ledger", ledger.id.clone()),
         ("result", result(created.existence)),
         ("asset", ledger.asset.clone()),
-        ("scale", nonzero(ledger.scale)),
+        ("scale", ledger.scale.to_string()),
         ("time zone", optional(time_zone.as_ref())),
     ])
 }

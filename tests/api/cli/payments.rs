@@ -180,7 +180,9 @@ fn no_file_changes_the_unit_of_an_amount_silently() {
                 "50000"
             );
         }
-        expect(&url, 0, "ledger create jpy --asset JPY --scale 0").await;
+        for line in ["ledger create jpy --asset JPY --scale 0", "ledger show jpy"] {
+            expect(&url, 0, line).await.assert_shows("scale 0");
+        }
         for id in ["x", "y"] {
             expect(&url, 0, &format!("account create {id} --ledger jpy")).await;
         }
