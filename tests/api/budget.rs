@@ -67,6 +67,59 @@ fn reads_that_do_not_fit_together_are_served_one_after_the_other() {
 }
 
 #[test]
+fn a_stalled_download_keeps_its_memory_until_its_client_leaves() {
+    const STATEMENT: &str = "/v1/accounts/a/statement?by=date&from=2020-01-01&to=2020-02-01";
+    const NDJSON: &str = "application/x-ndjson";
+    const BATCHES: usize = 12;
+    const BATCH_LEN: usize = 1000;
+    run(async {
+        let nodes = narrow_node().await;
+        let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
+        nodes.post(1, "/v1/ledgers", &ledger).await;
+        for id in ["a", "b"] {
+            let account = json!({ "id": id, "ledger": "usd" });
+            nodes.post(1, "/v1/accounts", &account).await;
+        }
+        // The order of these transfers takes more than a quarter of the budget, and their text more than the buffers of a socket.
+        let metadata =
+            json!({ "date": "2020-01-31", "text": "t".repeat(250), "more": "m".repeat(250) });
+        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "a", "credit_account": "b", "amount": 1, "metadata": metadata });
+        for batch in 0..BATCHES {
+            let numbers = batch * BATCH_LEN..(batch + 1) * BATCH_LEN;
+            let body = json!({ "transfers": Vec::from_iter(numbers.map(transfer)) });
+            assert_eq!(
+                nodes.post(1, "/v1/transfers/batch", &body).await.status,
+                200
+            );
+        }
+
+        let mut stalled = TcpStream::connect(&nodes.addresses[0]).await.unwrap();
+        let request =
+            format!("GET {STATEMENT} HTTP/1.1\r\nhost: localhost\r\naccept: {NDJSON}\r\n\r\n");
+        stalled.write_all(request.as_bytes()).await.unwrap();
+        let mut status = [0; "HTTP/1.1 200".len()];
+        stalled.read_exact(&mut status).await.unwrap();
+        assert_eq!(&status, b"HTTP/1.1 200");
+
+        let download = || nodes.ask(1, "GET", STATEMENT, &[("accept", NDJSON)], "");
+        let refused = download().await;
+        assert_eq!(refused.problem(), (429, "overloaded".to_owned()));
+        assert!(
+            refused.json()["detail"]
+                .to_string()
+                .contains("bodies_bytes_max")
+        );
+        assert_eq!(nodes.put(1, "/v1/kv/b", &[], "small").await.status, 201);
+
+        drop(stalled);
+        nodes
+            .wait_for(|| async { download().await.status == 200 })
+            .await;
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn a_transaction_that_reads_too_much_of_the_past_changes_nothing() {
     run(async {
         let (nodes, mut range) = (narrow_node().await, stored_keys());
