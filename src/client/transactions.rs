@@ -764,7 +764,8 @@ impl Client {
     }
 
     /// Posts transactions with up to 8,190 postings in all, in order and in one request. The
-    /// refusal of a transaction is a result, not an error.
+    /// refusal of a transaction is a result, not an error. If a step leaves postings out, only a
+    /// warning says so: see [`Client::on_warning`].
     ///
     /// # Errors
     /// See [`Error`].
