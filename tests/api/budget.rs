@@ -11,18 +11,24 @@ use crate::nodes::{Nodes, run};
 
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
 
-/// Starts a node with 1 MiB for all requests, and stores 800 KB under `a/`.
-async fn narrow_node() -> Nodes {
+/// Starts a node with `bytes` for all requests.
+async fn node_with_budget(bytes: usize) -> Nodes {
     let nodes = Nodes::formed_with(1, |config| {
         config.etcd_listen = Some("127.0.0.1:0".parse().unwrap());
         let requests = &mut config.requests;
-        requests.bodies_bytes_max = 1 << 20;
+        requests.bodies_bytes_max = bytes;
         requests.batch_body_bytes_max = 1 << 20;
         requests.page_bytes_max = 1 << 20;
         requests.timeout_default = requests.timeout_max;
     })
     .await;
     upgraded(&nodes, None).await;
+    nodes
+}
+
+/// Starts a node with 1 MiB for all requests, and stores 800 KB under `a/`.
+async fn narrow_node() -> Nodes {
+    let nodes = node_with_budget(1 << 20).await;
     for number in 0..4 {
         let (path, value) = (format!("/v1/kv/a/{number}"), "v".repeat(200_000));
         assert_eq!(nodes.put(1, &path, &[], &value).await.status, 201);
@@ -68,52 +74,48 @@ fn reads_that_do_not_fit_together_are_served_one_after_the_other() {
 
 #[test]
 fn a_stalled_download_keeps_its_memory_until_its_client_leaves() {
-    const STATEMENT: &str = "/v1/accounts/a/statement?by=date&from=2020-01-01&to=2020-02-01";
+    const UNSORTED: &str = "/v1/accounts/a/statement";
+    const SORTED: &str = "/v1/accounts/a/statement?by=date&from=2020-01-01&to=2020-02-01";
     const NDJSON: &str = "application/x-ndjson";
-    const BATCHES: usize = 12;
+    const BATCHES: usize = 24;
     const BATCH_LEN: usize = 1000;
     run(async {
-        let nodes = narrow_node().await;
+        let nodes = node_with_budget(4 << 20).await;
         let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
         nodes.post(1, "/v1/ledgers", &ledger).await;
         for id in ["a", "b"] {
             let account = json!({ "id": id, "ledger": "usd" });
             nodes.post(1, "/v1/accounts", &account).await;
         }
-        // The order of these transfers takes more than a quarter of the budget, and their text more than the buffers of a socket.
-        let metadata =
-            json!({ "date": "2020-01-31", "text": "t".repeat(250), "more": "m".repeat(250) });
+        // Two sorted lists of these transfers exceed a quarter of the budget, and their text exceeds the buffers of a socket.
+        let metadata = json!({ "date": "2020-01-31", "text": "t".repeat(100) });
         let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "a", "credit_account": "b", "amount": 1, "metadata": metadata });
         for batch in 0..BATCHES {
             let numbers = batch * BATCH_LEN..(batch + 1) * BATCH_LEN;
             let body = json!({ "transfers": Vec::from_iter(numbers.map(transfer)) });
-            assert_eq!(
-                nodes.post(1, "/v1/transfers/batch", &body).await.status,
-                200
-            );
+            let posted = nodes.post(1, "/v1/transfers/batch", &body).await;
+            assert_eq!(posted.status, 200);
         }
 
         let mut stalled = TcpStream::connect(&nodes.addresses[0]).await.unwrap();
         let request =
-            format!("GET {STATEMENT} HTTP/1.1\r\nhost: localhost\r\naccept: {NDJSON}\r\n\r\n");
+            format!("GET {SORTED} HTTP/1.1\r\nhost: localhost\r\naccept: {NDJSON}\r\n\r\n");
         stalled.write_all(request.as_bytes()).await.unwrap();
         let mut status = [0; "HTTP/1.1 200".len()];
         stalled.read_exact(&mut status).await.unwrap();
         assert_eq!(&status, b"HTTP/1.1 200");
 
-        let download = || nodes.ask(1, "GET", STATEMENT, &[("accept", NDJSON)], "");
-        let refused = download().await;
-        assert_eq!(refused.problem(), (429, "overloaded".to_owned()));
-        assert!(
-            refused.json()["detail"]
-                .to_string()
-                .contains("bodies_bytes_max")
-        );
-        assert_eq!(nodes.put(1, "/v1/kv/b", &[], "small").await.status, 201);
+        let download = |target| nodes.ask(1, "GET", target, &[("accept", NDJSON)], "");
+        // There is still memory to read, so only the limit of the downloads can refuse the sorted one.
+        assert_eq!(download(UNSORTED).await.status, 200);
+        let refused = download(SORTED).await;
+        assert_eq!(refused.status, 429);
+        let detail = refused.json()["detail"].to_string();
+        assert!(detail.contains("bodies_bytes_max"), "{detail}");
 
         drop(stalled);
         nodes
-            .wait_for(|| async { download().await.status == 200 })
+            .wait_for(|| async { download(SORTED).await.status == 200 })
             .await;
         nodes.end().await;
     });
