@@ -123,6 +123,27 @@ fn a_split_payment_is_closed_and_charged_back_from_a_frozen_account() {
 }
 
 #[test]
+fn a_batch_warns_of_the_postings_that_a_step_leaves_out() {
+    static WARNING: OnceLock<String> = OnceLock::new();
+    run(async {
+        let (nodes, url) = prepared().await;
+        let q = Client::new(&[url], patient()).unwrap();
+        let q = q.on_warning(|warning| drop(WARNING.set(warning.to_owned())));
+        let hold = NewPosting::hold("bank", "users:alice", Amount::minor_units(1000));
+        let cart = TransactionTerms::new("cart", hold.clone()).and(hold);
+        q.post(&cart).await.unwrap();
+        let void = TransactionTerms::new("void", NewPosting::void("cart/2"));
+        q.post(&void).await.unwrap();
+        assert_eq!(WARNING.get(), None);
+
+        let capture = TransactionTerms::new("paid", NewPosting::capture("cart"));
+        q.post_all(&[capture]).await.unwrap();
+        assert_eq!(WARNING.get().unwrap(), "nothing was posted for cart/2");
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn empty_credit_is_skipped_a_dispute_is_won_and_the_month_has_a_statement() {
     static WARNING: OnceLock<String> = OnceLock::new();
     run(async {
