@@ -38,6 +38,9 @@ mapfile -t linked < <({
   grep --no-filename --only-matching --perl-regexp '\]\(\.\./\.\./\K[^)#]+' docs/reference/*.md
 } | sort --unique)
 cp --recursive --parents docs LICENSE "${linked[@]}" "$WORK/src"
+# In the repository, these two pages have only their introductions. The rest follows from other files.
+{ echo && scripts/site/routes.py; } >>"$WORK/src/docs/reference/routes.md"
+{ echo && scripts/test.sh --tables; } >>"$WORK/src/docs/steps.md"
 summary >"$WORK/src/SUMMARY.md"
 cp scripts/site/{book.toml,site.css} "$WORK"
 MDBOOK_LOG=warn "$MDBOOK" build "$WORK" --dest-dir "$SITE"

@@ -127,7 +127,7 @@ area_steps() {
     'tests/undo/undo.sh'
   program_step guides 1 '' "the examples of the other guides print what the manual shows" \
     'tests/install/manual.sh guides'
-  step site 1 setup "the site of the manual is built with all pages and working links, and its routes are those of the API" \
+  step site 1 setup "the site of the manual is built with all pages and working links" \
     'tests/install/site-check.sh'
   program_step playground 1 '' "the tour of replication in the terminal" \
     'tests/install/playground-check.sh'

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints docs/reference/routes.md, the reference of all routes, from the OpenAPI document in tests/openapi.json."""
+"""Prints the reference of all routes in Markdown, from the OpenAPI document in tests/openapi.json."""
 
 import json
 from collections.abc import Iterator
@@ -20,12 +20,6 @@ SECTIONS = {
     "cluster": "The cluster",
     "node": "One node",
 }
-INTRODUCTION = """# Routes
-
-<!-- Written by scripts/site/routes.py from tests/openapi.json. -->
-
-This page lists every request of the HTTP API. The [guide](../api.md) has examples, and the [rules](api.md) apply to all requests. A request that
-fails gets a [Problem](#problem). Each node serves the same description at `/docs` and `/openapi.json`, with patterns and bounds."""
 
 
 def name_of(reference: Node) -> str:
@@ -101,7 +95,6 @@ def route(method: str, path: str, operation: Node) -> Iterator[str]:
 
 
 def page() -> Iterator[str]:
-    yield INTRODUCTION
     yield "A star marks what a request must have, or what a response always has. [Permissions](../permissions.md) has the scope for each request."
     routes = [(method, path, operation) for path, methods in DOCUMENT["paths"].items() for method, operation in methods.items()]
     unknown = {operation["tags"][0] for _, _, operation in routes} - SECTIONS.keys()

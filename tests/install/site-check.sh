@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the site of the manual. Fails if a link on it leads nowhere, if a page of docs/ is not on it, or if the reference of the routes
-# differs from the OpenAPI document.
+# Builds the site of the manual. Fails if a link on it leads nowhere, if a page of docs/ is not on it, or if a generated page lacks its
+# content.
 #
 #   tests/install/site-check.sh
 set -euo pipefail
@@ -9,8 +9,6 @@ source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 cd "$ROOT"
 
-scripts/site/routes.py | diff docs/reference/routes.md - ||
-  die "the routes have changed. If that is meant, run: scripts/site/routes.py >docs/reference/routes.md"
 mdbook_program >/dev/null || skip "mdBook cannot be installed"
 SITE=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-site-check.XXXXXX")
 trap 'rm --recursive --force "$SITE"' EXIT
@@ -19,6 +17,8 @@ scripts/site.sh "$SITE" >/dev/null
 for page in docs/*.md docs/*/*.md; do
   [[ -f $SITE/${page%.md}.html ]] || die "$page is not on the site: add it to a table of docs/README.md"
 done
+grep --quiet 'id="post-v1transfers"' "$SITE/docs/reference/routes.html" || die "the site has no routes"
+grep --quiet '<code>short-faults</code>' "$SITE/docs/steps.html" || die "the site has no steps"
 grep --quiet 'normal side' "$SITE"/searchindex*.js || die "the site has no index for its search"
 python3 tests/install/links.py "$SITE"
 

@@ -276,17 +276,3 @@ fn the_areas_of_the_project_select_their_steps() {
     assert_eq!(listed(&due_after("src/raft/handle.rs")), consensus);
     assert_eq!(listed(&due_after("Cargo.lock")), steps);
 }
-
-#[test]
-fn the_manual_has_the_steps_and_the_areas() {
-    const BEFORE: &str = "<!-- The output of scripts/test.sh --tables begins here. -->\n\n";
-    let tables = Machine::new().shell("scripts/test.sh --tables");
-    let path = root().join("docs/steps.md");
-    let page = fs::read_to_string(&path).expect("the page");
-    let (introduction, found) = page.split_once(BEFORE).expect("the mark");
-    if std::env::var_os("QUORATE_RENEW").is_some() {
-        fs::write(path, [introduction, BEFORE, &tables].concat()).expect("the page");
-    } else {
-        assert!(found == tables, "QUORATE_RENEW=1 writes docs/steps.md anew");
-    }
-}
