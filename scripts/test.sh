@@ -256,8 +256,8 @@ area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/l
 area shell 'scripts' '*.sh'
 area 'code for tests' 'fault-lints' '*/fuzzing* */sim/* */mutants*'
 # A record has the command of its step, so a change of this file selects only the steps that it changes.
-area 'the core alone' '' 'README.md LICENSE docs benches/apply benches/soak benches/README.md scripts/bench.sh src/released src/fuzzing.rs
-  scripts/test.sh tests/tidy tests/formats tests/compat/rust'
+area 'the core alone' '' 'README.md LICENSE docs benches/apply benches/soak benches/README.md scripts/bench.sh src/fuzzing.rs
+  scripts/test.sh tests/tidy tests/formats'
 
 # The files of the tests themselves.
 area 'fault tests' 'scenarios half-failures simulation damage disk-errors power-cuts full-disks fault-lints faults long-faults distant-faults core-bugs crash-points injected-bugs' \

@@ -8,10 +8,7 @@
 //! To add a reader, add a function to the file `fuzzing.rs` of its layer, and a file with example inputs to
 //! `tests/fuzz/corpus`.
 
-#[doc(hidden)]
-pub use crate::released::Reader;
-pub use quorate_machine::fuzzing::FuzzTarget;
-
+use quorate_machine::fuzzing::FuzzTarget;
 use quorate_net::tls;
 
 use crate::config;

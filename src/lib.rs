@@ -1,23 +1,25 @@
 //! Quorate: a strongly consistent, replicated ledger and key-value store.
 //!
-//! Three modules are meant for programs:
+//! The library is [`client`], which sends requests to a cluster. It is the crate `quorate-client`,
+//! on which a program can depend directly, without compiling the server.
 //!
-//! - [`client`] sends requests to a cluster. It is the crate `quorate-client`, on which a program
-//!   can depend directly, without compiling the server.
-//! - [`api`] has the types of the HTTP API.
-//! - [`tls`] has encrypted connections and their certificates.
-//!
-//! All other modules are parts of the program `quorate`. `docs/architecture.md` in the repository
+//! The private modules are parts of the program `quorate`. `docs/architecture.md` in the repository
 //! describes them and the crates below them.
 
-pub mod cli;
-pub mod config;
+mod cli;
+mod config;
 #[cfg(feature = "fuzzing")]
-pub mod fuzzing;
-pub mod node;
-mod released;
+mod fuzzing;
+mod node;
 
 pub use quorate_client as client;
-pub use released::{api, tls};
+
+/// What `main.rs`, the tests and the benchmarks of this package need. Cargo builds them as crates of their own.
 #[doc(hidden)]
-pub use released::{http, interchange, laboratory, machine, mutants, raft, storage};
+pub mod program {
+    pub use crate::cli::main;
+    pub use crate::config::{Config, NodeConfig};
+    #[cfg(feature = "fuzzing")]
+    pub use crate::fuzzing::readers;
+    pub use crate::node::{Node, raise_open_files, tune_allocator};
+}

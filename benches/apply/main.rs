@@ -523,7 +523,7 @@ fn report(args: &Args, run: &Run) -> Vec<(&'static str, f64)> {
 
 fn main() -> ExitCode {
     // As a node does.
-    quorate::node::tune_allocator();
+    quorate::program::tune_allocator();
     let args = args();
     let temporary =
         std::env::temp_dir().join(format!("quorate-bench-apply-{}", std::process::id()));

@@ -7,7 +7,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use quorate::config::Config;
+use quorate::program::Config;
 use quorate_etcd::{Message, WatchResponse};
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use http_body_util::Full;
 use hyper::Request;
-use quorate::config::Config;
+use quorate::program::Config;
 use quorate_client::Pool;
 use quorate_test_support::wait::PATIENCE;
 use tokio::net::TcpSocket;

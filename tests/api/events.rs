@@ -3,7 +3,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use quorate::config::Config;
+use quorate::program::Config;
 use quorate_client::events::{Event, Events};
 use quorate_client::{Client, Options};
 use quorate_test_support::wait::PATIENCE;

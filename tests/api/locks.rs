@@ -6,7 +6,7 @@ mod programs;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use quorate::config::Config;
+use quorate::program::Config;
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};

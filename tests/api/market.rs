@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate::config::Config;
+use quorate::program::Config;
 use quorate_machine::entry::CLUSTER_VERSION;
 use serde_json::{Value, json};
 

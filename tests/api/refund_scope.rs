@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate::config::Config;
+use quorate::program::Config;
 use quorate_machine::kinds::Kind;
 use serde_json::{Value, json};
 

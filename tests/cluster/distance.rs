@@ -279,7 +279,7 @@ fn the_status_names_a_round_trip_that_is_too_long_even_without_a_leader() {
     });
     assert!(warning.contains("allow only 750 ms"), "{warning}");
     let advised: Vec<&str> = warning.split('"').skip(1).step_by(2).collect();
-    let lease = quorate::http::parse_duration(advised[2]).expect("a duration");
+    let lease = quorate_server::parse_duration(advised[2]).expect("a duration");
     assert!(lease / 2 > LATENCY * 6, "{warning}");
     let names = ["heartbeat", "election_min", "election_max"].iter();
     let lines = names

@@ -183,7 +183,7 @@ async fn besiege(to: SocketAddr, stop: &AtomicBool, cut: &AtomicU64) {
 #[test]
 fn ten_thousand_slow_connections_keep_nobody_else_from_being_served() {
     let _alone = ONE_SIEGE.lock();
-    quorate::node::raise_open_files(12_000).expect("so many files may be open");
+    quorate::program::raise_open_files(12_000).expect("so many files may be open");
     let flags = ["--head-timeout=3s", "--body-grace=3s"];
     let mut cluster = Cluster::formed_with(1, &flags);
     let addr = cluster.addr(1);

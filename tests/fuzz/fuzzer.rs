@@ -1,4 +1,4 @@
-//! Runs one reader of [`quorate::fuzzing`] with inputs that libFuzzer generates. `tests/fuzz/fuzz.sh` starts this program.
+//! Runs one reader of `src/fuzzing.rs` with inputs that libFuzzer generates. `tests/fuzz/fuzz.sh` starts this program.
 //!
 //! The environment variable `QUORATE_READER` selects the reader. Without it, the program prints the names of all readers.
 #![no_main]
@@ -10,7 +10,8 @@ use std::sync::OnceLock;
 
 use cap::Cap;
 use libfuzzer_sys::fuzz_target;
-use quorate::fuzzing::{FuzzTarget, readers};
+use quorate::program::readers;
+use quorate_machine::fuzzing::FuzzTarget;
 
 /// Memory that a reader may allocate for any input, in bytes.
 const SPARE_BYTES: usize = 16 << 20;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 use std::time::Duration;
 
-use quorate::config::Config;
+use quorate::program::Config;
 use quorate_test_support::cluster::{Cluster, said};
 use quorate_test_support::http::Connection;
 use quorate_test_support::random::Random;

@@ -1,6 +1,0 @@
-//! Written by generate.py.
-
-mod client;
-mod config;
-mod node;
-mod tls;

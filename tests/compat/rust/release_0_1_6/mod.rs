@@ -1,3 +1,0 @@
-//! Written by generate.py.
-
-mod client;
