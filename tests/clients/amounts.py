@@ -1,18 +1,9 @@
-"""Tests that the node converts amounts and resolves `of`, and of the way around a node that cannot. check.py runs them for each client."""
+"""Tests that the node converts amounts and resolves `of`. check.py runs them for each client."""
 
 import json
-import re
 
 from operations import new
-from support import fields, forward, problem
-
-
-def refuse_decimals(request):
-    """Answers a write as 0.1.3 does."""
-    if not re.search(rb'"amount": ?"[0-9]+\.', request.body):
-        return forward(request)
-    pointer = "/postings/0/amount" if request.path == "/v1/transactions" else "/amount"
-    return problem(400, "invalid_value", errors=[{"pointer": pointer, "detail": '"amount" must be a whole number of minor units'}])
+from support import fields, forward
 
 
 def sent_amounts(proxy):
@@ -58,21 +49,3 @@ class Amounts:
         for parts in ({"fee": new("Fee", account=self.wallet, amount="0.005")}, {"splits": [new("Split", account=self.wallet, amount="0.005")]}):
             with self.fails("Invalid", "2 decimal places"):
                 self.q.transfer(self.tid, self.wallet, self.bank, "1.00", **parts)
-
-    def test_a_node_that_refuses_decimals_gets_minor_units_from_then_on(self):
-        older = self.proxy(refuse_decimals)
-        client = self.connect(older)
-        self.pay(client, "12.5")
-        client.refund(f"{self.tid}r", self.tid, amount="2.5")
-        self.assertEqual(sent_amounts(older), ["12.5", "1250", "250"])
-        self.connect(older).transaction(f"{self.tid}s", [self.posting("1.00"), self.posting("2.00")])
-        self.assertEqual(self.balance(), "87.00")
-
-    def test_no_scale_is_guessed_for_a_node_that_refuses_decimals(self):
-        self.void_dollars_and_pay_yen()
-        # A newer leader can get the second request, and would take any minor units.
-        client = self.connect(self.proxy(refuse_decimals))
-        for of in (self.tid, f"{self.tid}/{self.name}:hotel"):
-            with self.fails("Refused", "minor units"):
-                client.refund(f"{self.tid}r", of, amount="500.0")
-        self.assertEqual(fields(client.refund(f"{self.tid}r", f"{self.tid}/2", amount="500.0"), "amount"), [("500",)])

@@ -510,7 +510,7 @@ class Completeness(unittest.TestCase):
     def test_each_client_offers_each_operation_or_lists_it_as_left_out(self):
         python = "import quorate; print(*set(dir(quorate.Client)) & set(dir(quorate.AsyncClient)))"
         typescript = f"import('quorate').then((q) => console.log(...Reflect.ownKeys(Object.getPrototypeOf(q.connect('{CLUSTER.urls[0]}')))))"
-        rust = "".join(file.read_text() for file in (ROOT / "src/client").rglob("*.rs") if file.name != "released.rs")
+        rust = "".join(file.read_text() for file in (ROOT / "src/client").rglob("*.rs"))
         methods = {
             "python": run(PYTHON, "-c", python).split(),
             "typescript": run("node", "-e", typescript).split(),

@@ -287,18 +287,3 @@ class ProxiedPayments:
             with self.subTest(script), self.fails(error):
                 self.connect(self.proxy(*script)).close_ledger(self.name, "2020-02-01")
         self.assertTrue(self.connect(self.proxy(begun, begun, forward)).close_ledger(self.name, "2020-02-01")["complete"])
-
-    def test_an_older_node_gets_requests_that_it_knows(self):
-        def is_new(request):
-            names = b"splits", b"force", b"keep_fee", b"name", b"reversal", b"optional"
-            return "inherit" in request.path or any(name in request.body for name in names)
-
-        older, order, hold = self.connect(self.proxy(problem(400, "unknown_parameter"), picks=is_new)), {"order": self.name}, f"{self.tid}h"
-        older.hold(hold, self.wallet, self.bank, "5.00", metadata=order)
-        older.capture(self.tid, hold, splits=[], force=False)
-        [refund] = ids(older.refund(f"{self.tid}r", self.tid, keep_fee=False, reversal=False, metadata=order))
-        self.assertEqual(ids(older.transfers(metadata=order)), [hold, self.tid, refund])
-        self.assertEqual(ids(older.transfers(self.wallet, metadata=order, side="credit")), [refund])
-        # The list continues at a node that is upgraded.
-        cursor = older.transfer_page(metadata=order, limit=1)["next_cursor"]
-        self.assertEqual(ids(self.q.transfer_page(metadata=order, cursor=cursor)["items"]), [self.tid, refund])

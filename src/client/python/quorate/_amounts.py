@@ -101,14 +101,10 @@ def amount_text(amount: Amount | MinorUnits | None) -> str | None:
     return f"{whole}.{fraction.rstrip('0') or 0}"
 
 
-def to_minor_units(amount: Amount | MinorUnits | None, scale: int) -> MinorUnits | None:
-    """Converts an amount for a node that has refused it as a decimal."""
-    if amount is None or isinstance(amount, MinorUnits):
-        return amount
-    whole, fraction = digits_of(amount)
-    if fraction[scale:].strip("0"):
-        raise ValueError(f"the amount {whole}.{fraction} has more than the {scale} decimal places of its ledger")
-    return MinorUnits(int(whole + fraction[:scale].ljust(scale, "0")))
+def check_places(amounts: Iterable[Amount | MinorUnits], scale: int) -> None:
+    for whole, fraction in (digits_of(amount) for amount in amounts if not isinstance(amount, MinorUnits)):
+        if fraction[scale:].strip("0"):
+            raise ValueError(f"the amount {whole}.{fraction} has more than the {scale} decimal places of its ledger")
 
 
 class WholeNumbers:

@@ -17,7 +17,7 @@ from urllib.parse import quote, urlencode
 
 from ._end_mark import END_MARK, without_mark
 from ._endpoints import Endpoints
-from ._errors import Refused, Unavailable
+from ._errors import Unavailable
 from ._events import EventParser
 from ._fate import Fate, MadeKey, Request
 from ._headers import Headers
@@ -59,11 +59,10 @@ class Answer(NamedTuple):
 
 
 class Source(NamedTuple):
-    """The request for a list. `older_query` replaces `query` for a node that does not know all its parameters."""
+    """The request for a list."""
 
     path: str
     query: Mapping[str, object] = {}
-    older_query: Mapping[str, object] | None = None
 
 
 def segment(name: str) -> str:
@@ -312,14 +311,7 @@ class Caller:
 
     async def page(self, source: Source, limit: float | None, cursor: str | None) -> Json:
         """Reads one page of a list."""
-        place = {"limit": limit, "cursor": cursor}
-        try:
-            return (await self.call("GET", source.path, {**source.query, **place})).data
-        except Refused as refusal:
-            # A list that an older node has begun has a cursor for the older query.
-            if source.older_query is None or refusal.code not in ("unknown_parameter", "invalid_cursor"):
-                raise
-        return (await self.call("GET", source.path, {**source.older_query, **place})).data
+        return (await self.call("GET", source.path, {**source.query, "limit": limit, "cursor": cursor})).data
 
     async def pages(self, source: Source, limit: int | None = None) -> AsyncGenerator[Json, None]:
         """Reads the pages of a list, until they have `limit` rows."""

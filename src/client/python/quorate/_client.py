@@ -6,17 +6,17 @@ from datetime import date
 from decimal import Decimal
 from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable, Iterable, Literal, Mapping, Sequence
 
-from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, WholeNumbers, amount_text
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, WholeNumbers, amount_text, check_places
 from ._call import Caller, Json, Level, Source, keyed, present, segment
 from ._end_mark import headers_of
 from ._errors import Error, Refused, Unknown
 from ._filters import (
     AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list,
 )
-from ._history import Fact, history_list, split_event, to_fact
+from ._history import Fact, history_list, to_fact
 from ._key_transactions import Comparison, KeyTransaction, Operation, comparison_row, operation_row, to_key_transaction
 from ._lock import Lock, locked
-from ._postings import amounts_of, in_minor_units, is_about_amount, lacks_wins, posting_row
+from ._postings import amounts_of, is_about_amount, posting_row
 from ._records import (
     Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction, NewTransfer, Page, Posting,
     Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
@@ -39,7 +39,6 @@ class AsyncClient:
     def __init__(self, caller: Caller) -> None:
         self._caller = caller
         self._whole_numbers = WholeNumbers()
-        self._needs_minor_units = False
         # The decimal places of accounts and ledgers. They can differ only in another history of the cluster.
         self._units: dict[tuple[str, str, str], Unit] = {}
 
@@ -246,12 +245,7 @@ class AsyncClient:
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transaction:
         """Takes the chargeback `of` back, by default all of it. Its payment becomes refundable again, with its fee and splits."""
-        try:
-            return await self._step(id, Posting(amount=amount, kind="refund", of=of, code=code, dispute="won"), metadata)
-        except Refused as refusal:
-            if not lacks_wins(refusal):
-                raise
-        return await self.refund(id, of, amount=amount, force=True, reversal=True, code=code, metadata=metadata)
+        return await self._step(id, Posting(amount=amount, kind="refund", of=of, code=code, dispute="won"), metadata)
 
     async def lose_dispute(self, chargeback: str) -> Transaction:
         """Ends the dispute about a chargeback as lost. No money moves."""
@@ -357,7 +351,7 @@ class AsyncClient:
         headers = {"prefer": "changes,closes" if closes else "changes"}
         async for id, kind, sent in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since), headers):
             if kind != "progress":
-                data, fact = split_event(sent)
+                data, fact = sent["data"], to_fact({**sent, "kind": kind})
                 yield Event(id, kind, await self._transfer(data) if data.get("id") and "amount" in data else None, data, fact)
 
     async def get(self, key: str, *, at_index: str | None = None) -> Entry | None:
@@ -533,21 +527,15 @@ class AsyncClient:
         return posted
 
     async def _send(self, path: str, id: str, postings: list[Posting], body: Callable[[list[Json]], Json]) -> Transaction:
-        """Leaves decimals to the node, unless it refuses them, as 0.1.3 and earlier do."""
-        if not self._needs_minor_units:
-            try:
-                return await self._write("POST", path, id, {"id": id, **body(list(map(posting_row, postings)))})
-            except Refused as refusal:
-                if not is_about_amount(refusal):
-                    raise
-        # If the reason was a surplus decimal place, the conversion raises the `ValueError` that programs expect.
-        rows = []
-        for posting in postings:
-            scale = await self._certain_scale(posting) if amounts_of(posting) else None
-            rows.append(posting_row(posting if scale is None else in_minor_units(posting, scale)))
-        posted = await self._write("POST", path, id, {"id": id, **body(rows)})
-        self._needs_minor_units = True
-        return posted
+        """Leaves decimals to the node. If it refuses a surplus decimal place, that is an invalid argument."""
+        try:
+            return await self._write("POST", path, id, {"id": id, **body(list(map(posting_row, postings)))})
+        except Refused as refusal:
+            if is_about_amount(refusal):
+                for posting in postings:
+                    if (amounts := amounts_of(posting)) and (scale := await self._certain_scale(posting)) is not None:
+                        check_places(amounts, scale)
+            raise
 
     async def _certain_scale(self, posting: Posting) -> int | None:
         """Returns None if the scale depends on the posting that the node chooses for `of`."""

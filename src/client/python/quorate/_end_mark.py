@@ -8,7 +8,7 @@ END_MARK = "quorate-end-mark"
 
 
 def without_mark(headers: Headers, body: bytes) -> bytes:
-    """Fails if the body lacks the mark in the headers. An older node names none."""
+    """Fails if the body lacks the mark in the headers. Only a read with the status 200 has one."""
     mark = headers.get(END_MARK).encode()
     if not body.endswith(mark):
         raise OSError("the answer is incomplete")

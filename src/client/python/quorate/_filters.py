@@ -117,10 +117,7 @@ def transfer_list(account: str | None, options: TransferFilter) -> Source:
     query = to_query(options, TransferFilter)
     steps = query.pop("steps", None)
     if steps is None and options.get("metadata"):
-        query["account"] = account
-        # An older node can add only whole payments, whose steps would not meet these conditions.
-        is_narrowed = query.keys() & {"status", "side", "code", "from", "to", "kind", "prefix", "author", "forced"}
-        return Source("/v1/transfers", {**query, "inherit": "true"}, query if is_narrowed else {**query, "steps": "true"})
+        return Source("/v1/transfers", {**query, "account": account, "inherit": "true"})
     if account is None or "ledger" in query or steps:
         return Source("/v1/transfers", {**query, "account": account, "steps": "true" if steps else None})
     return Source(f"/v1/accounts/{segment(account)}/transfers", query)

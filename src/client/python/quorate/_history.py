@@ -54,8 +54,3 @@ def to_object_change(row: Json) -> ObjectChange:
 def to_fact(row: Json) -> Fact:
     changes = [to_object_change(change) for change in row["changes"]]
     return Fact(row["id"], row["kind"], row["time"], row.get("author"), changes, row.get("unknown", []))
-
-
-def split_event(data: Json) -> tuple[Json, Fact | None]:
-    """Returns the object and the fact in the data of a server-sent event. An older node sends only the object."""
-    return (data["data"], to_fact({**data, "kind": data["event"]})) if "changes" in data else (data, None)

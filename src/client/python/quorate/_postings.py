@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 
-from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_text, to_minor_units
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_text
 from ._call import Json, present
 from ._errors import Refused
 from ._records import Posting
 from ._times import to_duration
 
-# Older nodes refuse these fields even if they ask for nothing.
+# Their defaults are not sent, because a single transfer lacks some of these fields.
 ONLY_IF_SET = {"splits", "force", "keep_fee", "reversal", "optional"}
 
 
@@ -54,26 +53,3 @@ def amounts_of(posting: Posting) -> list[Amount | MinorUnits]:
 def is_about_amount(refusal: Refused) -> bool:
     """Tells whether a node has found an amount in the request invalid. Such a request leaves its id free."""
     return any(re.search(r"/(amount|max_amount|fee|splits)$", error.get("pointer", "")) for error in refusal.problem.get("errors", []))
-
-
-def lacks_wins(refusal: Refused) -> bool:
-    """Tells whether the leader is of release 0.1.6, which knows a win only as a forced reversal."""
-    return any(error.get("code") == "unknown_field" and error.get("pointer") == "/dispute" for error in refusal.problem.get("errors", []))
-
-
-def own_in_minor_units(amount: Amount | MinorUnits | Available | Owed | None, scale: int) -> MinorUnits | Available | Owed | None:
-    if isinstance(amount, Owed):
-        return Owed(to_minor_units(amount.max_amount, scale))
-    if isinstance(amount, Available):
-        return amount if isinstance(amount.max_amount, Owed) else Available(to_minor_units(amount.max_amount, scale))
-    return to_minor_units(amount, scale)
-
-
-def in_minor_units(posting: Posting, scale: int) -> Posting:
-    fee = posting.fee
-    return replace(
-        posting,
-        amount=own_in_minor_units(posting.amount, scale),
-        fee=None if fee is None else replace(fee, amount=to_minor_units(fee.amount, scale)),
-        splits=[replace(split, amount=to_minor_units(split.amount, scale)) for split in posting.splits],
-    )

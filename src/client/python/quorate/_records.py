@@ -289,8 +289,8 @@ class Event:
     kind: str
     transfer: Transfer | None
     data: Json
-    #: What was set, by whom and when. This never changes. None from a node of release 0.1.6 or older.
-    fact: Fact | None = field(default=None, compare=False)
+    #: What was set, by whom and when. This never changes.
+    fact: Fact = field(compare=False)
 
 
 @dataclass(frozen=True)
@@ -437,9 +437,7 @@ def to_transfer(row: Json, unit: Unit, created: bool) -> Transfer:
         "created_at": row["created_at"], "created": created, "refunded": to_optional_decimal(find("refunded"), scale),
         "refundable": to_optional_decimal(find("refundable"), scale), "expires_at": find("expires_at"), "author": find("author"),
         "ledger": find("ledger"), "asset": unit.asset, "refusal": find("refusal"), "name": find("name"), "role": find("role"),
-        "part_of": find("part_of"),
-        # Older nodes send no `of_id`.
-        "of_id": find("of_id", row["of"].removesuffix("/1")) if find("of") else None,
+        "part_of": find("part_of"), "of_id": find("of_id"),
         "forced": find("forced", False), "date": find("date"), "reversal": find("reversal", False), "dispute": find("dispute"),
     })
     return transfer

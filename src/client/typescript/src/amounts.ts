@@ -78,12 +78,9 @@ export function amountText(amount: Amount | MinorUnits | undefined): string | un
   return `${whole}.${fraction || "0"}`;
 }
 
-/** Converts an amount for a node that has refused it as a decimal. */
-export function toMinorUnits(amount: Amount | MinorUnits | undefined, scale: number): MinorUnits | undefined {
-  if (amount === undefined || amount instanceof MinorUnits) return amount;
-  const { whole, fraction } = digitsOf(amount);
-  if (/[1-9]/.test(fraction.slice(scale))) throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
-  return new MinorUnits(BigInt(whole + fraction.slice(0, scale).padEnd(scale, "0")));
+export function checkPlaces(amounts: (Amount | MinorUnits)[], scale: number): void {
+  const surplus = amounts.find((amount) => !(amount instanceof MinorUnits) && /[1-9]/.test(digitsOf(amount).fraction.slice(scale)));
+  if (surplus !== undefined) throw new TypeError(`the amount ${surplus} has more than the ${scale} decimal places of its ledger`);
 }
 
 /** Warns of an amount such as "12", which could mean minor units. It warns only once, so that a busy program does not flood its log. */

@@ -1,7 +1,6 @@
 // Sends a request, and repeats it until its outcome is certain or its time has passed.
 
 import { Endpoints } from "./endpoints.js";
-import { Refused } from "./errors.js";
 import { EventParser } from "./events.js";
 import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
 import type { Token } from "./token.js";
@@ -34,11 +33,10 @@ export interface Options {
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
-/** The request for a list. `olderQuery` replaces `query` for a node that does not know all its parameters. */
+/** The request for a list. */
 export interface Source {
   path: string;
   query?: Query;
-  olderQuery?: Query;
 }
 
 interface Ask {
@@ -340,15 +338,8 @@ export class Caller {
   }
 
   /** Reads one page of a list. */
-  async page({ path, query, olderQuery }: Source, limit?: number, cursor?: string | null): Promise<Json> {
-    const place = { limit, cursor: cursor ?? undefined };
-    try {
-      return await this.call("GET", path, { query: { ...query, ...place } });
-    } catch (error) {
-      // A list that an older node has begun has a cursor for the older query.
-      if (!(olderQuery && error instanceof Refused && ["unknown_parameter", "invalid_cursor"].includes(error.code))) throw error;
-      return this.call("GET", path, { query: { ...olderQuery, ...place } });
-    }
+  page({ path, query }: Source, limit?: number, cursor?: string | null): Promise<Json> {
+    return this.call("GET", path, { query: { ...query, limit, cursor: cursor ?? undefined } });
   }
 
   /** Reads the pages of a list, until they have `limit` rows. */

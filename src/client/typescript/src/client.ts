@@ -1,14 +1,14 @@
 // The requests of the client.
 
-import { type Amount, type Available, type MinorUnits, type Owed, WholeNumbers, amountText, placesOf } from "./amounts.js";
+import { type Amount, type Available, type MinorUnits, type Owed, WholeNumbers, amountText, checkPlaces, placesOf } from "./amounts.js";
 import { type Caller, type Json, type Level, type Query, keyed, only, segment, sleep } from "./call.js";
 import { Refused, Unknown } from "./errors.js";
 import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 import { accountQuery, momentQuery, periodQuery, transactionList, transferList, turnoverQuery } from "./filters.js";
-import { type Fact, type HistoryOptions, historyList, splitEvent, toFact } from "./history.js";
+import { type Fact, type HistoryOptions, historyList, toFact } from "./history.js";
 import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
 import { type Lock, locked } from "./lock.js";
-import { amountsOf, inMinorUnits, isAboutAmount, lacksWins, postingRow, toSkipped } from "./postings.js";
+import { amountsOf, isAboutAmount, postingRow, toSkipped } from "./postings.js";
 import type {
   Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting, NewTransaction,
   NewTransfer, Page, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
@@ -51,7 +51,6 @@ function keyHeader({ idempotencyKey, ...rest }: Keyed): Record<string, string> {
 export class Client {
   readonly #caller: Caller;
   readonly #wholeNumbers = new WholeNumbers();
-  #needsMinorUnits = false;
   /** The units of accounts and ledgers. They can differ only in another history of the cluster. */
   #units = newUnits(undefined);
 
@@ -255,13 +254,8 @@ export class Client {
   }
 
   /** Takes the chargeback `of` back, by default all of it. Its payment becomes refundable again, with its fee and splits. */
-  async winDispute(id: string, of: string, options: Step = {}): Promise<Transaction> {
-    try {
-      return await this.#step(id, options, { kind: "refund", of, dispute: "won" });
-    } catch (error) {
-      if (!lacksWins(error)) throw error;
-    }
-    return this.#step(id, options, { kind: "refund", of, force: true, reversal: true });
+  winDispute(id: string, of: string, options: Step = {}): Promise<Transaction> {
+    return this.#step(id, options, { kind: "refund", of, dispute: "won" });
   }
 
   /** Ends the dispute about a chargeback as lost. No money moves. */
@@ -381,7 +375,7 @@ export class Client {
     const headers = { prefer: closes ? "changes,closes" : "changes" };
     for await (const { id, kind, data: sent } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal, headers)) {
       if (kind === "progress") continue;
-      const { data, fact } = splitEvent(sent);
+      const [data, fact] = [sent.data, toFact({ ...sent, kind })];
       yield { id, kind, transfer: data.id && data.amount ? await this.#transfer(data) : null, data, fact };
     }
   }
@@ -602,24 +596,19 @@ export class Client {
     return posted;
   }
 
-  /** Leaves decimals to the node, unless it refuses them, as 0.1.3 and earlier do. */
+  /** Leaves decimals to the node. If it refuses a surplus decimal place, that is an invalid argument. */
   async #send(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
-    if (!this.#needsMinorUnits) {
-      try {
-        return await this.#write("POST", path, id, body(postings.map(postingRow)));
-      } catch (error) {
-        if (!isAboutAmount(error)) throw error;
+    try {
+      return await this.#write("POST", path, id, body(postings.map(postingRow)));
+    } catch (error) {
+      if (!isAboutAmount(error)) throw error;
+      for (const posting of postings) {
+        const amounts = amountsOf(posting);
+        const scale = amounts.length > 0 ? await this.#certainScale(posting) : undefined;
+        if (scale !== undefined) checkPlaces(amounts, scale);
       }
+      throw error;
     }
-    // If the reason was a surplus decimal place, the conversion throws the `TypeError` that programs expect.
-    const rows = [];
-    for (const posting of postings) {
-      const scale = amountsOf(posting).length > 0 ? await this.#certainScale(posting) : undefined;
-      rows.push(postingRow(scale === undefined ? posting : inMinorUnits(posting, scale)));
-    }
-    const posted = await this.#write("POST", path, id, body(rows));
-    this.#needsMinorUnits = true;
-    return posted;
   }
 
   /** Returns undefined if the scale depends on the posting that the node chooses for `of`. */

@@ -107,11 +107,7 @@ export function transactionList(filter: TransactionFilter): Source {
 
 export function transferList({ steps, ...filter }: TransferFilter): Source {
   const [path, query] = ["/v1/transfers", postingQuery(filter)];
-  if (steps == null && Object.keys(filter.metadata ?? {}).length > 0) {
-    // An older node can add only whole payments, whose steps would not meet these conditions.
-    const isNarrowed = ["status", "side", "code", "from", "to", "kind", "prefix", "author", "forced"].some((name) => query[name] !== undefined);
-    return { path, query: { ...query, inherit: true }, olderQuery: isNarrowed ? query : { ...query, steps: true } };
-  }
+  if (steps == null && Object.keys(filter.metadata ?? {}).length > 0) return { path, query: { ...query, inherit: true } };
   if (steps) return { path, query: { ...query, steps: true } };
   if (filter.account === undefined || filter.ledger !== undefined) return { path, query };
   return { path: `/v1/accounts/${segment(filter.account)}/transfers`, query: { ...query, account: undefined } };

@@ -88,8 +88,3 @@ function toObjectChange({ object, id, origin, ledger, scale, before, after }: Js
 export function toFact({ id, kind, time, author, changes, unknown }: Json): Fact {
   return { id, kind, time, author: author ?? null, changes: changes.map(toObjectChange), unknown: unknown ?? [] };
 }
-
-/** Returns the object and the fact in the data of a server-sent event. An older node sends only the object. */
-export function splitEvent(data: Json): { data: Json; fact: Fact | null } {
-  return data.changes ? { data: data.data, fact: toFact({ ...data, kind: data.event }) } : { data, fact: null };
-}

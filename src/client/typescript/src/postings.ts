@@ -1,6 +1,6 @@
 // Writes postings as the API takes them.
 
-import { type Amount, Available, type Fee, type MinorUnits, Owed, type Split, amountText, toMinorUnits } from "./amounts.js";
+import { type Amount, Available, type Fee, type MinorUnits, Owed, type Split, amountText } from "./amounts.js";
 import { type Json, only } from "./call.js";
 import { Refused } from "./errors.js";
 import type { NewPosting, SkippedPosting } from "./records.js";
@@ -22,7 +22,7 @@ export function postingRow(posting: NewPosting): Json {
     amount, max_amount,
   };
   if (fee !== undefined) row.fee = partRow(fee);
-  // Older nodes refuse these fields even if they ask for nothing.
+  // Their defaults are not sent, because a single transfer lacks some of these fields.
   if (splits !== undefined && splits.length !== 0) row.splits = splits.map(partRow);
   if (force) row.force = force;
   if (keepFee) row.keep_fee = keepFee;
@@ -56,29 +56,8 @@ export function toSkipped({ skipped = [] }: Json): SkippedPosting[] {
   return skipped.map(({ id, name = null }: Json) => ({ id, name }));
 }
 
-/** Tells whether the leader is of release 0.1.6, which knows a win only as a forced reversal. */
-export function lacksWins(error: unknown): boolean {
-  const errors: Json[] = error instanceof Refused ? (error.problem.errors ?? []) : [];
-  return errors.some(({ code, pointer }) => code === "unknown_field" && pointer === "/dispute");
-}
-
 /** Tells whether a node has found an amount in the request invalid. Such a request leaves its id free. */
 export function isAboutAmount(error: unknown): boolean {
   const errors: Json[] = error instanceof Refused ? (error.problem.errors ?? []) : [];
   return errors.some(({ pointer = "" }) => /\/(amount|max_amount|fee|splits)$/.test(pointer));
-}
-
-function ownInMinorUnits(amount: NewPosting["amount"], scale: number): NewPosting["amount"] {
-  if (amount instanceof Owed) return new Owed(toMinorUnits(amount.maxAmount, scale));
-  if (!(amount instanceof Available)) return toMinorUnits(amount, scale);
-  return amount.maxAmount instanceof Owed ? amount : new Available(toMinorUnits(amount.maxAmount, scale));
-}
-
-export function inMinorUnits({ amount, fee, splits, ...rest }: NewPosting, scale: number): NewPosting {
-  return {
-    ...rest,
-    amount: ownInMinorUnits(amount, scale),
-    fee: fee && { ...fee, amount: toMinorUnits(fee.amount, scale) },
-    splits: splits?.map((split) => ({ ...split, amount: toMinorUnits(split.amount, scale) })),
-  };
 }

@@ -244,8 +244,8 @@ export interface Event {
   kind: string;
   transfer: Transfer | null;
   data: Json;
-  /** What was set, by whom and when. This never changes. Null from a node of release 0.1.6 or older. */
-  fact?: Fact | null;
+  /** What was set, by whom and when. This never changes. */
+  fact: Fact;
 }
 
 /** A key with its value. `text` is the value, read as UTF-8. Every write gives the key a new `tag`. */
@@ -387,8 +387,7 @@ export function toTransfer(row: Json, { asset, scale }: Unit, created: boolean):
     name: row.name ?? null,
     role: row.role ?? null,
     partOf: row.part_of ?? null,
-    // Older nodes send no `of_id`.
-    ofId: row.of_id ?? row.of?.replace(/\/1$/, "") ?? null,
+    ofId: row.of_id ?? null,
     forced: row.forced ?? false,
     date: row.date ?? null,
     reversal: row.reversal ?? false,
