@@ -529,7 +529,7 @@ def test_payment_list(browser):
         find(page, text)
         expect(page.locator("h1")).to_have_text(heading)
 
-    # This cluster has no tokens, and no node of an older release.
+    # This cluster has no tokens.
     def with_author(route):
         answer = route.fetch().json()
         answer["data"][0]["postings"][0]["author"] = SCRIPT
@@ -538,9 +538,6 @@ def test_payment_list(browser):
     page.route("**/v1/transactions?*", with_author)
     tab.open("ledger?ledger=list&tab=payments")
     expect(rows.first).to_contain_text(f"by {SCRIPT}")
-    page.route("**/v1/transactions?*", lambda route: refuse(route, 405, "method_not_allowed", "only POST"))
-    button(page, "Refresh").click()
-    expect(rows).to_have_count(7)
     tab.end()
 
 

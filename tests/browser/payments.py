@@ -272,10 +272,6 @@ def test_holds_add_up(browser: Browser) -> None:
     page.route(holds, forget, times=3)
     button(page, "Refresh").click()
     expect(page.get_by_role("alert")).to_contain_text("state_forgotten")
-    page.route(re.compile("at_index="), lambda route: refuse(route, 400, "invalid_value", "at_index is unknown"))
-    button(page, "Refresh").click()
-    expect_held("30.00")
-    expect(page.locator("main")).to_contain_text("can be newer than the sums")
     tab.end()
 
 

@@ -88,7 +88,7 @@ export async function json(url, method, path, value, options = {}) {
  */
 export async function readWhole(url, path, options = {}) {
   const { headers, bytes: marked } = await ask(url, 'GET', path, { ...options, headers: { ...options.headers, 'Quorate-End-Mark': '1' } });
-  // A node of an older release sends no mark.
+  // A proxy can drop the request for a mark.
   const mark = headers.get('Quorate-End-Mark') ?? '';
   const bytes = marked.subarray(0, marked.length - mark.length);
   if (new TextDecoder().decode(marked.subarray(bytes.length)) !== mark) throw new Failure('GET', 0, { detail: 'the answer is incomplete' });

@@ -11,12 +11,8 @@ let identified = null;
 export async function identify(url, options) {
   const secret = token.get();
   if (identified === secret) return;
-  const answer = await json(url, 'GET', '/v1/whoami', undefined, options).catch((failure) => {
-    // During an upgrade, the node can be one that lacks this route.
-    if (failure.status !== 404) throw failure;
-    return null;
-  });
-  if (secret === token.get()) [identity, identified] = answer ? [answer, secret] : [{}, null];
+  const answer = await json(url, 'GET', '/v1/whoami', undefined, options);
+  if (secret === token.get()) [identity, identified] = [answer, secret];
 }
 
 /** Returns the prefixes for which the token has `scope`. An empty one stands for all accounts or keys. */

@@ -52,7 +52,6 @@ function tolerance() {
   if (voters.length < cluster.quorum) {
     return ['0', 'bad', `Node ${replication.leader} accepts no writes, because it reaches no majority${leaderOfOthers(replication.leader)}`];
   }
-  if (!replication.tolerance) return ['–', '', 'nodes can fail: unknown, because the leader runs an older version'];
   const left = replication.tolerance.spare_voters;
   if (left === null) return ['0', 'bad', 'The healthy nodes are no majority'];
   if (left === 0) return ['0', 'warn', 'Writes stop if one more node fails'];
@@ -85,7 +84,7 @@ function alarms() {
   }
   if (seen.cluster.backup?.warning) list.push(`Node ${seen.cluster.node}: ${seen.cluster.backup.warning}`);
   // The leader knows the problems of all members, and the selected node its own even without a leader.
-  const reported = [...(seen.cluster.problems ?? []), ...(seen.replication?.problems ?? [])];
+  const reported = [...seen.cluster.problems, ...(seen.replication?.problems ?? [])];
   const distinct = new Map(reported.map((problem) => [`${problem.node} ${problem.cause}`, problem]));
   const problems = [...distinct.values()].filter(({ cause }) => !(cause in ALARMS));
   for (const { detail } of problems) list.push(`${detail[0].toUpperCase()}${detail.slice(1)}.`);

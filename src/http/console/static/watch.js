@@ -137,8 +137,7 @@ async function measure(url) {
     const build = (label) => rows.find((row) => row.name === names[6])?.labels.match(`${label}="(.*?)"`)?.[1];
     return {
       version: build('version'),
-      // Releases before 0.1.5 lack this label.
-      commit: build('commit') ?? 'unknown',
+      commit: build('commit'),
       kinds: alarms.map((row) => row.labels.match(/kind="(.*?)"/)[1]),
       leads: leads ? value(names[5]) : 0,
       counts: { entries: value(names[1]), transfers: value(names[2], 'posted') },

@@ -18,16 +18,13 @@ const isForgotten = (failure) => failure.code === 'state_forgotten';
 /** Returns an account and the first page of its holds in the same state, so that they add up to its pending sums. */
 async function getWithHolds(path, attempts = ATTEMPTS) {
   const account = await get(path);
-  const read = async (index) => {
-    const filter = { account: account.id, status: 'held', at_index: index };
+  const filter = { account: account.id, status: 'held', at_index: account.index };
+  try {
     return { account, holds: { filter, first: await getPayments(filter) } };
-  };
-  return read(account.index).catch((failure) => {
-    // A node of an older release knows only the present holds.
-    if (failure.status === 400) return read(undefined);
+  } catch (failure) {
     if (isForgotten(failure) && attempts > 1) return getWithHolds(path, attempts - 1);
     throw failure;
-  });
+  }
 }
 
 function Holds({ filter, first, done }) {
@@ -40,8 +37,7 @@ function Holds({ filter, first, done }) {
   const load = async (values) => (values.cursor ? next(values) : first);
   return html`<${PaymentList} filter=${filter} load=${load} turn=${first} done=${done}>
       <${Empty} title="No money is held">
-        ${may('ledger:write', filter.account) && 'To reserve money, choose "Only hold the money" in a new transfer.'}<//><//>
-    ${!filter.at_index && html`<p class="quiet">Until all nodes are upgraded, this list can be newer than the sums above.</p>`}`;
+        ${may('ledger:write', filter.account) && 'To reserve money, choose "Only hold the money" in a new transfer.'}<//><//>`;
 }
 
 function Funds({ account, ledger, until, hasPeriod }) {

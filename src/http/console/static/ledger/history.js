@@ -1,7 +1,7 @@
 // Who has changed what in an account or a payment.
 
 import { html, useState } from '../vendor/preact.js';
-import { Empty, Pending, money, useList } from '../parts.js';
+import { Pending, money, useList } from '../parts.js';
 import { moment } from './elements.js';
 import { LIMIT, get } from './requests.js';
 
@@ -52,7 +52,6 @@ function Event({ fact: { time, kind, author, changes, unknown = [], archived }, 
 /** `path` is that of the account or the transfer. The newest event comes first. */
 export function History({ path, turn, namesObjects }) {
   const list = useList((cursor) => get(`${path}/history`, { sort: '-time', limit: LIMIT, cursor }), [path, turn]);
-  if (list.failure?.code === 'not_found') return html`<${Empty} title="No history">This node needs an upgrade to show it.<//>`;
   if (!list.rows) return html`<${Pending} of=${list} />`;
   const since = list.first.complete_from;
   return html`<${Pending} of=${list} /><table id="changed" class="flow">

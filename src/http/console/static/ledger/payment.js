@@ -14,7 +14,7 @@ import {
 import { getSteps, getTransaction, transferPath } from './requests.js';
 import { Find } from './search.js';
 import { EndDispute, Refund, ReverseRefund, Settle } from './steps.js';
-import { amountsOf, chargesOf, describedBy, originOf, paymentsIn } from './summary.js';
+import { amountsOf, chargesOf, describedBy, paymentsIn } from './summary.js';
 
 const TITLES = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
 
@@ -32,7 +32,7 @@ function titleOf(row) {
 /** The title of other steps says all about their state. A posting that a bank has taken back must not read as refunded. */
 function hasState(row, steps) {
   if (['refund', 'void'].includes(row.kind)) return Boolean(row.dispute);
-  return !steps.some((step) => step.dispute && step.dispute !== 'won' && originOf(step) === row.id);
+  return !steps.some((step) => step.dispute && step.dispute !== 'won' && step.of_id === row.id);
 }
 
 /** `id` is that of the transaction in the address. `buttons` returns the buttons below a transaction. */
@@ -70,7 +70,7 @@ function Facts({ payment }) {
   const accounts = (side) => each(own, side, (id, row) => accountLink(row.ledger, id));
   const parts = (role) => total(postings.filter((row) => row.role === role));
   // The earlier transfer is outside the payment if a step was refused, or if the node cannot list the steps.
-  const steps = withoutParts(postings).filter((row) => row.of && !payment.steps.some(({ id }) => id === originOf(row)));
+  const steps = withoutParts(postings).filter((row) => row.of && !payment.steps.some(({ id }) => id === row.of_id));
   const isDisputed = payment.steps.some((row) => row.dispute && row.dispute !== 'won');
   const origins = (title) => each(
     steps.filter((row) => titleOf(row) === title).map((row) => ({ ...row, origin: transactionId(row.of) })),

@@ -20,7 +20,7 @@ export const isRefund = (row) => row.kind === 'refund' && !row.reversal;
 
 export const isFeeReturn = (row) => isRefund(row) && isFee(row);
 
-/** Returns the dates that the node has given to `rows`. A node of an older release gives none. */
+/** Returns the dates that the node has given to `rows`. It gives none if the metadata is in a missing period file. */
 export const datesOf = (rows) => distinct(rows.map((row) => row.date).filter(Boolean));
 
 export const mergedMetadata = (rows) => Object.assign({}, ...rows.map((row) => row.metadata));
@@ -68,12 +68,5 @@ export function totalsOf(rows, field = 'amount') {
   });
 }
 
-/** Returns the value of `of` for one of `postings` with its parts. `.all` comes last, because an older leader refuses it. */
-export function referenceTo(row, postings) {
-  const id = transactionId(row.id);
-  const count = withParts(row, postings).length;
-  if (count === 1) return postingId(row);
-  if (count === postings.length) return id;
-  const hasOwnName = row.name && postings.every((other) => other === row || other.name !== row.name);
-  return hasOwnName ? `${id}/${row.name}` : `${postingId(row)}.all`;
-}
+/** Returns the value of `of` for one of `postings` with its parts. */
+export const referenceTo = (row, postings) => (withParts(row, postings).length > 1 ? `${postingId(row)}.all` : postingId(row));

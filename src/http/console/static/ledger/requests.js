@@ -146,21 +146,9 @@ export async function getTransfers(path, values) {
   return { ...page, data: await withLedgers(page.data) };
 }
 
-/** During an upgrade, the selected node can be one that lists only postings. Each of them then stands for a payment. */
-async function getPostings(values) {
-  const steps = Object.keys(values).some((name) => name.startsWith('metadata.'));
-  const page = await getTransfers('/v1/transfers', { ...values, steps });
-  const alone = (row) => ({ id: row.id, postings: [row], payments: [{ ...paymentsIn([row])[0], id: row.id }] });
-  return { ...page, data: page.data.map(alone) };
-}
-
 /** Returns a page of transactions, each with its `id`, its `postings`, and the `payments` that it begins or continues. */
 export async function getPayments(values) {
-  const page = await get('/v1/transactions', { limit: LIMIT, ...values }).catch((failure) => {
-    if (failure.status !== 405) throw failure;
-    return null;
-  });
-  if (!page) return getPostings(values);
+  const page = await get('/v1/transactions', { limit: LIMIT, ...values });
   const data = [];
   // Only the first transaction of a payment in the page has its steps.
   const known = new Map();
@@ -191,13 +179,6 @@ export async function getTransaction(name) {
 /** Returns a new transfer id. Browsers have `randomUUID` only on encrypted and local pages. */
 const newId = () => crypto.randomUUID?.() ?? `${Date.now()}-${Math.random()}`;
 
-/** Returns whether the cluster is in an upgrade from a release that takes no statement about disputes. */
-const lacksStatements = (failure) => failure.code === 'upgrade_pending' || failure.code === 'unknown_field';
-
-/** Returns the posting as such a release takes it. */
-const withoutStatement = ({ chargeback, dispute, ...posting }) =>
-  ({ ...posting, ...((chargeback || dispute) && { force: true }), ...(dispute && { reversal: true }) });
-
 /**
  * Returns a function that sends postings. The next attempt has the same id until the cluster has
  * posted or refused the transfer, so that nothing moves twice. An error of a single node proves
@@ -206,15 +187,11 @@ const withoutStatement = ({ chargeback, dispute, ...posting }) =>
 export function useTransfer(done) {
   const [id, setId] = useState(newId);
   return async (postings, metadata) => {
-    const send = (rows) => (rows.length > 1 || rows[0].fee
-      ? post('/v1/transactions', { id, metadata, postings: rows })
-      : post('/v1/transfers', { id, metadata, ...rows[0] }));
     let answer;
     try {
-      answer = await send(postings).catch((failure) => {
-        if (!lacksStatements(failure) || postings.some((posting) => posting.bank_fee)) throw failure;
-        return send(postings.map(withoutStatement));
-      });
+      answer = await (postings.length > 1 || postings[0].fee
+        ? post('/v1/transactions', { id, metadata, postings })
+        : post('/v1/transfers', { id, metadata, ...postings[0] }));
     } catch (failure) {
       if (failure.code === 'exists_with_different_fields') {
         failure.message = `An earlier attempt was processed as transfer ${id}. `

@@ -2,9 +2,6 @@
 
 import { distinct, isPaid, transactionId } from './postings.js';
 
-/** Returns the id of the posting that a step refers to. A node of an older release gives no `of_id`. */
-export const originOf = (row) => row.of?.replace(/\/1$/, '');
-
 /** Returns a map from each result of `keyOf` to its rows, in their order. */
 function groupBy(rows, keyOf) {
   const groups = new Map();
@@ -23,7 +20,7 @@ export function paymentsIn(steps) {
   const transactions = groupBy(steps, (row) => transactionId(row.id));
   const paymentIds = new Map();
   for (const [id, postings] of transactions) {
-    const inherited = (row) => paymentIds.get(originOf(row));
+    const inherited = (row) => paymentIds.get(row.of_id);
     const hasRefund = postings.some((row) => row.kind === 'refund');
     let current = postings.map(inherited).find(Boolean) ?? id;
     for (const row of postings) {
