@@ -1,5 +1,6 @@
 //! The commands that follow changes: `quorate feed`, `quorate kv watch` and `quorate kv log`.
 
+mod old_data;
 mod sql;
 
 use std::io;
@@ -9,7 +10,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::Args;
 use quorate_client::api::events::{FeedObject, KeyLog, KeyState};
-use quorate_client::api::transfers::TransferBody;
 use quorate_client::events::{Event, EventKind, Events};
 use quorate_client::{Ask, Error};
 use serde::Deserialize as _;
@@ -135,15 +135,12 @@ fn line(global: &Global, event: &Event) {
         Format::Table => {
             let mut cells = vec![id.clone(), name.clone(), summary(data)];
             cells.extend(event.time.clone());
-            let author = match event.time {
-                Some(_) => event.author.clone(),
-                // An older node names only the author of a transfer, who has not made its later changes.
-                None if ["transfer_changed", "expired"].contains(&name.as_str()) => None,
-                None => TransferBody::deserialize(data)
-                    .ok()
-                    .and_then(|new| new.author),
-            };
-            cells.extend(author.map(|author| format!("by {}", json!(author))));
+            cells.extend(
+                event
+                    .author
+                    .as_ref()
+                    .map(|name| format!("by {}", json!(name))),
+            );
             cells.extend(replaced_values(event));
             print_for_people(&format!("{}\n", cells.join("  ")));
         }
@@ -238,7 +235,7 @@ fn summary(data: &Value) -> String {
             &transfer.credit_account,
             &transfer.amount.to_string(),
         ]),
-        Ok(FeedObject::Account(account)) => quoted(&[&account.posted.id]),
+        Ok(FeedObject::Account(account)) => quoted(&[&account.id]),
         Ok(FeedObject::Ledger(ledger)) => quoted(&[&ledger.id]),
         // A newer node can have further kinds of events.
         Err(_) => String::new(),

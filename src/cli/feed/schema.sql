@@ -1,12 +1,10 @@
 set local client_min_messages = warning;
+-- `fact` has the time, the author and the changes of the event.
 create table if not exists quorate_events (
-  log_index bigint, seq bigint, event text not null, data jsonb not null, primary key (log_index, seq));
--- The time, the author and the changes of the event. It is null if an older node or command has sent the event.
-alter table quorate_events add column if not exists fact jsonb;
-create table if not exists quorate_feed (position bigint not null);
--- What the position belongs to. The first feed sets it. A null ledger stands for all ledgers.
-alter table quorate_feed
-  add column if not exists cluster text, add column if not exists epoch bigint, add column if not exists ledger text;
+  log_index bigint, seq bigint, event text not null, data jsonb not null, fact jsonb, primary key (log_index, seq));
+-- The other columns say what the position belongs to. The first feed sets them. A null ledger stands for all ledgers.
+create table if not exists quorate_feed (position bigint not null, cluster text, epoch bigint, ledger text);
+-- include old_data/tables.sql
 insert into quorate_feed select 0 where not exists (select from quorate_feed);
 -- A change names its transfer by the place in the log, because it lacks the id if a period file is missing.
 create index if not exists quorate_transfer_changes
@@ -19,7 +17,6 @@ create index if not exists quorate_expiries on quorate_events ((data->>'created_
 create index if not exists quorate_refunds on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event = 'refund';
 create index if not exists quorate_days on quorate_events (log_index) where event in ('close', 'time_zone');
 create index if not exists quorate_releases on quorate_events ((fact->'changes'->1->>'id')) where fact->'changes'->1 is not null;
-drop index if exists quorate_closes;
 -- An amount times `minor_unit` has exactly the decimal places of the asset. A division would round.
 create or replace view quorate_ledgers as
   select data->>'id' as id, data->>'asset' as asset, (data->>'scale')::int as scale,
@@ -81,10 +78,8 @@ create or replace view quorate_transfers as
     name, role, part_of, forced, author, date, reversal, refunded, case when reversal then 0 else amount - refunded end as refundable,
     case when event = 'refund' and forced then (
       select case when data ? 'chargeback' then data->>'dispute'
-        -- Up to cluster version 6, an event lacks the answer of the node. This is the rule of those versions.
-        when role is null and not reversal and id not like 'undo-%'
-          and not exists (select from quorate_events earlier where earlier.data->>'id' = moved."of" and earlier.event = 'refund')
-        then case when refunded = amount then 'won' else 'open' end end
+        -- include old_data/dispute.sql
+      end
       from (
         select change.log_index, change.seq, change.data from quorate_events change
         where change.event = 'transfer_changed'
@@ -144,7 +139,7 @@ create or replace view quorate_holds as
         select from quorate_events expiry where expiry.event = 'expired'
           and expiry.data->>'created_index' = hold.log_index::text and expiry.data->>'seq' = hold.seq::text
       ) then 'expired'
-      -- Older nodes do not say whether a capture keeps the rest. The status can then be null.
+      -- Without a step that has `keep`, only the amounts can show that the hold is open. The status is null if they do not.
       when is_kept or amount - taken >= (data->>'remaining')::numeric then 'held'
     end as status
   ) state,
