@@ -10,9 +10,7 @@ use std::time::Duration;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, Args, Command, Subcommand};
-use quorate_client::api::status::{
-    ClusterBody, Effect, FormationBody, MemberRole, MembersChangedBody,
-};
+use quorate_client::api::status::{Effect, Formation, MemberRole, MembersChanged};
 use quorate_client::api::tokens::{self, Identity, NewToken, Permission, Tokens};
 use quorate_client::cluster::{
     self, Formed, NewMember, Terms, add_ask, add_replica_ask, demote_ask, init_ask, move_ask,
@@ -110,7 +108,7 @@ impl Init {
         let client = global.connect(&endpoints, options)?;
         warn_of_backups(&client, patience).await;
         let answer = global.ask_of(&client, &init_ask(&self.members)).await?;
-        let Ok(body) = decode::<FormationBody>(&answer) else {
+        let Ok(body) = decode::<Formation>(&answer) else {
             // The cluster is formed, so the command must not fail.
             print_body(global.output, &answer);
             return Ok(());
@@ -127,7 +125,7 @@ impl Init {
             Formed::Now => "is formed",
             Formed::Before => "was formed earlier",
         };
-        let id = body.cluster.cluster_id.as_deref().unwrap_or("?");
+        let id = body.view.cluster_id.as_deref().unwrap_or("?");
         let members = match self.members.len() {
             1 => "1 member".to_owned(),
             count => format!("{count} members"),
@@ -152,10 +150,10 @@ async fn warn_of_backups(client: &Client, patience: Duration) {
     let ask = view_ask();
     let asking = client.ask_one(&client.endpoints()[0], &ask);
     if let Ok(Ok(answer)) = tokio::time::timeout(patience, asking).await
-        && let Ok(ClusterBody {
+        && let Ok(cluster::View {
             backup: Some(backup),
             ..
-        }) = decode::<ClusterBody>(&answer)
+        }) = decode::<cluster::View>(&answer)
         && !backup.earlier_clusters.is_empty()
         && let Some(warning) = backup.warning
     {
@@ -430,7 +428,7 @@ async fn relocate(dir: &Path, members: &[NewMember]) -> Result {
 }
 
 fn added(id: u64, answer: &Answer) -> String {
-    let members = decode(answer).map(|body: MembersChangedBody| body.cluster.members);
+    let members = decode(answer).map(|body: MembersChanged| body.view.members);
     let member = members.iter().flatten().find(|member| member.id == id);
     let place = match member.map(MemberRole::of) {
         Some(MemberRole::Voter) => "member with a vote",
@@ -465,7 +463,7 @@ async fn change(global: &Global, client: &Client, ask: &Ask, done: &str) -> Resu
 
 /// Prints `done`, which describes the member change in `answer`.
 fn show_change(global: &Global, answer: &Answer, done: &str) {
-    print_record(global.output, answer, |body: &MembersChangedBody| {
+    print_record(global.output, answer, |body: &MembersChanged| {
         if body.result == Effect::Unchanged {
             format!("{done} (as before)\n")
         } else {

@@ -245,10 +245,10 @@ fn flat(value: &Value) -> Cells {
     rows
 }
 
-/// Returns the fields of `value` without those that are newer than its released CSV. Columns are
-/// sorted by name and programs may read them by position, so a new one would shift the others.
+/// Returns the fields of `value` that are columns of its CSV. Columns are sorted by name and
+/// programs may read them by position, so a further one would shift the others.
 fn csv_cells(value: &Value) -> Cells {
-    let newer = [
+    let left_out = [
         "refunded",
         "refundable",
         "credit_limit",
@@ -262,12 +262,12 @@ fn csv_cells(value: &Value) -> Cells {
         "skipped",
     ];
     let mut cells = flat(value);
-    cells.retain(|(name, _)| !newer.contains(&name.as_str()));
-    // A close has always had a time zone, but a ledger has not.
+    cells.retain(|(name, _)| !left_out.contains(&name.as_str()));
+    // The time zone is a column of a close, but not of a ledger.
     if value.get("scale").is_some() {
         cells.retain(|(name, _)| name != "time_zone");
     }
-    // Other objects than transfers have always had some of these fields.
+    // Some of these fields are columns of other objects than transfers.
     if value.get("debit_account").is_some() {
         cells.retain(|(name, _)| {
             !["name", "role", "date", "dispute", "chargeback", "reversal"].contains(&name.as_str())

@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use quorate_client::ask::quoted;
+use quorate_client::request::quoted;
 use quorate_client::{Answer, Ask, Client, Error, Level, Options, Session};
 use quorate_net::tls::Connector;
 use quorate_storage::directory::found;

@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use clap::{Args, Subcommand};
-use quorate_client::api::kv::{PutBody, Record, TxnBody};
+use quorate_client::api::kv::{Record, Stored, TxnBody};
 use quorate_client::kv::{Condition, Delete, Put, Tag, history_path, path};
 use quorate_client::request::{Ask, Key, Repeat};
 use serde_json::value::RawValue;
@@ -310,9 +310,9 @@ fn put_ask(key: String, value: &str, condition: Condition, once: Once) -> Result
 
 async fn put(global: &Global, ask: &Ask) -> Result {
     let answer = global.ask(ask).await?;
-    print_record(global.output, &answer, |stored: &PutBody| {
+    print_record(global.output, &answer, |stored: &Stored| {
         record_lines(&[
-            ("mod_index", stored.mod_index.to_string()),
+            ("mod_index", stored.tag.to_string()),
             ("version", stored.version.to_string()),
         ])
     });

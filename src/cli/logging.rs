@@ -1,7 +1,6 @@
 //! The log on standard error, and the filter of the option `--log`.
 //!
-//! The target of a line is the path of its module. Filters may also use the released paths, which
-//! all begin with `quorate::`.
+//! The target of a line is the path of its module. A filter may also name a component, such as `quorate::raft`.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{IsTerminal as _, Write as _};
@@ -11,21 +10,12 @@ use tracing_subscriber::EnvFilter;
 
 use crate::config::LogFormat;
 
-/// The released and the present path of the modules that write lines. Parents come first.
-const PATHS: &[(&str, &str)] = &[
+/// The name of each component, and the path of its modules.
+const COMPONENTS: &[(&str, &str)] = &[
     ("quorate::client", "quorate_client"),
     ("quorate::http", "quorate_server"),
     ("quorate::raft", "quorate_raft"),
-    ("quorate::raft::client", "quorate_raft::handle"),
-    (
-        "quorate::raft::maintenance::history",
-        "quorate_raft::maintenance::retention",
-    ),
     ("quorate::storage", "quorate_storage"),
-    (
-        "quorate::storage::state::periods",
-        "quorate_storage::state::archive::periods",
-    ),
     ("quorate::tls", "quorate_net::tls"),
 ];
 
@@ -76,7 +66,7 @@ pub fn detach() -> std::io::Result<()> {
     Ok(())
 }
 
-/// Extends the filter `level` by the present paths of its targets.
+/// Extends the filter `level` by the paths of the components that it names.
 ///
 /// Also turns the lines of openraft off, unless the filter names it. Openraft repeats its warnings
 /// with each heartbeat, and this program reports the same problems itself.
@@ -86,7 +76,7 @@ fn filter(level: &str) -> String {
     directives.sort_by_key(|(target, _)| target.len());
     let mut extended = vec![level.to_owned()];
     for (target, rest) in directives {
-        extended.extend(present_paths(target).into_iter().map(|path| path + rest));
+        extended.extend(paths_of(target).map(|path| path + rest));
     }
     if !level.contains("openraft") {
         extended.push("openraft=off".to_owned());
@@ -99,21 +89,16 @@ fn split_target(directive: &str) -> (&str, &str) {
     directive.split_at(directive.find(['[', '=']).unwrap_or(directive.len()))
 }
 
-/// Returns the further targets that select the modules whose released paths begin with `target`.
-fn present_paths(target: &str) -> Vec<String> {
-    let mut paths: Vec<String> = Vec::new();
-    for (released, present) in PATHS {
-        let path = match target.strip_prefix(released) {
-            Some(rest) => format!("{present}{rest}"),
-            None if released.starts_with(target) => (*present).to_owned(),
-            None => continue,
-        };
-        // A needless longer path would override other directives of the user.
-        if !path.starts_with(target) && !paths.iter().any(|parent| path.starts_with(parent)) {
-            paths.push(path);
-        }
-    }
-    paths
+/// Returns the further targets that select the components which `target` names, or the modules in one of them.
+fn paths_of(target: &str) -> impl Iterator<Item = String> {
+    let paths = COMPONENTS
+        .iter()
+        .filter_map(move |(name, path)| match target.strip_prefix(name) {
+            Some(rest) => Some(format!("{path}{rest}")),
+            None => name.starts_with(target).then(|| (*path).to_owned()),
+        });
+    // A needless longer path would override other directives of the user.
+    paths.filter(move |path| !path.starts_with(target))
 }
 
 #[cfg(test)]
@@ -138,16 +123,16 @@ mod tests {
         text.lines().map(|line| line.trim().to_owned()).collect()
     }
 
-    /// Defines two functions that emit the same lines, with the released and the present targets.
+    /// Defines two functions that emit the same lines, with the names of components and with their paths as targets.
     macro_rules! emitters {
-        ($($released:literal => $present:literal,)*) => {
-            fn released() {
-                $(tracing::warn!(target: $released, $present);)*
-                $(tracing::debug!(target: $released, $present);)*
+        ($($named:literal => $path:literal,)*) => {
+            fn named() {
+                $(tracing::warn!(target: $named, $path);)*
+                $(tracing::debug!(target: $named, $path);)*
             }
-            fn present() {
-                $(tracing::warn!(target: $present, $present);)*
-                $(tracing::debug!(target: $present, $present);)*
+            fn actual() {
+                $(tracing::warn!(target: $path, $path);)*
+                $(tracing::debug!(target: $path, $path);)*
             }
         };
     }
@@ -157,15 +142,12 @@ mod tests {
         "quorate::client::pool" => "quorate_client::pool",
         "quorate::http::service" => "quorate_server::service",
         "quorate::raft::members" => "quorate_raft::members",
-        "quorate::raft::client" => "quorate_raft::handle",
-        "quorate::raft::maintenance::history" => "quorate_raft::maintenance::retention",
         "quorate::storage::log" => "quorate_storage::log",
-        "quorate::storage::state::periods" => "quorate_storage::state::archive::periods",
         "quorate::tls::node" => "quorate_net::tls::node",
     }
 
     #[test]
-    fn a_released_filter_selects_the_same_lines() {
+    fn a_filter_selects_a_component_by_its_name() {
         for level in [
             "debug,info",
             "quorate=debug",
@@ -176,20 +158,17 @@ mod tests {
             "quorate::tls",
             "quorate::cli",
             "quorate::raft=off,quorate::=debug",
-            "quorate::raft::client=warn,quorate::raft=debug",
-            "quorate::raft::maintenance::history",
-            "quorate::storage::state::p",
             "quorate::http[{message}]=debug",
         ] {
-            let expected = passed(level, released);
+            let expected = passed(level, named);
             assert!(!expected.is_empty(), "{level}");
-            assert_eq!(passed(&filter(level), present), expected, "{level}");
+            assert_eq!(passed(&filter(level), actual), expected, "{level}");
         }
     }
 
     #[test]
-    fn a_filter_can_name_the_present_paths() {
-        let lines = passed(&filter("quorate=off,quorate_net=warn"), present);
+    fn a_filter_can_name_the_paths() {
+        let lines = passed(&filter("quorate=off,quorate_net=warn"), actual);
         assert_eq!(lines, ["WARN quorate_net::tls::node"]);
     }
 

@@ -7,7 +7,6 @@ use quorate_client::api::transfers::TransferBody;
 use quorate_client::books::LedgerClose;
 use quorate_client::ledgers::path;
 use quorate_client::{AsOf, Ask, Error};
-use quorate_interchange::metadata_json;
 use quorate_machine::calendar::parse_time;
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
@@ -68,7 +67,7 @@ impl ZoneOption {
     }
 
     /// Returns the time zone of the dates in a ledger with these `closed` days, as a node chooses it.
-    pub fn of_dates(self, closed: Option<ClosedDays>) -> Zone {
+    fn of_dates(self, closed: Option<ClosedDays>) -> Zone {
         self.time_zone
             .or(closed.map(|closed| closed.zone))
             .unwrap_or_default()
@@ -91,8 +90,7 @@ pub async fn read_close(global: &Global, ledger: &str) -> Result<Option<LedgerCl
 /// Returns whether `ledger` has its time zone, so that no day of posting can move any more.
 pub async fn has_time_zone(global: &Global, ledger: &str) -> Result<bool> {
     let close = read_close(global, ledger).await?;
-    // Older nodes say nothing, and fix the time zone only with a close.
-    Ok(close.is_some_and(|close| close.has_time_zone || close.before.is_some()))
+    Ok(close.is_some_and(|close| close.has_time_zone))
 }
 
 /// The closed days of a ledger.
@@ -106,8 +104,7 @@ pub struct ClosedDays {
 }
 
 impl ClosedDays {
-    /// Reads the closed days of `ledger`. A new ledger has none, and neither has a node that is too
-    /// old to know the request.
+    /// Reads the closed days of `ledger`. It has none if it was never closed, or if the nodes refuse the request.
     pub async fn read(global: &Global, ledger: &str) -> Result<Option<ClosedDays>> {
         let Some(close) = read_close(global, ledger).await? else {
             return Ok(None);
@@ -146,12 +143,13 @@ impl Calendars {
         Ok(Calendars { zone, closes })
     }
 
-    /// Returns the date of a transfer from a list with `Prefer: dates`.
+    /// Returns the date of a transfer from a list with `Prefer: dates`. A node gives none if the metadata is in a missing period
+    /// file. Such a transfer counts on its day of posting.
     pub fn date_of(&self, transfer: &TransferBody) -> Day {
         let given = transfer.date.as_deref().and_then(Day::parse);
         given.unwrap_or_else(|| {
             let zone = self.zone.of_dates(self.close_of(transfer));
-            date_for_older_node(zone, transfer.metadata.as_ref(), &transfer.created_at)
+            zone.date_of("", parse_time(&transfer.created_at).unwrap_or_default())
         })
     }
 
@@ -167,14 +165,4 @@ impl Calendars {
     fn close_of(&self, transfer: &TransferBody) -> Option<ClosedDays> {
         self.closes.get(transfer.ledger.as_deref()?).copied()
     }
-}
-
-/// Derives the date of a transfer, which nodes up to release 0.1.5 do not send.
-pub fn date_for_older_node(
-    zone: Zone,
-    metadata: Option<&BTreeMap<String, String>>,
-    created_at: &str,
-) -> Day {
-    let metadata = metadata.map(metadata_json).unwrap_or_default();
-    zone.date_of(&metadata, parse_time(created_at).unwrap_or_default())
 }

@@ -1,19 +1,16 @@
 //! The command `quorate account statement`.
 
-mod lines;
-mod older_nodes;
-
 use clap::Args;
 use quorate_client::Ask;
 use quorate_client::ledgers::StatementLine;
-use quorate_interchange::journal::{is_day, short_id};
+use quorate_interchange::journal::{DATE, is_day, short_id};
+use serde_json::json;
 
 use super::Global;
-use super::format::WithJson;
+use super::format::{Cells, Column, WithJson, optional, seconds};
 use super::list::{Length, list_with};
-use super::output::{Exit, Failure, Result, note};
+use super::output::{Failure, Result, note};
 use super::past::{By, ZoneOption};
-use lines::{COLUMNS, cells, columns_by_date, note_unread_date};
 
 /// The period and the order of a statement.
 #[derive(Debug, Args)]
@@ -43,7 +40,7 @@ impl Statement {
         let ask = self.zone.of(ask.param("to", self.to.as_deref()));
         if let Some(By::Date) = self.by {
             return self
-                .print_by_date(global, id, &ask.param("by", Some("date")))
+                .print_by_date(global, &ask.param("by", Some("date")))
                 .await;
         }
         let mut is_imported = false;
@@ -60,34 +57,15 @@ impl Statement {
         Ok(())
     }
 
-    async fn print_by_date(self, global: &Global, id: &str, ask: &Ask) -> Result {
+    async fn print_by_date(self, global: &Global, ask: &Ask) -> Result {
         self.check_days()?;
-        let mut has_begun = false;
         let look = async |line: WithJson<StatementLine>| {
-            has_begun = true;
             note_unread_date(&line.value);
             Some(line)
         };
-        let printed = list_with(
-            global,
-            ask,
-            &columns_by_date(),
-            cells,
-            &[],
-            Length::ALL,
-            look,
-        )
-        .await;
-        match printed {
-            Err(failure)
-                if failure.exit() == Exit::Usage
-                    && !has_begun
-                    && is_too_old(global, id).await? =>
-            {
-                older_nodes::print(global, id, self.from, self.to, self.zone).await
-            }
-            printed => printed.map(drop),
-        }
+        let columns = columns_by_date();
+        list_with(global, ask, &columns, cells, &[], Length::ALL, look).await?;
+        Ok(())
     }
 
     fn check_days(&self) -> Result {
@@ -105,10 +83,40 @@ impl Statement {
     }
 }
 
-/// Returns true if the node has no statements by date. The request has no days, because an older node refuses those before 1970 for
-/// another reason.
-async fn is_too_old(global: &Global, id: &str) -> Result<bool> {
-    let ask = global.read(&format!("/v1/accounts/{id}/statement?by=date"));
-    let answer = global.try_ask(&global.client()?, &ask).await;
-    Ok(answer.is_err_and(|error| error.code() == Some("unknown_parameter")))
+/// Columns of the table.
+const COLUMNS: [Column<StatementLine>; 9] = [
+    ("TYPE", |line| line.kind.clone()),
+    ("TIME", |line| optional(line.time.as_deref().map(seconds))),
+    ("ID", |line| optional(line.id.as_ref())),
+    ("OTHER ACCOUNT", |line| {
+        optional(line.other_account.as_ref())
+    }),
+    ("DEBIT", |line| optional(line.debit.as_ref())),
+    ("CREDIT", |line| optional(line.credit.as_ref())),
+    ("BALANCE", |line| line.balance.clone()),
+    ("ASSET", |line| line.asset.clone()),
+    ("FINAL", |line| optional(line.is_final)),
+];
+
+fn columns_by_date() -> [Column<StatementLine>; COLUMNS.len()] {
+    let mut columns = COLUMNS;
+    columns[1] = ("DATE", |line| optional(line.date.as_ref()));
+    columns
+}
+
+/// Returns the same cells as the CSV of a node has.
+fn cells(line: &WithJson<StatementLine>) -> Cells {
+    let names = StatementLine::NAMES.map(str::to_owned);
+    names.into_iter().zip(line.value.cells()).collect()
+}
+
+/// Tells the user if the metadata of a transfer has a `date` that does not count.
+fn note_unread_date(line: &StatementLine) {
+    let given = line.metadata.as_ref().and_then(|pairs| pairs.get(DATE));
+    if let (Some(id), Some(text)) = (&line.id, given.filter(|text| !is_day(text))) {
+        note(&format!(
+            "{id} counts on the day of posting, because its date {} is not YYYY-MM-DD",
+            json!(text)
+        ));
+    }
 }

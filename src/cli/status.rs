@@ -10,9 +10,9 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_client::api::replication::{MemberLag, ReplicationBody};
 use quorate_client::api::status::{
-    ClusterBody, IncomingSnapshot, MemberRole, MemberState, NodeProblem, NodeRole,
+    IncomingSnapshot, MemberRole, MemberState, NodeProblem, NodeRole,
 };
-use quorate_client::cluster::{Leader, Member, view_ask};
+use quorate_client::cluster::{self, Leader, Member, view_ask};
 use quorate_client::{Answer, Ask, Client, Error, Options, SendError, Unavailable, authority, url};
 use quorate_machine::units;
 use serde::{Deserialize as _, Serialize};
@@ -33,8 +33,7 @@ node also refuses connections.
 Warnings do not change the exit code. They name, for example, a wrong clock, a round trip that is too long for the
 election times, a zone whose loss would stop writes, and each setting that should be equal on all nodes and is not.
 
-VERSION and COMMIT come from each node itself, and are - if it does not answer this command. All releases before
-0.1.5 call themselves 0.1.0, and do not know their commit.";
+VERSION and COMMIT come from each node itself, and are - if it does not answer this command.";
 
 /// Time limit for the other endpoints and members to answer after the leader has answered.
 const GRACE: Duration = Duration::from_millis(250);
@@ -85,8 +84,8 @@ async fn explained(global: &Global, client: &Client, error: Error) -> Failure {
     failure.with_remedy(Some(&*problems).filter(|problems| !problems.is_empty()))
 }
 
-/// For each member, returns the proven maximum age of its data, in milliseconds. The result is empty if the leader runs
-/// an older release, which does not report these ages.
+/// For each member, returns the proven maximum age of its data, in milliseconds. The result is empty if the leader refuses
+/// the request or does not answer it.
 async fn ages(view: &View, client: &Client) -> BTreeMap<u64, u64> {
     let ask = Ask::get("/v1/cluster/replication");
     let Ok(answer) = client.ask_one(&view.address, &ask).await else {
@@ -288,7 +287,7 @@ struct Build {
 }
 
 impl Build {
-    fn of(body: &ClusterBody) -> Build {
+    fn of(body: &cluster::View) -> Build {
         Build {
             version: body.version.clone(),
             commit: body.commit.clone(),
@@ -325,7 +324,7 @@ struct Voters {
 #[derive(Debug)]
 pub struct View {
     /// The node's response.
-    pub cluster: ClusterBody,
+    pub cluster: cluster::View,
     /// The same response with exactly the fields of the node's version, for JSON and CSV output.
     json: Value,
     /// `host:port` of the node.
@@ -350,7 +349,7 @@ impl View {
 
     fn new(json: Value, address: String) -> serde_json::Result<View> {
         Ok(View {
-            cluster: ClusterBody::deserialize(&json)?,
+            cluster: cluster::View::deserialize(&json)?,
             json,
             address,
             answers: BTreeMap::new(),
@@ -430,7 +429,7 @@ impl View {
         decode(answer).map_or_else(|_| Report::default(), |body| self.report_of(member, body))
     }
 
-    fn report_of(&self, member: &Member, body: ClusterBody) -> Report {
+    fn report_of(&self, member: &Member, body: cluster::View) -> Report {
         // From this machine, the URL can lead to another node.
         let is_member = body.node == member.id && body.cluster_id == self.cluster.cluster_id;
         let problems = body.problems.iter();
@@ -478,7 +477,7 @@ impl View {
         match global.output {
             Format::Json | Format::Jsonl => print(&format!("{}\n", self.json_with_builds())),
             Format::Csv | Format::Spreadsheet => {
-                let body = ClusterBody::<Value>::deserialize(&self.json);
+                let body = cluster::View::<Value>::deserialize(&self.json);
                 let body = body.expect("the view was decoded from this JSON");
                 print(&Csv::default().rows(&body.members));
             }
@@ -550,7 +549,7 @@ impl View {
         found
     }
 
-    /// Returns the state that the leader gives member `id`. A leader of 0.1.6 or earlier gives none.
+    /// Returns the state that the leader gives member `id`. Other nodes give none.
     fn reported_state(&self, id: u64) -> Option<&MemberState> {
         let mut states = self.cluster.states.iter();
         Some(&states.find(|state| state.node == id)?.state)
@@ -561,29 +560,11 @@ impl View {
         if !self.is_heard(member) {
             return MemberState::Unreachable;
         }
-        match self.reported_state(member.id) {
-            Some(state) => state.clone(),
-            None => self.judgement_for_older_leader(member),
-        }
+        let state = self.reported_state(member.id).cloned();
+        state.unwrap_or_else(|| MemberState::Other("?".to_owned()))
     }
 
-    /// Takes the place of the judgement that a leader of 0.1.6 or earlier does not report.
-    fn judgement_for_older_leader(&self, member: &Member) -> MemberState {
-        let tolerance = self.cluster.tolerance.as_ref();
-        if member.id == self.cluster.node {
-            MemberState::Leader
-        } else if let Some(problem) = self.obstacle(member.id) {
-            MemberState::Other(problem.cause.clone())
-        } else if member.snapshot_percent.is_some() {
-            MemberState::Snapshot
-        } else if tolerance.is_some_and(|judged| judged.catching_up.contains(&member.id)) {
-            MemberState::CatchingUp
-        } else {
-            MemberState::Replicating
-        }
-    }
-
-    /// Returns true if the cluster can rely on member `id`. A leader of 0.1.5 or earlier reports only the problems.
+    /// Returns true if the cluster can rely on member `id`. A node that has just given up the leadership reports only the problems.
     fn is_healthy(&self, id: u64) -> bool {
         match &self.cluster.tolerance {
             Some(judged) => judged.healthy.contains(&id),

@@ -20,7 +20,7 @@ use quorate_client::Error;
 use self::dates::Dates;
 use self::incident::Incident;
 use self::payments::Payments;
-use self::plan::{Plan, RefundForm};
+use self::plan::Plan;
 use self::planner::Planner;
 use self::post::{Outcome, Poster};
 use self::report::{Mode, Report};
@@ -63,17 +63,16 @@ impl Undo {
         let client = global.client()?;
         let mode = if self.yes { Mode::Post } else { Mode::Show };
         let mut report = Report::new(global, mode)?;
-        let mut poster = Poster {
+        let poster = Poster {
             global,
             client: &client,
             incident: &self.incident,
             is_forced: self.force,
-            form: RefundForm::Reversal,
         };
         let mut dates = Dates::default();
         for _ in 0..PASSES_MAX {
             report.begin_pass()?;
-            if let Err(failure) = self.pass(&mut poster, &mut dates, &mut report).await {
+            if let Err(failure) = self.pass(&poster, &mut dates, &mut report).await {
                 return Err(report.interrupted(failure));
             }
             if !report.needs_another_pass() {
@@ -85,7 +84,7 @@ impl Undo {
 
     async fn pass(
         &self,
-        poster: &mut Poster<'_>,
+        poster: &Poster<'_>,
         dates: &mut Dates,
         report: &mut Report<'_>,
     ) -> Result {
@@ -133,11 +132,7 @@ impl Undo {
 }
 
 /// Posts `plans`. Only a refusal shows that a date is closed, because a close could overtake a read.
-async fn post_all(
-    poster: &mut Poster<'_>,
-    mut plans: Vec<Plan>,
-    report: &mut Report<'_>,
-) -> Result {
+async fn post_all(poster: &Poster<'_>, mut plans: Vec<Plan>, report: &mut Report<'_>) -> Result {
     while !plans.is_empty() {
         let outcomes = poster.post_some(&plans).await;
         let outcomes = outcomes.map_err(|error| Failure::of(error, poster.client))?;

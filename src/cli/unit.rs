@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::{Account, Ledger};
 use quorate_client::{Ask, Error, Level};
-use quorate_machine::decimal::{self, DecimalError};
+use quorate_machine::decimal;
 
 use super::Global;
 use super::format::decode;
@@ -44,29 +44,11 @@ impl Unit {
     pub fn text(&self, minor: u128) -> String {
         format!("{} {}", self.number(minor), self.asset)
     }
-
-    /// Converts an amount such as `12.50` to minor units, for a node that takes no decimals.
-    pub fn minor(&self, amount: &str) -> Result<u128, String> {
-        let Unit { scale, asset } = self;
-        // Zeros at the end change nothing, except that the point in 12.500 can separate thousands.
-        let significant = match decimal::places(amount) {
-            0 | 3 => amount,
-            _ => amount.trim_end_matches('0').trim_end_matches('.'),
-        };
-        decimal::parse(significant, *scale).map_err(|why| match why {
-            DecimalError::TooManyPlaces => {
-                let places = decimal::places(amount);
-                format!("{amount} has {places} decimal places, but {asset} has {scale}")
-            }
-            DecimalError::TooLarge => format!("{amount} is above 2^128 - 1 minor units"),
-            DecimalError::Malformed => format!("{amount} is not a decimal number"),
-        })
-    }
 }
 
-/// Returns the scale of a balance such as `12.50`. Accounts and statements have no field for the
+/// Returns the scale of a balance such as `12.50`. Accounts have no field for the
 /// scale, and a token that may read them may not always read their ledger.
-pub fn scale_of(balance: &str) -> u8 {
+fn scale_of(balance: &str) -> u8 {
     u8::try_from(decimal::places(balance)).unwrap_or_default()
 }
 
@@ -153,28 +135,4 @@ pub async fn account_unit(global: &Global, id: &str) -> Result<Option<Unit>> {
         }
     }
     Ok(None)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_decimal_amount_becomes_minor_units() {
-        let unit = |scale| Unit {
-            scale,
-            asset: "USD".to_owned(),
-        };
-        assert_eq!(unit(2).minor("12.50"), Ok(1250));
-        assert_eq!(unit(2).minor("0.5"), Ok(50));
-        assert_eq!(unit(3).minor("1.000"), Ok(1000));
-        assert_eq!(unit(0).minor("50.0"), Ok(50));
-        for (scale, amount, says) in [
-            (2, "12.500", "12.500 has 3 decimal places, but USD has 2"),
-            (0, "5.1", "5.1 has 1 decimal places, but USD has 0"),
-            (38, "9.0", "9.0 is above 2^128 - 1 minor units"),
-        ] {
-            assert_eq!(unit(scale).minor(amount).unwrap_err(), says);
-        }
-    }
 }

@@ -14,7 +14,8 @@ use super::pages::Rows;
 use super::paths::path;
 use super::request::{Ask, Key, Repeat};
 use super::time::{AsOf, Time};
-use crate::api::ledgers::{Account, AccountBody, Ledger, Limits, TrialBalance};
+pub use crate::api::ledgers::{AccountState, Freeze};
+use crate::api::ledgers::{Ledger, Limits, TrialBalance};
 pub use crate::api::sums::{Group, PrefixSums};
 use crate::api::transfers::StatementLine;
 
@@ -75,35 +76,8 @@ impl AccountTerms {
     }
 }
 
-/// The sides of an account that take part in no transfer, unless it is forced.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Freeze {
-    /// The account cannot be debited.
-    Debits,
-    /// The account cannot be credited.
-    Credits,
-    /// It can be neither debited nor credited.
-    Both,
-    /// A freeze that only a newer node knows.
-    Other,
-}
-
-impl Freeze {
-    fn from_name(name: &str) -> Freeze {
-        match name {
-            "debits" => Freeze::Debits,
-            "credits" => Freeze::Credits,
-            "both" => Freeze::Both,
-            _ => Freeze::Other,
-        }
-    }
-}
-
 /// Builds the request that freezes the account `id`, or lifts its freeze. Because of its key, a
 /// repetition cannot undo a newer request.
-#[doc(hidden)]
 pub fn freeze_ask(id: &str, sides: Option<Freeze>) -> Ask {
     let frozen = sides.map_or(json!("none"), |sides| json!(sides));
     Ask::put_json(
@@ -131,60 +105,6 @@ impl AccountStatus {
             AccountStatus::Negative => "negative",
             AccountStatus::Frozen => "frozen",
             AccountStatus::Closed => "closed",
-        }
-    }
-}
-
-/// An account with all its fields. Amounts are in minor units, and are text if they can be negative.
-/// A read of the past has none of the fields that depend on holds. It dereferences to
-/// [`Account`], which has the id and the balance.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "AccountBody")]
-#[non_exhaustive]
-pub struct AccountState {
-    /// The account, with its balance.
-    pub account: Account,
-    /// The present metadata.
-    pub metadata: BTreeMap<String, String>,
-    /// Set if the account is closed now.
-    pub closed: bool,
-    /// The frozen sides. A read of the past has none.
-    pub frozen: Option<Freeze>,
-    /// Debits that open holds reserve.
-    pub debits_pending: Option<u128>,
-    /// Credits that open holds reserve.
-    pub credits_pending: Option<u128>,
-    /// The balance without the money that is held.
-    pub available: Option<String>,
-    /// The amount by which the balance may go below zero.
-    pub credit_limit: Option<u128>,
-    /// `available` plus the credit limit, if there is one.
-    pub spendable: Option<String>,
-    /// Only in a read of the past: false if a later transfer could still count.
-    pub is_final: Option<bool>,
-}
-
-impl Deref for AccountState {
-    type Target = Account;
-
-    fn deref(&self) -> &Account {
-        &self.account
-    }
-}
-
-impl From<AccountBody> for AccountState {
-    fn from(body: AccountBody) -> AccountState {
-        AccountState {
-            account: body.posted,
-            metadata: body.metadata,
-            closed: body.closed,
-            frozen: body.frozen.as_deref().map(Freeze::from_name),
-            debits_pending: body.debits_pending,
-            credits_pending: body.credits_pending,
-            available: body.available,
-            credit_limit: body.credit_limit,
-            spendable: body.spendable,
-            is_final: body.is_final,
         }
     }
 }
@@ -369,8 +289,7 @@ impl Client {
     }
 
     /// Lists the statement of an account by the dates of its transfers, from the day `from` until right
-    /// before the day `to`. The default `time_zone` is that of the close, or else UTC. Nodes of 0.1.5
-    /// or earlier refuse the request.
+    /// before the day `to`. The default `time_zone` is that of the close, or else UTC.
     pub fn statement_by_date(
         &self,
         account: &str,

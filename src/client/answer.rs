@@ -234,7 +234,6 @@ impl From<ProblemBody<'_, ProblemExtra>> for Problem {
 
 impl Problem {
     /// Returns true if the request has certainly changed nothing.
-    #[doc(hidden)]
     pub fn is_not_applied(&self) -> bool {
         self.outcome == Outcome::NotApplied.name()
     }

@@ -8,7 +8,7 @@ use hyper::{Response, StatusCode};
 use super::answer::{Error, OF_A_NODE, Problem, Rejection, Unavailable, Unknown, parsed};
 use super::pool::{Content, Lost, SendError, url};
 use super::request::{Ask, Key, Repeat};
-use crate::api::problem::{InvalidPart, Outcome};
+use crate::api::problem::Outcome;
 
 /// The error code for a server that refuses the certificate of this client.
 const CERTIFICATE_REFUSED: &str = "certificate_refused";
@@ -86,8 +86,7 @@ pub fn judge(ask: &Ask, address: &str, sent: Result<Response<Content>, Lost>) ->
     };
     if !problem.is_not_applied() {
         doubtful(ask, problem.to_string(), problem.check, rest)
-    } else if is_transient(&problem) && !(ask.has_older_form() && problem.code == "upgrade_pending")
-    {
+    } else if is_transient(&problem) {
         not_now(problem.to_string(), Some(problem), rest)
     } else {
         Attempt::Refused(problem)
@@ -120,16 +119,6 @@ fn proxy(address: &str, status: StatusCode) -> String {
 fn stranger(address: &str, status: StatusCode) -> String {
     let url = url(address);
     format!("{url} is not a client port of Quorate: it answers HTTP {status}")
-}
-
-/// Returns true if a node refused the request because its timeout is too long. Nodes of the first release do this,
-/// while later ones reduce the timeout.
-pub fn refuses_deadline(response: &Response<Content>) -> bool {
-    response.status() == StatusCode::BAD_REQUEST
-        && problem(response).is_some_and(|problem| {
-            let mut parts = problem.errors.iter().map(InvalidPart::of);
-            parts.any(|part| part.header == Some("Quorate-Timeout"))
-        })
 }
 
 /// Returns true if the same request may succeed later. A node that is not the leader answers

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::answer::{OF_A_NODE, parsed};
 use super::pool::authority;
-use super::request::{Place, SERVER_TIMEOUT_MAX};
+use super::request::Place;
 
 /// Time for which the client avoids a node after a failure, unless the node asks for another pause.
 const REST: Duration = Duration::from_millis(250);
@@ -59,8 +59,6 @@ struct Known {
     /// For each node, the time of its last response.
     heard: HashMap<String, Instant>,
     contact: Contact,
-    /// Maximum timeout that the client sends with a request. Set after a node has refused a longer one.
-    timeout_max: Option<Duration>,
 }
 
 impl Known {
@@ -138,17 +136,6 @@ impl Balancer {
     pub fn met(&self, contact: Contact) {
         let mut known = self.known.lock();
         known.contact = known.contact.max(contact);
-    }
-
-    /// Returns the maximum timeout that the client may send with a request.
-    pub fn timeout_max(&self) -> Duration {
-        self.known.lock().timeout_max.unwrap_or(SERVER_TIMEOUT_MAX)
-    }
-
-    /// Records that a node refused the timeout `refused` as too long. The refusal does not state the node's limit, so
-    /// the next request tries half of `refused`.
-    pub fn shorten_timeout(&self, refused: Duration) {
-        self.known.lock().timeout_max = Some(refused / 2);
     }
 
     /// Moves towards the leader, by the headers of a response from `address`.

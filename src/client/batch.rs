@@ -1,6 +1,5 @@
 //! Posts many transfers in one request, alone or in chains.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use quorate_machine::BATCH_LEN_MAX;
@@ -9,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Client;
 use super::answer::{Error, Written};
 use super::request::{Ask, Key, Repeat};
-use crate::api::batch::{BatchBody, BatchFate, BatchRow, Summary};
+use crate::api::batch::BatchResults;
 use crate::api::text;
 
 /// A transfer of a [`Batch`].
@@ -84,50 +83,6 @@ impl Batch {
         };
         let repeat = Repeat::ByKey(self.idempotency_key.clone());
         Ok(Ask::post("/v1/transfers/batch", &body, repeat))
-    }
-}
-
-/// The results of a batch.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "BatchBody<BatchResult>")]
-pub struct BatchResults {
-    /// Number of transfers with each result.
-    pub summary: Summary,
-    /// One result for each transfer, in the order of the batch.
-    pub results: Vec<BatchResult>,
-}
-
-impl From<BatchBody<BatchResult>> for BatchResults {
-    fn from(body: BatchBody<BatchResult>) -> BatchResults {
-        BatchResults {
-            summary: body.summary,
-            results: body.results,
-        }
-    }
-}
-
-/// The result of one transfer of a batch.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "BatchRow<'static>")]
-pub struct BatchResult {
-    /// Id of the transfer.
-    pub id: String,
-    /// Result of the transfer.
-    pub result: BatchFate,
-    /// Machine-readable code of the refusal. Absent if the transfer was not refused.
-    pub code: Option<String>,
-    /// Human-readable reason for the refusal. Absent if the transfer was not refused.
-    pub detail: Option<String>,
-}
-
-impl From<BatchRow<'_>> for BatchResult {
-    fn from(body: BatchRow<'_>) -> BatchResult {
-        BatchResult {
-            id: body.id.into_owned(),
-            result: body.result,
-            code: body.code.map(Cow::into_owned),
-            detail: body.detail,
-        }
     }
 }
 

@@ -67,7 +67,6 @@ impl TurnoverQuery {
 }
 
 /// Builds the request that begins or continues a close. A day that is closed changes nothing.
-#[doc(hidden)]
 pub fn close_ask(ledger: &str, before: &str, time_zone: Option<&str>) -> Ask {
     #[derive(Serialize)]
     struct Body<'a> {
@@ -83,7 +82,6 @@ pub fn close_ask(ledger: &str, before: &str, time_zone: Option<&str>) -> Ask {
 }
 
 /// Builds the request that gives a ledger its time zone.
-#[doc(hidden)]
 pub fn time_zone_ask(ledger: &str, time_zone: &str) -> Ask {
     #[derive(Serialize)]
     struct Body<'a> {

@@ -19,14 +19,13 @@ use tokio::sync::SemaphorePermit;
 use tokio::time::timeout_at;
 
 use super::answer::{Answer, Error, OF_A_NODE, Read, Unavailable, Unknown, Written};
-use super::attempt::{Attempt, Fate, Step, judge, refuses_deadline};
+use super::attempt::{Attempt, Fate, Step, judge};
 use super::balancer::Contact;
 use super::client::{CALLS_MAX, Client, Options};
 use super::cluster::view_ask;
 use super::end_mark::{END_MARK, EndMark};
 use super::pool::{Content, Deadlines, Lost, SendError, url};
 use super::request::{Ask, Place, Repeat};
-use super::session::Current;
 use super::token::TokenSource;
 
 /// Minimum time for a repetition. With less time, it could only turn a certain outcome into an unknown one.
@@ -37,9 +36,6 @@ const ATTEMPT_MIN: Duration = Duration::from_millis(5);
 /// when its timeout expires, and the difference leaves time for this response to arrive. The response often makes the
 /// outcome certain. If the client itself times out, the outcome stays unknown.
 const RESERVE_MAX: Duration = Duration::from_millis(50);
-/// If a node refuses a timeout as too long, the client tries again with half of it. A timeout of at most this length is
-/// not halved again.
-const TIMEOUT_MIN: Duration = Duration::from_millis(2);
 
 impl Client {
     /// Sends the request, and repeats it until the outcome is certain or the timeout has expired.
@@ -135,7 +131,6 @@ impl Client {
 
     /// Sends the request once to the node at `address` (`host:port`), even if that node failed before. Unlike
     /// [`Client::ask_one`], it returns the same errors as [`Client::ask`].
-    #[doc(hidden)]
     pub async fn ask_once(&self, address: &str, ask: &Ask) -> Result<Answer, Error> {
         let until = Instant::now() + self.options.timeout.min(self.options.attempt);
         let sent = self.send(address, ask, until.into(), false).await?;
@@ -213,9 +208,8 @@ impl Client {
         let until = deadlines.response;
         loop {
             let left = until.saturating_duration_since(Instant::now());
-            let left = (left - RESERVE_MAX.min(left / 10)).min(self.whom.timeout_max());
+            let left = left - RESERVE_MAX.min(left / 10);
             let mut request = ask.request(left)?;
-            let seen = self.session.get();
             self.session.add_to(request.headers_mut());
             if streams {
                 // Such a request has much time. If its connection had died unnoticed, the client would wait for all of it.
@@ -227,19 +221,11 @@ impl Client {
                 Err(lost) => return Ok(Err(lost)),
             };
             self.whom.met(contact(&response));
-            // The node refused the request only because its timeout is too long. From now on, the client uses a shorter one.
-            if left > TIMEOUT_MIN && refuses_deadline(&response) {
-                self.whom.shorten_timeout(left);
-                continue;
-            }
             if response.status() == StatusCode::UNAUTHORIZED
                 && self.pool.token().map(TokenSource::read_again) != token
                 && Instant::now() < until
             {
                 continue;
-            }
-            if ask.has_level() && Current::is_older(seen, &response) {
-                return Ok(Err(old(address)));
             }
             self.session.saw_response(&response);
             return Ok(Ok(response));
@@ -332,14 +318,6 @@ impl Client {
             }))),
         }
     }
-}
-
-/// Describes a node whose response to a read shows an older state than the session has seen.
-fn old(address: &str) -> Lost {
-    let url = url(address);
-    let why =
-        format!("{url} runs an older release and shows an older state than this session has seen");
-    SendError::NoAnswer(why).into()
 }
 
 /// Returns whether a node or another program sent the response.

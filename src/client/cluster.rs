@@ -1,14 +1,14 @@
 //! Requests that form a cluster, read its state as one node sees it, transfer leadership, and change the members. Each change of the
 //! members can be repeated safely.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::json;
 
 use super::Client;
 use super::answer::{Error, Read, Written};
 use super::request::{Ask, Repeat};
 pub use crate::api::cluster::{Formed, Leader, Member};
-use crate::api::status::{ClusterBody, FormationBody, MembersChangedBody, MovedBody};
+pub use crate::api::status::{Effect, Formation, MembersChanged, Moved, NodeRole, View};
 
 /// A node that is to become a member of a new or an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -47,114 +47,6 @@ pub fn move_ask(to: Option<u64>) -> Ask {
 /// Builds the request to finish an upgrade now, instead of one day after the upgrade of the last node.
 pub fn upgrade_ask() -> Ask {
     Ask::post("/v1/cluster/upgrade", &json!({}), Repeat::ById)
-}
-
-/// The result of a transfer of leadership.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "MovedBody")]
-pub struct Moved {
-    /// `moved` if the leadership was transferred, or `unchanged` if the node was already the leader.
-    pub result: String,
-    /// Id of the leader.
-    pub leader: u64,
-    /// Term of the leader.
-    pub term: u64,
-}
-
-impl From<MovedBody> for Moved {
-    fn from(body: MovedBody) -> Moved {
-        Moved {
-            result: body.result.to_string(),
-            leader: body.leader,
-            term: body.term,
-        }
-    }
-}
-
-/// A cluster as one node sees it.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "ClusterBody")]
-pub struct View {
-    /// Id of the cluster. Absent before the cluster is formed.
-    pub cluster_id: Option<String>,
-    /// Epoch of the cluster. It is 1 for a newly formed cluster, and each recovery or restore increases it by 1.
-    pub epoch: Option<u64>,
-    /// Id of the node that reported this state.
-    pub node: u64,
-    /// Role of the node: `leader`, `follower`, `candidate`, `learner` or `stopped`.
-    pub role: String,
-    /// Current term of the node.
-    pub term: u64,
-    /// The leader, if the node knows it.
-    pub leader: Option<Leader>,
-    /// All members of the cluster.
-    pub members: Vec<Member>,
-    /// Number of voters in a majority.
-    pub quorum: u64,
-    /// Set while a change of the voters is in progress.
-    pub changing: bool,
-    /// The smallest id that a new node may have. Absent before the cluster is formed.
-    pub next_node_id: Option<u64>,
-    /// Index of the last entry in the node's log.
-    pub last_log_index: Option<u64>,
-    /// Index of the last entry that the node knows to be committed.
-    pub commit_index: Option<u64>,
-    /// Index of the last entry that the node has applied.
-    pub applied_index: Option<u64>,
-    /// Milliseconds since a majority last confirmed that this node leads. Absent if it does not lead.
-    pub quorum_ack_ms: Option<u64>,
-    /// Milliseconds since the node last heard from a leader. It is 0 on the leader.
-    pub last_contact_ms: Option<u64>,
-    /// Set once the node has applied every entry that was committed before it started.
-    pub recovered: bool,
-    /// The reason why the leader refuses writes, if it does.
-    pub writes_refused: Option<String>,
-    /// The fault that stopped consensus on the node, if there was one.
-    pub fault: Option<String>,
-}
-
-impl From<ClusterBody> for View {
-    fn from(body: ClusterBody) -> View {
-        View {
-            cluster_id: body.cluster_id,
-            epoch: body.epoch,
-            node: body.node,
-            role: body.role.to_string(),
-            term: body.term,
-            leader: body.leader,
-            members: body.members,
-            quorum: body.quorum,
-            changing: body.changing,
-            next_node_id: body.next_node_id,
-            last_log_index: body.last_log_index,
-            commit_index: body.commit_index,
-            applied_index: body.applied_index,
-            quorum_ack_ms: body.quorum_ack_ms,
-            last_contact_ms: body.last_contact_ms,
-            recovered: body.recovered,
-            writes_refused: body.writes_refused,
-            fault: body.fault,
-        }
-    }
-}
-
-/// The result of forming a cluster.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "FormationBody")]
-pub struct Formation {
-    /// Tells whether this request formed the cluster.
-    pub result: Formed,
-    /// The cluster as the node that answered sees it.
-    pub view: View,
-}
-
-impl From<FormationBody> for Formation {
-    fn from(body: FormationBody) -> Formation {
-        Formation {
-            result: body.result,
-            view: body.cluster.into(),
-        }
-    }
 }
 
 impl Client {
@@ -252,28 +144,6 @@ pub struct Terms {
     /// If set, the member gets the vote even if it lacks more log entries than allowed, or if too few of the new voters
     /// are healthy.
     pub force: bool,
-}
-
-/// The result of a membership change.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "MembersChangedBody")]
-pub struct MembersChanged {
-    /// `changed`, or `unchanged` if the membership was already as requested.
-    pub result: String,
-    /// Index of the log entry with the change. Absent if nothing had to be changed.
-    pub membership_index: Option<u64>,
-    /// The cluster as its leader sees it.
-    pub view: View,
-}
-
-impl From<MembersChangedBody> for MembersChanged {
-    fn from(body: MembersChangedBody) -> MembersChanged {
-        MembersChanged {
-            result: body.result.to_string(),
-            membership_index: body.membership_index,
-            view: body.cluster.into(),
-        }
-    }
 }
 
 impl Client {

@@ -17,7 +17,7 @@ pub(super) struct Cut;
 /// Separates a body that arrives in pieces from its end mark.
 #[derive(Debug)]
 pub(super) struct EndMark {
-    /// Empty if the node is too old to send a mark.
+    /// Empty if the response announces none. A node marks only a read with the status 200.
     mark: Bytes,
     /// The last bytes so far, which may be the mark.
     held: BytesMut,
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn the_body_of_an_older_node_has_no_mark() {
+    fn a_body_without_an_announced_mark_passes_whole() {
         let mut mark = announced(None);
         assert_eq!(mark.pass(b"a,1\n"), "a,1\n");
         assert_eq!(mark.end(), Ok(()));

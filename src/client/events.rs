@@ -35,12 +35,10 @@ pub struct Event {
     pub id: String,
     /// The name of the kind, as the node sent it.
     #[serde(rename = "event")]
-    #[doc(hidden)]
     pub name: String,
     /// The object that has changed, as the node sent it.
-    #[doc(hidden)]
     pub data: Value,
-    /// Log time of the change, as RFC 3339. The history of a key has it, and so has the feed of a node after release 0.1.6.
+    /// Log time of the change, as RFC 3339. The feed and the history of a key have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<String>,
     /// Beside `time`: the name of the token that has made the change, if there was one.
@@ -48,7 +46,6 @@ pub struct Event {
     pub author: Option<String>,
     /// The changes, as the node sent them.
     #[serde(skip_serializing_if = "Value::is_null")]
-    #[doc(hidden)]
     pub changes: Value,
     /// What the cluster has not recorded or cannot read, such as `author` or `before.credit_limit`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -155,7 +152,7 @@ impl Event {
         })
     }
 
-    /// Decodes what an event of the feed has set and replaced. This never changes. Nodes up to release 0.1.6 do not tell it.
+    /// Decodes what an event of the feed has set and replaced. This never changes. Other events have none.
     ///
     /// # Errors
     /// [`Error::Protocol`] if the changes do not have their format.
@@ -202,7 +199,7 @@ impl Parser {
             } else if let (Some(id), Some(name), Some(data)) =
                 (self.id.take(), self.name.take(), self.data.take())
             {
-                // An older node sends only the object, although the client prefers the whole event.
+                // A change of the feed is a whole event. A change of a key and a progress have only their object.
                 if let Ok(whole) = serde_json::from_str::<EventBody>(&data) {
                     return Ok(Some(whole.into()));
                 }

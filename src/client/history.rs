@@ -19,7 +19,6 @@ pub enum HistoryOrder {
 
 impl HistoryOrder {
     /// Builds the request for the history of the object `id` in the collection `resource`.
-    #[doc(hidden)]
     pub fn ask(self, resource: &str, id: &str, level: Level) -> Ask {
         let sort = (self == HistoryOrder::NewestFirst).then_some("-time");
         Ask::read(path(resource, id, "/history"), level).param("sort", sort)

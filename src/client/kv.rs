@@ -12,10 +12,9 @@ use super::pages::Rows;
 use super::request::{Ask, Key, Repeat, escaped};
 use super::time::duration_text;
 use crate::api::events::KeyLog;
-use crate::api::kv::{DeleteBody, PutBody};
 use crate::api::revision::RevisionBody;
 
-pub use crate::api::kv::{Record, Tag};
+pub use crate::api::kv::{Deleted, Record, Stored, Tag};
 pub use quorate_machine::escaped::{escape_key, unescape_key};
 
 /// The condition that must hold for a write to be executed.
@@ -129,39 +128,6 @@ pub struct Value {
     pub version: u64,
 }
 
-/// The result of writing a value.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "PutBody")]
-pub struct Stored {
-    /// Version tag of the new value. The condition of a later write can refer to it.
-    pub tag: Tag,
-    /// Number of writes since the key was created. It is 1 if this write created the key.
-    pub version: u64,
-}
-
-impl From<PutBody> for Stored {
-    fn from(body: PutBody) -> Stored {
-        Stored {
-            tag: body.mod_index,
-            version: body.version,
-        }
-    }
-}
-
-/// The result of deleting a key.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "DeleteBody")]
-pub struct Deleted {
-    /// The version tag of the deleted value.
-    pub was: Tag,
-}
-
-impl From<DeleteBody> for Deleted {
-    fn from(body: DeleteBody) -> Deleted {
-        Deleted { was: body.was }
-    }
-}
-
 /// The last changes of a key.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(from = "KeyLog")]
@@ -194,7 +160,6 @@ pub struct StoredReply {
 }
 
 /// Builds the request of [`Client::raise_revision`].
-#[doc(hidden)]
 pub fn revision_ask(at_least: u64) -> Ask {
     let body = serde_json::json!({ "at_least": at_least.to_string() });
     Ask::put("/v1/kv-revision", body.to_string().into(), Repeat::ById)
@@ -299,12 +264,9 @@ impl Client {
 
     /// Lists the keys that start with `prefix`, with their values, in byte order.
     pub fn all_keys(&self, prefix: &str) -> Rows<Record> {
-        self.rows(self.keys_ask(prefix))
-    }
-
-    pub(super) fn keys_ask(&self, prefix: &str) -> Ask {
         let prefix = (!prefix.is_empty()).then_some(prefix);
-        self.in_form(Ask::read("/v1/kv", self.options().level).param("prefix", prefix))
+        let ask = Ask::read("/v1/kv", self.options().level).param("prefix", prefix);
+        self.rows(self.in_form(ask))
     }
 
     /// Reads the last `limit` changes of a key.

@@ -5,19 +5,13 @@ use serde::Serialize;
 
 use super::Client;
 use super::answer::{Created, Error, Read, Written};
-pub use super::batch::{Batch, BatchResult, BatchResults, NewTransfer};
+pub use super::batch::{Batch, NewTransfer};
 pub use super::change::Change;
 pub use super::pages::Range;
 #[doc(hidden)]
 pub use super::paths::path;
-#[doc(hidden)]
-#[expect(deprecated, reason = "their released paths")]
-pub use super::released::{
-    AccountFilter, DescribedAccount, Hold, Moment, NewAccount, NewDescribedAccount, NewStep,
-    NewTransaction, Order, PastAccount, Pending, Posting, StepKind, Taken, Transaction, Transfer,
-    TransferFilter,
-};
 use super::request::{Ask, Key, Repeat};
+pub use crate::api::batch::{BatchResult, BatchResults};
 pub use crate::api::ledgers::{Account, Balance, Ledger, Limits, Sums, TrialBalance};
 pub use crate::api::transfers::{BalancesAfter, BatchFate, LineKind, StatementLine, Summary};
 pub use quorate_machine::id::POSTINGS_MAX;
@@ -42,7 +36,6 @@ impl NewLedger {
     }
 
     /// Does the same for a ledger with this time zone.
-    #[doc(hidden)]
     pub fn ask_in(&self, time_zone: Option<&str>) -> Ask {
         #[derive(Serialize)]
         struct Body<'a> {

@@ -47,8 +47,7 @@
 //!   applied once. [`Error::Rejection`] and [`Error::Unavailable`] mean that it was not applied, and [`Error::Unknown`]
 //!   means that it may have been. To learn the outcome, the caller sends the same request again, with the same id or
 //!   key.
-//! - **No read goes back in time**, at any level and whichever node answers. Nodes of the first release do not know
-//!   sessions, so the client compares the log index in their responses itself. Each read includes the client's own writes. If
+//! - **No read goes back in time**, at any level and whichever node answers. Each read includes the client's own writes. If
 //!   the cluster was restored, the next call fails with the code `history_changed`, and a new [`session`] begins.
 //! - **One timeout** covers all attempts of a call. Each request tells the node how much time is left.
 //! - **A burst waits in order.** A client and its clones have at most 64 calls in flight, besides watches and renewals of leases.
@@ -65,8 +64,8 @@
 //!
 //! The client shares with the server the types in [`api`], the limits and parsers of
 //! `quorate-machine`, and the connections of `quorate-net`. Nodes use [`Pool`] to forward requests
-//! to the leader. Items that are hidden from this documentation serve the node and the command
-//! line, and can change with each version. Deprecated items are hidden too, but stay as they are.
+//! to the leader. Items that are hidden from this documentation serve only the node and the
+//! command line.
 
 pub mod accounts;
 mod amount;
@@ -92,10 +91,7 @@ pub mod lock;
 mod pages;
 mod parts;
 mod paths;
-#[doc(hidden)]
-pub mod payments;
 mod pool;
-mod released;
 pub mod request;
 pub mod save;
 pub mod session;
@@ -121,10 +117,6 @@ pub use pool::{Content, Pool, SendError, authority, refuse_password, url};
 pub use request::{Ask, Key, Level, Repeat};
 pub use session::Session;
 pub use time::{AsOf, Time};
-
-// The released names of modules.
-#[doc(hidden)]
-pub use {answer as error, cluster as members, ledgers as transfers, request as ask};
 
 #[doc(hidden)]
 pub use balancer::Contact;

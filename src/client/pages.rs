@@ -120,7 +120,7 @@ impl<T: DeserializeOwned> Rows<T> {
         })
     }
 
-    /// Returns the time of an upgrade (RFC 3339), if the pages so far can lack older transfers.
+    /// Returns the time (RFC 3339) before which the pages so far can lack transfers, if there is one.
     pub fn complete_from(&self) -> Option<&str> {
         self.complete_from.as_deref()
     }

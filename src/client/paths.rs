@@ -3,7 +3,6 @@
 use super::request::escaped;
 
 /// Returns the API path of the object `id` in the collection `resource`, followed by `rest`.
-#[doc(hidden)]
 pub fn path(resource: &str, id: &str, rest: &str) -> String {
     format!("/v1/{resource}/{}{rest}", escaped(id, ":@"))
 }

@@ -18,7 +18,7 @@ pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// Name of the query parameter for the read level.
 pub(super) const LEVEL: &str = "consistency";
 /// Maximum timeout that a node with default settings grants to a request.
-pub(super) const SERVER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+const SERVER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 /// The read level, which determines how current the data of a read must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -101,7 +101,6 @@ pub struct Ask {
     body: Bytes,
     repeat: Repeat,
     place: Place,
-    has_older_form: bool,
 }
 
 impl Ask {
@@ -114,7 +113,6 @@ impl Ask {
             body: Bytes::new(),
             repeat: Repeat::Read,
             place: Place::Anywhere,
-            has_older_form: false,
         }
     }
 
@@ -166,7 +164,6 @@ impl Ask {
             body,
             repeat,
             place: Place::Leader,
-            has_older_form: false,
         }
     }
 
@@ -181,19 +178,6 @@ impl Ask {
     #[must_use]
     pub fn with_details(self) -> Ask {
         self.header("prefer", "refunds, authors, dates, disputes")
-    }
-
-    /// Says that the caller has another request for older clusters. The client then returns
-    /// `upgrade_pending` as a rejection, instead of waiting for the end of the upgrade.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_older_form(mut self) -> Ask {
-        self.has_older_form = true;
-        self
-    }
-
-    pub(super) fn has_older_form(&self) -> bool {
-        self.has_older_form
     }
 
     /// Says that the keys of the request and of its response are in the escaped form, if they are.
@@ -253,11 +237,6 @@ impl Ask {
     /// Returns true if the request changes nothing.
     pub fn is_read(&self) -> bool {
         self.repeat == Repeat::Read
-    }
-
-    /// Returns true if the request reads replicated data, and not the state of a single node.
-    pub(super) fn has_level(&self) -> bool {
-        self.is_read() && self.target.contains(LEVEL)
     }
 
     /// Returns false for a watch, which would keep its turn for long, and for the renewal of a lease, which must not

@@ -40,7 +40,6 @@ impl Client {
     }
 
     /// Sends a request for a backup or another file.
-    #[doc(hidden)]
     pub async fn download(&self, ask: &Ask) -> Result<Download, Error> {
         let (mut response, asked, _) = self.call(ask, true).await?;
         self.pass_on_warnings(&response);

@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 
 use super::answer::OF_A_NODE;
 use super::kv::Put;
-use super::{Client, Error, Level, Options};
+use super::{Client, Error, Options};
 
 /// The reaction of a simulated node to a request.
 #[derive(Clone)]
@@ -34,7 +34,10 @@ fn busy() -> Act {
 }
 
 fn stored() -> Act {
-    answer(201, r#"{"mod_index":"40.0","version":"1"}"#)
+    answer(
+        201,
+        r#"{"index":"40","mod_index":"40.0","create_index":"40.0","version":"1"}"#,
+    )
 }
 
 /// A simulated node.
@@ -229,76 +232,6 @@ async fn a_backup_waits_for_a_node_that_can_make_it() {
     assert!(matches!(told, Err(Error::Rejection(_))), "{told:?}");
     let told = hasty(&[&nobody().await]).backup().await;
     assert!(matches!(told, Err(Error::Unavailable(_))), "{told:?}");
-}
-
-#[tokio::test]
-async fn a_deadline_that_a_node_refuses_as_too_long_is_shortened_for_good() {
-    let refused = answer(
-        400,
-        r#"{"status":400,"code":"invalid_value","outcome":"not_applied",
-            "errors":[{"header":"Quorate-Timeout","code":"invalid_value","detail":"x"}]}"#,
-    );
-    let node = Node::start(vec![refused.clone(), refused.clone(), stored()]).await;
-    let client = client(&[&node.url]);
-    for _ in 0..2 {
-        assert_eq!(client.put(&Put::new("a", "v")).await.unwrap().attempts, 1);
-    }
-    let requested = node.timeouts();
-    assert_eq!(requested.len(), 4);
-    assert!(requested[0] / 4 >= requested[2], "{requested:?}");
-    assert_eq!(requested[2], requested[3]);
-    // This node refuses every timeout.
-    let node = Node::start(vec![refused]).await;
-    let told = Client::new(&[&node.url], client.options())
-        .unwrap()
-        .put(&Put::new("a", "v"))
-        .await;
-    assert!(matches!(told, Err(Error::Rejection(_))), "{told:?}");
-}
-
-/// An answer of a node with the log index `index`. Nodes of the first release do not add the token of the session.
-fn at(index: u64, is_old: bool) -> Act {
-    let session = match is_old {
-        true => String::new(),
-        false => format!("quorate-session: v1.00000007.1.{index}\r\n"),
-    };
-    let headers = format!(
-        "{OF_A_NODE}: 1\r\nquorate-index: {index}\r\netag: \"40.0\"\r\nkv-version: 1\r\n{session}"
-    );
-    Act::Answer(200, headers, r#"{"mod_index":"40.0","version":"1"}"#)
-}
-
-#[tokio::test]
-async fn an_old_node_does_not_take_a_session_back_in_time() {
-    let old = Node::start(vec![at(5, true)]).await;
-    let new = Node::start(vec![at(9, false)]).await;
-    let writer = client(&[&new.url]);
-    writer.put(&Put::new("a", "v")).await.unwrap();
-    let session = writer.session();
-
-    let reader = client(&[&old.url, &new.url]).at(Level::Follower);
-    // Without a session, every state is new enough.
-    assert_eq!(reader.get("a").await.unwrap().unwrap().index, 5);
-    reader.resume(session.unwrap());
-    assert_eq!(reader.get("a").await.unwrap().unwrap().index, 9);
-    assert!(reader.backup().await.is_ok());
-    assert_eq!((old.count(), new.count()), (2, 3));
-
-    let reader = hasty(&[&old.url]).at(Level::Follower);
-    reader.resume(session.unwrap());
-    for told in [reader.get("a").await.err(), reader.backup().await.err()] {
-        let Some(Error::Unavailable(why)) = told else {
-            panic!("{told:?}")
-        };
-        assert!(why.why.contains("an older state"), "{why}");
-    }
-    // The answer to a repeated write has the index of the first one.
-    assert!(reader.put(&Put::new("a", "v")).await.is_ok());
-    // The node has caught up.
-    let old = Node::start(vec![at(5, true), at(9, true)]).await;
-    let reader = client(&[&old.url]).at(Level::Follower);
-    reader.resume(session.unwrap());
-    assert_eq!(reader.get("a").await.unwrap().unwrap().index, 9);
 }
 
 #[tokio::test]

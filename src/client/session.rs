@@ -94,15 +94,6 @@ impl Current {
         }
     }
 
-    /// Returns true if the `response` to a read shows an older state than `seen`, which was the session when the read
-    /// was sent. Only nodes of the first release send such responses, because they do not know sessions.
-    pub(super) fn is_older<B>(seen: Option<Session>, response: &Response<B>) -> bool {
-        let headers = response.headers();
-        let index = parsed::<u64>(headers, "quorate-index");
-        let is_behind = seen.is_some_and(|seen| index.is_some_and(|index| index < seen.index));
-        is_behind && !headers.contains_key(SESSION_HEADER)
-    }
-
     /// Records the token of a response. Responses can arrive in any order, and from a node that is behind, so a token of an
     /// earlier state or of a lower epoch is ignored. If the node refuses the session because the cluster has a new lineage, a new
     /// session begins.

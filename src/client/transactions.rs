@@ -4,14 +4,12 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use quorate_machine::id::named_transfer;
 use quorate_machine::kinds::Kind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::amount::{Amount, Quantity};
 use super::answer::{Created, Error, Read, Written};
-use super::batch::BatchResults;
 use super::change::Change;
 pub use super::kinds::{Dispute, TransferKind, TransferStatus};
 use super::pages::Rows;
@@ -20,7 +18,7 @@ use super::paths::path;
 use super::request::{Ask, Key, Repeat};
 use super::time::{Time, duration_text, system_time};
 use super::{Client, Level};
-use crate::api::problem::InvalidPart;
+use crate::api::batch::BatchResults;
 pub use crate::api::transfers::SkippedPosting;
 use crate::api::transfers::{BalancesAfter, PostedBody, TransferBody};
 
@@ -285,24 +283,13 @@ impl TransactionTerms {
         }
     }
 
-    /// Returns the transaction for a leader of release 0.1.6, which knows a win only as a forced reversal.
-    #[doc(hidden)]
-    pub fn with_plain_wins(&self) -> TransactionTerms {
-        let mut terms = self.clone();
-        terms
-            .postings
-            .iter_mut()
-            .for_each(|posting| posting.dispute = None);
-        terms
-    }
-
     /// Returns the fields of the request, or null if it posts more than one transfer.
     #[doc(hidden)]
     pub fn transfer_fields(&self) -> Value {
         json!(self.single())
     }
 
-    /// Older nodes let only a single transfer refer to all postings of an earlier transaction.
+    /// Returns the request for the route of transfers, if the posting needs nothing that only a transaction can have.
     fn single(&self) -> Option<Single<'_>> {
         match self.postings.as_slice() {
             [posting]
@@ -323,20 +310,7 @@ impl TransactionTerms {
     }
 }
 
-/// Returns whether `error` shows that the leader needs [`TransactionTerms::with_plain_wins`].
-#[doc(hidden)]
-pub fn lacks_wins(error: &Error) -> bool {
-    let Error::Rejection(rejection) = error else {
-        return false;
-    };
-    let mut parts = rejection.problem.errors.iter().map(InvalidPart::of);
-    parts.any(|part| {
-        part.code == "unknown_field" && part.pointer.is_some_and(|at| at.ends_with("/dispute"))
-    })
-}
-
 /// Builds the request that ends the dispute about a chargeback as lost.
-#[doc(hidden)]
 pub fn lose_ask(chargeback: &str) -> Ask {
     #[derive(Serialize)]
     struct Body {
@@ -427,13 +401,9 @@ pub struct TransferState {
     pub reversal: bool,
     /// Only a read of a chargeback has it.
     pub dispute: Option<Dispute>,
-    /// The day for which the transfer counts, such as `2026-01-31`. The response to a write lacks it,
-    /// and so do those of older nodes.
+    /// The day for which the transfer counts, such as `2026-01-31`. The response to a write lacks it.
     pub date: Option<String>,
-    /// The name of the status.
-    #[deprecated(since = "0.1.5", note = "use the method `status`")]
-    #[doc(hidden)]
-    pub status: String,
+    status: TransferStatus,
     /// The code of the refusal, if the transfer was refused.
     pub refusal: Option<String>,
     /// Id of the ledger. Absent if the transfer was refused because an account did not exist.
@@ -475,22 +445,19 @@ pub struct TransferState {
 
 impl TransferState {
     /// Returns the status. That of a hold changes when the hold ends.
-    #[expect(deprecated, reason = "the released field has the name")]
     pub fn status(&self) -> TransferStatus {
-        TransferStatus::from_name(&self.status)
+        self.status
     }
 }
 
 impl TryFrom<TransferBody> for TransferState {
     type Error = String;
 
-    #[expect(deprecated, reason = "it fills the released field")]
     fn try_from(body: TransferBody) -> Result<TransferState, String> {
         Ok(TransferState {
             id: body.id,
             kind: body.kind.as_deref().map(TransferKind::from_name),
-            // Older nodes send only `of`.
-            of_id: body.of.as_deref().map(|of| named_transfer(of).to_owned()),
+            of_id: body.of_id,
             of: body.of,
             name: body.name,
             role: body.role.as_deref().map(Role::from_name),
@@ -499,7 +466,7 @@ impl TryFrom<TransferBody> for TransferState {
             reversal: body.reversal,
             dispute: body.dispute.as_deref().map(Dispute::from_name),
             date: body.date,
-            status: body.status.into_owned(),
+            status: TransferStatus::from_name(&body.status),
             refusal: body.refusal.map(Cow::into_owned),
             ledger: body.ledger,
             debit_account: body.debit_account,
@@ -701,7 +668,6 @@ impl TransferQuery {
     }
 
     /// Does the same for the list of transactions, in which steps always inherit metadata.
-    #[doc(hidden)]
     pub fn ask_transactions(&self, level: Level) -> Ask {
         self.filtered(Ask::read("/v1/transactions", level))
     }
@@ -749,10 +715,7 @@ impl Client {
         &self,
         terms: &TransactionTerms,
     ) -> Result<Written<Created<TransactionState>>, Error> {
-        match self.write(&terms.ask()).await {
-            Err(error) if lacks_wins(&error) => self.write(&terms.with_plain_wins().ask()).await,
-            result => result,
-        }
+        self.write(&terms.ask()).await
     }
 
     /// Ends the dispute about a chargeback as lost. No money moves. The token needs the scope `ledger:force`.
@@ -764,8 +727,8 @@ impl Client {
     }
 
     /// Posts transactions with up to 8,190 postings in all, in order and in one request. The
-    /// refusal of a transaction is a result, not an error. If a step leaves postings out, only a
-    /// warning says so: see [`Client::on_warning`].
+    /// refusal of a transaction is a result, not an error. `skipped` of a result names the postings
+    /// that a step has left out.
     ///
     /// # Errors
     /// See [`Error`].
@@ -777,21 +740,9 @@ impl Client {
         struct Body<'a> {
             transactions: &'a [TransactionTerms],
         }
-        let ask = |transactions: &[TransactionTerms]| {
-            Ask::post(
-                "/v1/transactions/batch",
-                &Body { transactions },
-                Repeat::ByKey(Key::make()),
-            )
-        };
-        match self.write(&ask(transactions)).await {
-            Err(error) if lacks_wins(&error) => {
-                let older =
-                    Vec::from_iter(transactions.iter().map(TransactionTerms::with_plain_wins));
-                self.write(&ask(&older)).await
-            }
-            result => result,
-        }
+        let (body, repeat) = (Body { transactions }, Repeat::ByKey(Key::make()));
+        self.write(&Ask::post("/v1/transactions/batch", &body, repeat))
+            .await
     }
 
     /// Reads a posted or refused transaction. Returns `None` if no transaction has this id.
@@ -865,7 +816,7 @@ mod tests {
     use super::*;
     use crate::api::transfers::KINDS;
 
-    /// Reads a transfer that has only the fields which every release sends, and `kind`.
+    /// Reads a transfer that has only the required fields, and `kind`.
     fn read(status: &str, kind: Option<&str>) -> TransferState {
         let body = json!({
             "id": "t", "status": status, "kind": kind, "ledger": "usd", "debit_account": "a",

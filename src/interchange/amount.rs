@@ -101,7 +101,6 @@ impl Amount {
     }
 
     /// Returns the number of decimal places without trailing zeros.
-    #[doc(hidden)]
     pub fn needed_places(&self) -> u8 {
         let Amount::Major(decimal) = self else {
             return 0;
@@ -114,7 +113,6 @@ impl Amount {
     }
 
     /// Rounds the amount to at most `scale` decimal places. A half goes to the even neighbour, as in hledger and beancount.
-    #[doc(hidden)]
     pub fn round(&mut self, scale: u8) {
         if let Amount::Major(decimal) = self
             && decimal.places > scale

@@ -51,7 +51,7 @@ pub struct Transfer {
 }
 
 /// An account that was read from a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Account {
     /// The line on which the account begins, counted from 1.
     pub line: usize,
@@ -67,25 +67,9 @@ pub struct Account {
     pub credits_must_not_exceed_debits: bool,
     /// Metadata: names and values that the sender chose.
     pub metadata: BTreeMap<String, String>,
-}
-
-/// An account that was read from a file, with its credit limit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CreditAccount {
-    /// The other fields.
-    pub account: Account,
     /// How far the balance may go below zero. The API accepts the text of this amount.
     pub credit_limit: Option<Amount>,
-}
-
-/// An account in a file, with the states that a list shows and a new account cannot have.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-#[doc(hidden)]
-pub struct AccountInFile {
-    /// The fields of a new account.
-    pub terms: CreditAccount,
-    /// Set if the listed account was closed.
+    /// Set if the listed account was closed. A new account can be neither closed nor frozen.
     pub is_closed: bool,
     /// Set if a side of the listed account was frozen.
     pub is_frozen: bool,

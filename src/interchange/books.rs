@@ -119,7 +119,6 @@ pub struct PostingRow {
 impl Amount {
     /// Returns true if this amount of a file could be in either unit, in a ledger with `scale` decimal places. Databases keep cents as
     /// whole numbers, some programs print those as `1250.0`, and spreadsheets save 12.00 as `12`.
-    #[doc(hidden)]
     pub fn lacks_unit(&self, scale: u8) -> bool {
         let is_clear = self.has_point() && !(self.is_whole_float() && scale > 1);
         scale > 0 && !is_clear && self.minor(self.places()) != Ok(0)

@@ -21,7 +21,6 @@ const MATTERING: [&str; 12] = [
 
 /// The columns of a file whose values were left out.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Dropped(BTreeSet<&'static str>);
 
 impl Dropped {

@@ -2,7 +2,7 @@
 
 use quorate_machine::fuzzing::FuzzTarget;
 
-use super::{Format, Options, Transfer, metadata_json, read, record};
+use super::{Dropped, Format, Options, Transfer, metadata_json, read_transfers, record};
 
 /// The fuzz targets of this crate.
 pub const READERS: &[FuzzTarget] = &[
@@ -41,7 +41,7 @@ fn file(bytes: &[u8], format: Format) {
         encoding: ENCODINGS[usize::from(first >> 1 & 7)],
         major_units: first & 16 != 0,
     };
-    let Ok(transfers) = read(bytes, &options) else {
+    let Ok(transfers) = read_transfers(bytes, &options, &mut Dropped::default()) else {
         return;
     };
     for transfer in &transfers {
@@ -52,7 +52,11 @@ fn file(bytes: &[u8], format: Format) {
     if options.major_units || transfers.is_empty() {
         return;
     }
-    let again = read(written(&transfers).as_bytes(), &Options::default());
+    let again = read_transfers(
+        written(&transfers).as_bytes(),
+        &Options::default(),
+        &mut Dropped::default(),
+    );
     let again = again.expect("a written file can be read");
     let plain = |transfers: Vec<Transfer>| -> Vec<Transfer> {
         let plain = |transfer| Transfer {

@@ -90,7 +90,6 @@ impl Posting {
     }
 
     /// Returns true if the comment of the transaction does not fit into its metadata as it is.
-    #[doc(hidden)]
     pub fn has_long_comment(&self) -> bool {
         self.head.has_prose() && !self.head.comment_fits()
     }

@@ -20,7 +20,10 @@
 
 mod amount;
 mod api;
-#[doc(hidden)]
+#[expect(
+    missing_docs,
+    reason = "most fields are columns, which docs/reference/books.md describes"
+)]
 pub mod books;
 mod dropped;
 #[cfg(feature = "fuzzing")]
@@ -30,7 +33,6 @@ mod json;
 mod object;
 mod problem;
 mod row;
-#[doc(hidden)]
 mod stream;
 mod table;
 #[cfg(test)]
@@ -40,26 +42,17 @@ mod text;
 use std::collections::HashMap;
 
 pub use amount::Amount;
-pub use api::{Account, AccountInFile, CreditAccount, Format, Options, Transfer, metadata_json};
+pub use api::{Account, Format, Options, Transfer, metadata_json};
 pub use dropped::Dropped;
 pub use problem::{Problem, Remedy, Unreadable};
 use row::{Found, Row};
 pub use text::decode;
 use text::format_of;
 
-/// Reads all transfers of a file, and returns them in posting order.
+/// Reads all transfers of a file, and returns them in posting order. Notes in `dropped` what they lack.
 ///
 /// # Errors
 /// If any part of the file is wrong or ambiguous.
-pub fn read(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unreadable> {
-    read_transfers(bytes, options, &mut Dropped::default())
-}
-
-/// Does the same as [`read`], and notes in `dropped` what the transfers lack.
-///
-/// # Errors
-/// As for [`read`].
-#[doc(hidden)]
 pub fn read_transfers(
     bytes: &[u8],
     options: &Options<'_>,
@@ -68,24 +61,12 @@ pub fn read_transfers(
     check(rows(bytes, options, dropped)?)
 }
 
-/// Does the same as [`read`], but also accepts a file in which every amount has a decimal point.
+/// Does the same as [`read_transfers`], but also accepts a file in which every amount has a decimal point.
 /// These amounts are in major units.
 ///
 /// # Errors
-/// As for [`read`], and if only some amounts have a point. Spreadsheets save 12.00 as `12`, which
+/// As for [`read_transfers`], and if only some amounts have a point. Spreadsheets save 12.00 as `12`, which
 /// must not become 12 minor units. Also if all end in `.0`, because they may be minor units.
-pub fn read_with_decimals(
-    bytes: &[u8],
-    options: &Options<'_>,
-) -> Result<Vec<Transfer>, Unreadable> {
-    read_any_transfers(bytes, options, &mut Dropped::default())
-}
-
-/// Does the same as [`read_with_decimals`], and notes in `dropped` what the transfers lack.
-///
-/// # Errors
-/// As for [`read_with_decimals`].
-#[doc(hidden)]
 pub fn read_any_transfers(
     bytes: &[u8],
     options: &Options<'_>,
@@ -95,12 +76,13 @@ pub fn read_any_transfers(
         Err(refusal) if !options.major_units => refusal,
         result => return result,
     };
-    let transfers = read(
+    let transfers = read_transfers(
         bytes,
         &Options {
             major_units: true,
             ..*options
         },
+        &mut Dropped::default(),
     )?;
     if !transfers.iter().any(|row| row.amount.has_point()) {
         return Err(refusal);
@@ -145,54 +127,27 @@ fn check_one_unit<'a>(
     .into())
 }
 
-/// Reads all accounts of a file without credit limits.
-///
-/// # Errors
-/// If any part of the file is wrong or ambiguous, or if an account has a credit limit.
-pub fn read_accounts(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Account>, Unreadable> {
-    let rows = read_accounts_with_credit(bytes, options)?;
-    if let Some(row) = rows.iter().find(|row| row.credit_limit.is_some()) {
-        return Err(
-            Problem::new(row.account.line, "this program cannot set a credit_limit").into(),
-        );
-    }
-    Ok(rows.into_iter().map(|row| row.account).collect())
-}
-
-/// Reads all accounts of a file.
+/// Reads all accounts of a file, with the rules of [`read_any_transfers`] for the credit limits.
 ///
 /// # Errors
 /// If any part of the file is wrong or ambiguous.
-pub fn read_accounts_with_credit(
-    bytes: &[u8],
-    options: &Options<'_>,
-) -> Result<Vec<CreditAccount>, Unreadable> {
-    let accounts: Vec<AccountInFile> = rows(bytes, options, &mut Dropped::default())?;
-    Ok(accounts.into_iter().map(|row| row.terms).collect())
-}
-
-/// Does the same as [`read_accounts_with_credit`], with the rules of [`read_with_decimals`] for the credit limits.
-///
-/// # Errors
-/// If any part of the file is wrong or ambiguous.
-#[doc(hidden)]
-pub fn read_accounts_with_decimals(
+pub fn read_accounts(
     bytes: &[u8],
     options: &Options<'_>,
     dropped: &mut Dropped,
-) -> Result<Vec<AccountInFile>, Unreadable> {
-    let mut accounts: Vec<AccountInFile> = rows(bytes, options, dropped)?;
+) -> Result<Vec<Account>, Unreadable> {
+    let mut accounts: Vec<Account> = rows(bytes, options, dropped)?;
     if options.major_units {
         for limit in accounts
             .iter_mut()
-            .filter_map(|row| row.terms.credit_limit.as_mut())
+            .filter_map(|row| row.credit_limit.as_mut())
         {
             limit.take_as_major();
         }
     } else {
         let limits = accounts
             .iter()
-            .filter_map(|row| Some((row.terms.account.line, row.terms.credit_limit.as_ref()?)));
+            .filter_map(|row| Some((row.line, row.credit_limit.as_ref()?)));
         // Zero is the same in both units.
         check_one_unit(
             "credit_limit",

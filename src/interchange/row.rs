@@ -7,7 +7,7 @@ use quorate_machine::{
 };
 
 use super::amount::Amount;
-use super::api::{Account, AccountInFile, CreditAccount, Transfer, metadata_json};
+use super::api::{Account, Transfer, metadata_json};
 use super::dropped::Dropped;
 use super::object::Object;
 use super::problem::{Problem, Remedy, Unreadable};
@@ -439,7 +439,7 @@ pub fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), String>
     Ok(())
 }
 
-impl Row for AccountInFile {
+impl Row for Account {
     const VALID: &'static str = "id, ledger, code, debits_must_not_exceed_credits, credits_must_not_exceed_debits, credit_limit, metadata.NAME";
     const FIELDS: &'static [&'static str] = &[
         "id",
@@ -465,54 +465,34 @@ impl Row for AccountInFile {
         "spendable",
     ];
 
-    fn new(line: usize) -> AccountInFile {
-        let account = Account {
+    fn new(line: usize) -> Account {
+        Account {
             line,
-            id: String::new(),
-            ledger: String::new(),
-            code: 0,
-            debits_must_not_exceed_credits: false,
-            credits_must_not_exceed_debits: false,
-            metadata: BTreeMap::new(),
-        };
-        AccountInFile {
-            terms: CreditAccount {
-                account,
-                credit_limit: None,
-            },
-            is_closed: false,
-            is_frozen: false,
+            ..Account::default()
         }
     }
 
     /// Adds a metadata entry, whose limits the node checks.
-    fn add_metadata(draft: &mut Draft<'_, AccountInFile>, name: &str, value: &str) {
-        draft
-            .row
-            .terms
-            .account
-            .metadata
-            .insert(name.to_owned(), value.to_owned());
+    fn add_metadata(draft: &mut Draft<'_, Account>, name: &str, value: &str) {
+        draft.row.metadata.insert(name.to_owned(), value.to_owned());
     }
 
-    fn set(draft: &mut Draft<'_, AccountInFile>, name: &'static str, text: &str) {
+    fn set(draft: &mut Draft<'_, Account>, name: &'static str, text: &str) {
         match name {
-            "id" => draft.row.terms.account.id = draft.id(name, text),
-            "ledger" => draft.row.terms.account.ledger = draft.id(name, text),
-            "code" => draft.row.terms.account.code = draft.number(name, text).unwrap_or_default(),
+            "id" => draft.row.id = draft.id(name, text),
+            "ledger" => draft.row.ledger = draft.id(name, text),
+            "code" => draft.row.code = draft.number(name, text).unwrap_or_default(),
             "debits_must_not_exceed_credits" => {
-                draft.row.terms.account.debits_must_not_exceed_credits = draft.flag(name, text);
+                draft.row.debits_must_not_exceed_credits = draft.flag(name, text);
             }
             "credits_must_not_exceed_debits" => {
-                draft.row.terms.account.credits_must_not_exceed_debits = draft.flag(name, text);
+                draft.row.credits_must_not_exceed_debits = draft.flag(name, text);
             }
             "metadata" => draft.metadata(text),
             "closed" => draft.row.is_closed = !text.eq_ignore_ascii_case("false"),
             "frozen" => draft.row.is_frozen = !text.eq_ignore_ascii_case("none"),
             "credit_limit" => match Amount::parse(text, text.contains('.')) {
-                Ok(limit) if decimal::split(text).is_ok() => {
-                    draft.row.terms.credit_limit = Some(limit)
-                }
+                Ok(limit) if decimal::split(text).is_ok() => draft.row.credit_limit = Some(limit),
                 _ => draft.refuse(format!(
                     "credit_limit {} is not a number such as 1000.00",
                     shown(text)
@@ -526,9 +506,9 @@ impl Row for AccountInFile {
                 )),
                 Ok(limits) => {
                     for (name, value) in limits {
-                        match field::<AccountInFile>(&name) {
+                        match field::<Account>(&name) {
                             Some(Field::Named(limit)) if limit.contains("_must_not_exceed_") => {
-                                AccountInFile::set(draft, limit, &value.to_string());
+                                Account::set(draft, limit, &value.to_string());
                             }
                             _ => draft.refuse(format!("unknown limit {}", shown(&name))),
                         }

@@ -30,6 +30,7 @@ pub struct RowReader<'o, R, I> {
 }
 
 impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
+    /// Begins to read `input`.
     pub fn new(input: I, options: Options<'o>) -> RowReader<'o, R, I> {
         RowReader {
             input,
@@ -73,6 +74,7 @@ impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
         &mut self.found.wrong
     }
 
+    /// Returns the source of the bytes.
     pub fn input(&self) -> &I {
         &self.input
     }

@@ -1,12 +1,14 @@
 //! Tests that equivalent forms give the same transfers, and that each problem names line, value and remedy.
 
-use std::collections::BTreeMap;
-
 use super::*;
 
 const PLAIN: &str = "id,debit_account,credit_account,amount,code,linked,metadata.note\n\
     t1,bank,alice,1250,7,true,\"Coffee, large\"\n\
     t2,bank,shop,99,,,\n";
+
+fn read(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unreadable> {
+    read_transfers(bytes, options, &mut Dropped::default())
+}
 
 fn read_as(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, String> {
     read(bytes, options).map_err(|why| why.to_string())
@@ -301,7 +303,12 @@ fn accounts_are_read_from_both_formats_and_from_exports() {
     let lines = "{\"id\":\"users:alice\",\"ledger\":\"usd\",\"code\":7,\"limits\":{\"debits_must_not_exceed_credits\":true,\
         \"credits_must_not_exceed_debits\":false},\"balance\":{\"display\":\"1.00\"}}\n\n{\"id\":\"bank\",\"ledger\":\"usd\"}\n";
     let read = |text: &str| {
-        read_accounts(text.as_bytes(), &Options::default()).map_err(|why| why.to_string())
+        read_accounts(
+            text.as_bytes(),
+            &Options::default(),
+            &mut Dropped::default(),
+        )
+        .map_err(|why| why.to_string())
     };
     let account = |line, id: &str, code, debits_must_not_exceed_credits| Account {
         line,
@@ -309,8 +316,7 @@ fn accounts_are_read_from_both_formats_and_from_exports() {
         ledger: "usd".to_owned(),
         code,
         debits_must_not_exceed_credits,
-        credits_must_not_exceed_debits: false,
-        metadata: BTreeMap::new(),
+        ..Account::default()
     };
     let exported = "id,ledger,metadata,closed\nbank,usd,\"{\"\"a\"\":\"\"1\"\"}\",false\n";
     let mut described = account(2, "bank", 0, false);
@@ -402,7 +408,12 @@ fn decimal_points_need_no_option_if_every_amount_has_one() {
     let amounts = |first: &str, second: &str| {
         let text =
             format!("id;debit_account;credit_account;amount\nt;a;b;{first}\nu;a;b;{second}\n");
-        let rows = read_with_decimals(text.as_bytes(), &Options::default()).ok()?;
+        let rows = read_any_transfers(
+            text.as_bytes(),
+            &Options::default(),
+            &mut Dropped::default(),
+        )
+        .ok()?;
         rows.iter()
             .map(|row| row.amount.minor(2).ok())
             .collect::<Option<Vec<_>>>()
@@ -421,12 +432,11 @@ fn decimal_points_need_no_option_if_every_amount_has_one() {
 }
 
 #[test]
-fn a_credit_limit_is_read_and_never_dropped() {
-    let text = b"id,ledger,credit_limit\na,usd,50.00\nb,usd,50\nc,usd,\n";
-    let rows = read_accounts_with_credit(text, &Options::default()).unwrap();
+fn a_credit_limit_is_read() {
+    let text = b"id,ledger,credit_limit\na,usd,50.00\nb,usd,0.5\nc,usd,\n";
+    let rows = read_accounts(text, &Options::default(), &mut Dropped::default()).unwrap();
     let limits = rows.into_iter().map(|row| row.credit_limit?.minor(2).ok());
     assert_eq!(limits.collect::<Vec<_>>(), [Some(5000), Some(50), None]);
-    assert!(read_accounts(text, &Options::default()).is_err());
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_client::api::status::ClusterBody;
+use quorate_client::api::status::View;
 use quorate_client::cluster::view_ask;
 use quorate_client::{Client, Options, Problem, authority};
 use quorate_net::tls::{Connector, NodeTls};
@@ -14,7 +14,7 @@ use crate::config::join::{HostList, ListedHost};
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// A host with its view of the cluster, or with the reason why it has given none.
-pub(super) type HostView<'a> = (&'a ListedHost, Result<ClusterBody, String>);
+pub(super) type HostView<'a> = (&'a ListedHost, Result<View, String>);
 
 /// The listed hosts, as one node reaches them.
 pub(super) struct Hosts {
@@ -68,7 +68,7 @@ impl Hosts {
         views.find_map(|(host, view)| (!view.ok()?.members.is_empty()).then_some(host))
     }
 
-    async fn ask(&self, host: &ListedHost) -> Result<ClusterBody, String> {
+    async fn ask(&self, host: &ListedHost) -> Result<View, String> {
         let url = self.url(host);
         let client = self.client(&[url.as_str()], self.answer_max)?;
         let answer = client.ask_one(&authority(&url)?, &view_ask()).await;

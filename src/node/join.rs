@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use quorate_client::Error;
 use quorate_client::api::cluster::Joining;
-use quorate_client::api::status::ClusterBody;
+use quorate_client::api::status::View;
 use quorate_client::cluster::{NewMember, Terms};
 use quorate_raft::{Member, MemberError};
 use quorate_storage::identity::DataDir;
@@ -156,11 +156,7 @@ impl Join {
 
     /// Returns a host whose id this node would use up by joining `cluster` now. A host that does not
     /// answer counts only in a restored or recovered cluster, because all its hosts must join anew.
-    fn predecessor<'a>(
-        &self,
-        cluster: &ClusterBody,
-        answers: &[HostView<'a>],
-    ) -> Option<&'a ListedHost> {
+    fn predecessor<'a>(&self, cluster: &View, answers: &[HostView<'a>]) -> Option<&'a ListedHost> {
         let free_ids = cluster.next_node_id?..self.id;
         let found = answers.iter().find(|(host, answer)| {
             let is_joining = answer.as_ref().is_ok_and(|view| view.joining.is_some());
@@ -170,7 +166,7 @@ impl Join {
     }
 
     /// Asks the cluster of `hosts` to add this node.
-    async fn enter(&self, hosts: &[(&ListedHost, &ClusterBody)]) -> Round {
+    async fn enter(&self, hosts: &[(&ListedHost, &View)]) -> Round {
         let (first, view) = hosts[0];
         if let Some((other, _)) = hosts
             .iter()
@@ -230,7 +226,7 @@ impl Join {
     }
 
     /// Forms a cluster with all other hosts, `others`, if this node has the smallest id.
-    async fn form(&self, others: &[(&ListedHost, ClusterBody)]) -> Round {
+    async fn form(&self, others: &[(&ListedHost, View)]) -> Round {
         let Some(own) = self.shown.borrow().clone() else {
             return wait("the log of the cluster");
         };

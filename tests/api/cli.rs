@@ -157,17 +157,19 @@ async fn overheard() -> (String, mpsc::UnboundedReceiver<String>) {
     (url, heard)
 }
 
-/// The URL of a made-up older node that reads accounts only one by one and has every account. It answers the first write with
+/// The URL of a made-up node that has the accounts `a` and `b`. It answers the first write with
 /// `first`, and is overloaded from then on. It asks for a pause that is longer than any timeout, so a command ends at once.
 pub(crate) async fn fading(first: Value) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let account = json!({
-        "id": "a", "ledger": "usd", "code": 0, "normal_side": "credit", "created_at": "", "created_index": "1",
-        "limits": { "debits_must_not_exceed_credits": false, "credits_must_not_exceed_debits": false },
-        "balance": { "debits_posted": "0", "credits_posted": "0", "balance": "0", "display": "0", "asset": "USD" },
-    });
-    let unknown = json!({ "status": 400, "code": "unknown_parameter", "outcome": "not_applied" });
+    let account = |id| {
+        json!({
+            "id": id, "ledger": "usd", "code": 0, "metadata": {}, "closed": false, "normal_side": "credit", "created_at": "", "created_index": "1",
+            "limits": { "debits_must_not_exceed_credits": false, "credits_must_not_exceed_debits": false },
+            "balance": { "debits_posted": "0", "credits_posted": "0", "balance": "0", "display": "0", "asset": "USD" },
+        })
+    };
+    let accounts = json!({ "data": [account("a"), account("b")], "has_more": false, "index": "1" });
     let full =
         json!({ "status": 429, "code": "overloaded", "outcome": "not_applied", "retryable": true });
     tokio::spawn(async move {
@@ -180,8 +182,7 @@ pub(crate) async fn fading(first: Value) -> String {
                 assert_ne!(stream.read_buf(&mut seen).await.unwrap(), 0);
             }
             let (status, body) = match is_read(&seen) {
-                true if seen.starts_with(b"GET /v1/accounts?ids=") => (400, unknown.clone()),
-                true => (200, account.clone()),
+                true => (200, accounts.clone()),
                 false => answers.next().unwrap_or((429, full.clone())),
             };
             let (body, head) = (body.to_string(), format!("HTTP/1.1 {status} x"));
@@ -206,6 +207,7 @@ fn a_batch_that_fails_after_others_is_not_told_as_not_applied() {
         let text: String = ["t1", "t2", "t3"].map(transfer).concat();
         let (_dir, path) = file("transfers.jsonl", &text);
         let first = json!({
+            "index": "2",
             "summary": { "created": 1, "exists": 0, "refused": 1 },
             "results": [
                 { "id": "t1", "result": "created" },

@@ -1,8 +1,7 @@
 //! Transactions, as shops and their accountants use them.
 
-use std::collections::BTreeMap;
-
-use quorate_client::Client;
+use quorate_client::transactions::{NewPosting, TransactionTerms};
+use quorate_client::{Amount, Client};
 use serde_json::{Value, json};
 
 use crate::cli::{file, quorate};
@@ -748,9 +747,7 @@ fn a_token_must_permit_writes_to_every_account() {
 }
 
 #[test]
-#[expect(deprecated, reason = "it keeps the released methods working")]
 fn the_command_line_and_the_client_post_transactions() {
-    use quorate_client::ledgers::{NewStep, NewTransaction, Posting, StepKind, Taken};
     run(async {
         let nodes = shop(1).await;
         let url = format!("http://{}", nodes.addresses[0]);
@@ -782,35 +779,14 @@ fn the_command_line_and_the_client_post_transactions() {
         assert!(ran.code != 0 && ran.err.contains("twice"), "{ran:?}");
 
         let client = Client::new(std::slice::from_ref(&url), patient()).unwrap();
-        let new = NewTransaction {
-            id: "o79".to_owned(),
-            metadata: BTreeMap::new(),
-            postings: vec![
-                Posting::Step {
-                    kind: StepKind::Refund {
-                        of: "o77/1".to_owned(),
-                        amount: Some(250),
-                    },
-                    code: 7,
-                },
-                Posting::Transfer {
-                    debit_account: "alice".to_owned(),
-                    credit_account: "fees".to_owned(),
-                    amount: 5,
-                    code: 0,
-                },
-            ],
-        };
-        assert!(client.transaction(&new).await.unwrap().is_new());
-        assert!(!client.transaction(&new).await.unwrap().is_new());
-        let found = client
-            .transaction_by_id("o79")
-            .await
-            .unwrap()
-            .unwrap()
-            .value;
+        let back = NewPosting::refund("o77/1").amount(Amount::minor_units(250));
+        let fee = NewPosting::transfer("alice", "fees", Amount::minor_units(5));
+        let new = TransactionTerms::new("o79", back.code(7)).and(fee);
+        assert!(client.post(&new).await.unwrap().is_new());
+        assert!(!client.post(&new).await.unwrap().is_new());
+        let found = client.transaction_state("o79").await.unwrap().unwrap();
         assert_eq!((found.postings.len(), found.postings[0].code), (2, 7));
-        assert!(client.transaction_by_id("o80").await.unwrap().is_none());
+        assert!(client.transaction_state("o80").await.unwrap().is_none());
         assert_eq!(balances(&nodes).await, ["13995", "980", "25"]);
 
         // A whole transaction is refunded in one request.
@@ -818,20 +794,9 @@ fn the_command_line_and_the_client_post_transactions() {
         assert_eq!(post(&nodes, &order).await.status, 201);
         let whole = quorate(&url, &["transfer", "refund", "o80", "--id", "r80"]).await;
         assert!(whole.code == 0 && whole.out.contains("r80/2"), "{whole:?}");
-        let refund = NewStep {
-            id: "r80".to_owned(),
-            kind: StepKind::Refund {
-                of: "o80".to_owned(),
-                amount: None,
-            },
-            code: 0,
-            metadata: BTreeMap::new(),
-        };
-        let again = client.step(&refund).await.unwrap();
-        assert!(!again.is_new());
-        let Taken::Transaction(refunded) = again.value.row else {
-            panic!("{again:?}");
-        };
+        let refund = TransactionTerms::new("r80", NewPosting::refund("o80"));
+        let refunded = client.post(&refund).await.unwrap();
+        assert!(!refunded.is_new());
         assert_eq!(refunded.postings.len(), 2);
         assert_eq!(balances(&nodes).await, ["13995", "980", "25"]);
         nodes.end().await;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::{Command, Output};
 
+use quorate_client::cluster::Effect;
 use quorate_client::kv::Put;
 use quorate_client::{Client, Level, Options, Session};
 use quorate_test_support::cluster::{Cluster, PATIENCE, SMALL, VALUE, metric};
@@ -318,12 +319,12 @@ fn library_calls(cluster: &Cluster) {
         .build()
         .expect("a thread");
     let demoted = runtime.block_on(client.demote_member(6, false));
-    assert_eq!(demoted.expect("done").value.result, "changed");
-    let terms = quorate_client::members::Terms::default();
+    assert_eq!(demoted.expect("done").result, Effect::Changed);
+    let terms = quorate_client::cluster::Terms::default();
     let promoted = runtime.block_on(client.promote_member(6, terms));
-    assert_eq!(promoted.expect("done").value.result, "changed");
+    assert_eq!(promoted.expect("done").result, Effect::Changed);
     let again = runtime.block_on(client.promote_member(6, terms));
-    assert_eq!(again.expect("done").value.result, "unchanged");
+    assert_eq!(again.expect("done").result, Effect::Unchanged);
 }
 
 // A permanent replica serves reads, and the cluster does not depend on it.

@@ -31,8 +31,8 @@ def set_up(url, **ledger_fields):
     return admin
 
 
-def start(node, program=BINARY, **ledger_fields):
-    node.start("--require-tokens", env=os.environ | {"QUORATE_CUT_EVERY": "1s"}, program=program).wait_for("/livez")
+def start(node, **ledger_fields):
+    node.start("--require-tokens", env=os.environ | {"QUORATE_CUT_EVERY": "1s"}).wait_for("/livez")
     testbed.ask(node.url, "POST", "/v1/cluster/init", {"members": [{"id": 1, "peer_addr": node.peer, "client_url": node.url}]})
     return [node.url], set_up(node.wait_for("/readyz").url, **ledger_fields)
 

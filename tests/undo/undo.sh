@@ -2,7 +2,6 @@
 # Tests `quorate undo`: each kind of wrong payment, and many of them among ten times as many good ones while the leader is killed.
 #
 #   tests/undo/undo.sh [TEST...]
-#   tests/undo/undo.sh upgrade OLD_BINARY   during the upgrade from a release with cluster version 5
 #
 #   QUORATE_BIN             a built binary to run instead of building one
 #   QUORATE_UNDO_TRANSFERS  the number of those wrong transfers, at least 1000 (default: 1000)
@@ -17,8 +16,4 @@ esac
 export WRONG_TRANSFERS=${QUORATE_UNDO_TRANSFERS:-1000} UNDO_SEED=${QUORATE_UNDO_SEED:-1}
 prepare_nodes 300
 tolerate_load
-if [[ ${1:-} == upgrade ]]; then
-  OLD_BINARY=$(realpath "$2") python3 "$ROOT/tests/undo/upgrade.py"
-else
-  python3 "$ROOT/tests/undo/check.py" "$@"
-fi
+python3 "$ROOT/tests/undo/check.py" "$@"

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_client::api::status::{BackupBody, BackupChangeBody, ClusterBody};
+use quorate_client::api::status::{BackupBody, BackupChangeBody, View};
 use quorate_client::cluster::view_ask;
 use quorate_client::request::{Ask, Repeat};
 use quorate_client::{Client, authority};
@@ -66,10 +66,10 @@ pub async fn full_now(global: &Global) -> Result {
 /// Returns the backups as the leader sees them, because only it knows why a full backup fails. Behind
 /// a proxy, the view of any node must do.
 async fn status(global: &Global, client: &Client) -> Option<BackupBody> {
-    let view: ClusterBody = decode(&global.try_ask(client, &view_ask()).await.ok()?).ok()?;
+    let view: View = decode(&global.try_ask(client, &view_ask()).await.ok()?).ok()?;
     let of_leader = async {
         let address = authority(&view.leader.as_ref()?.client_url).ok()?;
-        decode::<ClusterBody>(&client.ask_one(&address, &view_ask()).await.ok()?)
+        decode::<View>(&client.ask_one(&address, &view_ask()).await.ok()?)
             .ok()?
             .backup
     };

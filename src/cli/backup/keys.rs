@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_backup::{Catalog, Encryption, Error, KeyUse, Keys, Repository, key_use};
-use quorate_client::api::status::ClusterBody;
+use quorate_client::api::status::View;
 use quorate_client::cluster::view_ask;
 use serde::Serialize;
 use serde_json::json;
@@ -79,9 +79,7 @@ pub async fn warn_if_cluster_encrypts(global: &Global) -> Result {
     let Ok(answer) = client.ask_one(&client.endpoints()[0], &view_ask()).await else {
         return Ok(());
     };
-    let backup = decode(&answer)
-        .ok()
-        .and_then(|view: ClusterBody| view.backup);
+    let backup = decode(&answer).ok().and_then(|view: View| view.backup);
     if backup.is_some_and(|backup| backup.key_id.is_some()) {
         note(
             "warning: the cluster encrypts its backups, but this one is plain text: add --backup-key-file",

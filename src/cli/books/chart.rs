@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::api::ledgers::{AccountBody, Ledger, Limits};
+use quorate_client::api::ledgers::{AccountState, Ledger, Limits};
 use quorate_interchange::books::{AccountRow, LedgerRow, Metadata, check_metadata};
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
@@ -250,7 +250,7 @@ impl Chart {
         folder: &Folder,
         mut row: AccountRow,
         ledger: usize,
-        present: Option<&AccountBody>,
+        present: Option<&AccountState>,
     ) -> Result<(ChartAccount, Funds), String> {
         let scale = self.ledgers[ledger].row.scale;
         let credit_limit = folder.minor("credit_limit", row.credit_limit.as_ref(), scale)?;
@@ -294,7 +294,7 @@ impl Chart {
         };
         if let Some(present) = present {
             account.leave_out_present(present, &row.ledger)?;
-            let sums = present.posted.balance.sums;
+            let sums = present.account.balance.sums;
             funds.credit_limit = present.credit_limit.unwrap_or(0);
             funds.posted = [sums.debits_posted, sums.credits_posted];
             funds.pending =
@@ -332,8 +332,8 @@ fn check_ledger(row: &LedgerRow, ledger: &ChartLedger) -> Result<(), String> {
 
 impl ChartAccount {
     /// Removes what the account in the cluster has already. Fails if it cannot become this one.
-    fn leave_out_present(&mut self, present: &AccountBody, ledger: &str) -> Result<(), String> {
-        let (id, fixed) = (&self.id, &present.posted);
+    fn leave_out_present(&mut self, present: &AccountState, ledger: &str) -> Result<(), String> {
+        let (id, fixed) = (&self.id, &present.account);
         let differences = [
             (fixed.ledger != ledger, "in another ledger"),
             (fixed.code != self.code, "with another code"),
@@ -357,7 +357,7 @@ impl ChartAccount {
             .retain(|name, value| present.metadata.get(name) != Some(value));
         self.closes &= !present.closed;
         self.freeze
-            .take_if(|sides| present.frozen.as_deref() == Some(sides.name()));
+            .take_if(|sides| present.frozen == Some((*sides).into()));
         Ok(())
     }
 }

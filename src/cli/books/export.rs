@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_client::api::events::EventPage;
-use quorate_client::api::ledgers::{AccountBody, Ledger, Limits};
+use quorate_client::api::ledgers::{AccountState, Freeze, Ledger, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_client::{Ask, Level};
 use quorate_interchange::books::{DisputeState, Metadata};
@@ -98,7 +98,7 @@ impl ExportBooks {
             })?;
         }
         let mut pages = Pages::of("/v1/accounts");
-        while let Some(page) = pages.next::<AccountBody>(global, &client).await? {
+        while let Some(page) = pages.next::<AccountState>(global, &client).await? {
             page.data
                 .into_iter()
                 .try_for_each(|body| accounts.write(&AccountLine::from(body)))?;
@@ -206,16 +206,16 @@ struct AccountLine {
     credit_limit: Option<String>,
     closed: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    frozen: Option<String>,
+    frozen: Option<Freeze>,
     /// Absent if the metadata has the time from an earlier move.
     #[serde(skip_serializing_if = "Option::is_none")]
     created_at: Option<String>,
     metadata: Metadata,
 }
 
-impl From<AccountBody> for AccountLine {
-    fn from(body: AccountBody) -> AccountLine {
-        let (unit, account) = (Unit::of_account(&body.posted), body.posted);
+impl From<AccountState> for AccountLine {
+    fn from(body: AccountState) -> AccountLine {
+        let (unit, account) = (Unit::of_account(&body.account), body.account);
         AccountLine {
             id: account.id,
             ledger: account.ledger,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::accounts::{AccountTerms, Freeze, freeze_ask};
-use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow};
+use quorate_client::api::batch::{BatchFate, BatchResults};
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::books::time_zone_ask;
 use quorate_client::ledgers::{Change, NewLedger, path};
@@ -238,7 +238,7 @@ impl<'a> Sender<'a> {
                     Repeat::ById,
                 ))
                 .await?;
-            let results = decode::<BatchBody<BatchRow<'_>>>(&answer)?.results;
+            let results = decode::<BatchResults>(&answer)?.results;
             if let Some(refused) = results
                 .into_iter()
                 .find(|row| row.result == BatchFate::Refused)
@@ -283,7 +283,7 @@ impl<'a> Sender<'a> {
             {
                 let present = found
                     .get(&id)
-                    .map_or("no balance", |body| &body.posted.balance.display);
+                    .map_or("no balance", |body| &body.account.balance.display);
                 if let Some(expected) = balance.filter(|expected| expected != present) {
                     problems.add(Problem::new(
                         line,

@@ -120,7 +120,7 @@ impl Layout {
     }
 }
 
-/// The usual host is left out, so that older releases can read the text.
+/// The usual host is left out.
 impl fmt::Display for Layout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.nodes, self.port)?;

@@ -63,8 +63,6 @@ fn key_problem(key: &[u8]) -> Option<String> {
 pub async fn check_limits(source: &EtcdClient, target: &EtcdClient) -> Result {
     let (mut findings, mut progress) = (Findings::default(), PassProgress::new("checking"));
     let mut largest = BTreeSet::new();
-    // A target at an older cluster version refuses long keys, and all that are not UTF-8.
-    let (mut longest, mut binary) = (None::<Bytes>, None);
     let (mut pager, mut next) = (Pager::new(source), Some(UNBOUNDED));
     while let Some(start) = next {
         let page = pager.read(start, UNBOUNDED).await?;
@@ -75,12 +73,6 @@ pub async fn check_limits(source: &EtcdClient, target: &EtcdClient) -> Result {
             }
             // A shared key would keep its whole page in memory.
             let key = Bytes::copy_from_slice(&row.key);
-            if longest.as_ref().is_none_or(|known| known.len() < key.len()) {
-                longest = Some(key.clone());
-            }
-            if binary.is_none() && str::from_utf8(&key).is_err() {
-                binary = Some(key.clone());
-            }
             largest.insert((row.value.len(), key));
             if largest.len() > LISTED_MAX {
                 largest.pop_first();
@@ -89,8 +81,7 @@ pub async fn check_limits(source: &EtcdClient, target: &EtcdClient) -> Result {
         progress.advance(page.rows.len(), page.count);
         next = page.next;
     }
-    let unusual = longest.into_iter().chain(binary).map(|key| (0, key));
-    for (len, key) in largest.into_iter().rev().chain(unusual) {
+    for (len, key) in largest.into_iter().rev() {
         let name = key_name(&key);
         if let Err(error) = probe(target, key, len).await {
             match error.kind {

@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::api::ledgers::{Account, AccountBody};
+use quorate_client::api::ledgers::{Account, AccountState};
 use quorate_client::{Ask, Client, Level, Page};
 use quorate_interchange::Transfer;
 use quorate_interchange::journal::DATE;
 use quorate_machine::day::Day;
 
 use super::file::File;
-use super::whole::{AT_ONCE, GROUP_LEN_MAX, find};
+use super::whole::{AT_ONCE, GROUP_LEN_MAX};
 use crate::cli::Global;
+use crate::cli::format::decode;
 use crate::cli::output::{Exit, Failure, Progress, Result, note};
 use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;
@@ -20,7 +21,7 @@ use crate::cli::unit::Unit;
 const GROUP_BYTES_MAX: usize = 6000;
 
 /// The accounts that a file refers to and that exist in the cluster.
-pub(super) struct Accounts(pub(super) BTreeMap<String, AccountBody>);
+pub(super) struct Accounts(pub(super) BTreeMap<String, AccountState>);
 
 impl Accounts {
     /// Reads the accounts of all `transfers` from the cluster.
@@ -52,7 +53,7 @@ impl Accounts {
 
     /// Returns the existing accounts.
     pub(super) fn all(&self) -> impl Iterator<Item = &Account> + Clone {
-        self.0.values().map(|body| &body.posted)
+        self.0.values().map(|body| &body.account)
     }
 
     /// Reads the first open day of each closed ledger among those of the accounts.
@@ -89,7 +90,7 @@ impl Accounts {
 
     /// Returns the unit of the amounts in the account `id`, if it exists.
     pub(super) fn unit(&self, id: &str) -> Option<Unit> {
-        self.0.get(id).map(|body| Unit::of_account(&body.posted))
+        self.0.get(id).map(|body| Unit::of_account(&body.account))
     }
 
     /// Fails if `--decimal=PLACES` would multiply or divide amounts. If all ledgers have the scale 0,
@@ -127,7 +128,9 @@ impl Accounts {
             return Ok(());
         };
         let sides = [&transfer.debit_account, &transfer.credit_account];
-        let mut accounts = sides.iter().filter_map(|id| Some(&self.0.get(*id)?.posted));
+        let mut accounts = sides
+            .iter()
+            .filter_map(|id| Some(&self.0.get(*id)?.account));
         match accounts.find(|account| account.ledger != *ledger) {
             None => Ok(()),
             Some(Account {
@@ -140,7 +143,10 @@ impl Accounts {
 }
 
 /// Reads the accounts with these `ids`, as far as they exist.
-pub async fn find_accounts(global: &Global, ids: &[&str]) -> Result<BTreeMap<String, AccountBody>> {
+pub async fn find_accounts(
+    global: &Global,
+    ids: &[&str],
+) -> Result<BTreeMap<String, AccountState>> {
     let (client, mut accounts) = (global.client()?, BTreeMap::new());
     for group in groups(ids) {
         accounts.extend(together(global, &client, group).await?);
@@ -164,29 +170,21 @@ fn groups<'a, 'i>(mut ids: &'a [&'i str]) -> Vec<&'a [&'i str]> {
     groups
 }
 
-/// Reads the accounts with these `ids` in one request. If the node does not know such requests yet, reads them one by one.
+/// Reads the accounts with these `ids` in one request.
 async fn together(
     global: &Global,
     client: &Client,
     ids: &[&str],
-) -> Result<BTreeMap<String, AccountBody>> {
+) -> Result<BTreeMap<String, AccountState>> {
     let target = format!("/v1/accounts?ids={}&limit={GROUP_LEN_MAX}", ids.join(","));
     let ask = Ask::read(target, Level::Leader);
     global.explain(&client.endpoints()[0], &ask);
-    match client.ask(&ask).await {
-        Ok(answer) => {
-            let page: Result<Page<AccountBody>, _> = serde_json::from_slice(&answer.body);
-            let wrong = |error| Failure::refused(format!("the answer on accounts: {error}"));
-            let accounts = page.map_err(wrong)?.data.into_iter();
-            Ok(accounts
-                .map(|account| (account.posted.id.clone(), account))
-                .collect())
-        }
-        Err(error) if error.code() == Some("unknown_parameter") => {
-            find(global, client, "accounts", ids.iter().copied()).await
-        }
-        Err(error) => Err(Failure::of(error, client)),
-    }
+    let answer = client.ask(&ask).await;
+    let page: Page<AccountState> = decode(&answer.map_err(|error| Failure::of(error, client))?)?;
+    let accounts = page.data.into_iter();
+    Ok(accounts
+        .map(|account| (account.id.clone(), account))
+        .collect())
 }
 
 #[cfg(test)]

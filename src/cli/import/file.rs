@@ -166,17 +166,21 @@ pub(super) fn sent(transfer: &Transfer, amount: u128) -> NewTransfer {
 mod tests {
     use super::*;
 
+    fn read(bytes: &[u8]) -> Result<Vec<Transfer>, Unreadable> {
+        quorate_interchange::read_transfers(bytes, &Options::default(), &mut Dropped::default())
+    }
+
     #[test]
     fn a_message_names_file_line_value_and_option() {
         let text = b"id,debit_account,credit_account,amount\nt,a,b,12.50\n";
-        let why = quorate_interchange::read(text, &Options::default()).unwrap_err();
+        let why = read(text).unwrap_err();
         assert_eq!(
             message("t.csv", &why),
             "t.csv, line 2: amount \"12.50\" is not a whole number of minor units: write 1250 for 12.50, or use --decimal"
         );
         let many = "t,a,b,-1\n".repeat(30);
         let text = format!("id,debit_account,credit_account,amount\n{many}");
-        let why = quorate_interchange::read(text.as_bytes(), &Options::default()).unwrap_err();
+        let why = read(text.as_bytes()).unwrap_err();
         assert!(message("t.csv", &why).ends_with("\nand 10 more"));
     }
 }

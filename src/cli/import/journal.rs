@@ -9,7 +9,6 @@ use std::slice;
 
 use clap::{Args, ValueEnum};
 use quorate_client::accounts::{AccountState, AccountTerms};
-use quorate_client::api::ledgers::AccountBody;
 use quorate_client::ledgers::{Account, Balance, Ledger, Limits, NewLedger, NewTransfer, Sums};
 use quorate_client::transactions::{NewPosting, TransactionTerms};
 use quorate_client::{Amount, Ask, Client, Repeat};
@@ -491,8 +490,8 @@ fn with_missing(
                 new.push((id.clone(), terms));
                 empty
             });
-            let body = AccountBody {
-                posted: account,
+            let body = AccountState {
+                account,
                 metadata: BTreeMap::new(),
                 closed: false,
                 frozen: None,

@@ -10,10 +10,10 @@ use clap::Args;
 use futures_util::{StreamExt as _, stream};
 use quorate_client::accounts::AccountTerms;
 use quorate_client::answer::{Created, Existence};
-use quorate_client::api::batch::{BatchBody, BatchRow};
+use quorate_client::api::batch::{BatchResult, BatchResults};
 use quorate_client::ledgers::{Batch, BatchFate, Limits, NewTransfer};
 use quorate_client::{Ask, Client, Error, Repeat};
-use quorate_interchange::{AccountInFile, Amount, CreditAccount};
+use quorate_interchange::{Account, Amount};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -30,7 +30,7 @@ use crate::cli::unit::{Unit, ledger_unit};
 const BATCH_BYTES_MAX: usize = 7 << 20;
 
 /// The result of a transfer, a transaction or an account of a file.
-pub type RowResult = WithJson<BatchRow<'static>>;
+pub type RowResult = WithJson<BatchResult<'static>>;
 
 /// Sends transfers in batches, and collects their results.
 pub struct Post<'a> {
@@ -138,7 +138,7 @@ impl<'a> Post<'a> {
     async fn send(&mut self, transfers: Vec<NewTransfer>, places: &[usize]) -> Result {
         let ask = Batch::new(transfers).ask()?;
         let answer = self.global.ask_of(self.client, &ask).await?;
-        let Ok(BatchBody::<RowResult> { results, .. }) = decode(&answer) else {
+        let Ok(BatchResults::<RowResult> { results, .. }) = decode(&answer) else {
             return Err(Failure::new(
                 Exit::Unknown,
                 "the answer to a batch has no results",
@@ -242,7 +242,7 @@ pub fn lines(format: Format, csv: &mut Csv, results: &[RowResult]) -> String {
 }
 
 /// Columns of the results as CSV. They must not depend on the fields that the first result has.
-const CSV_COLUMNS: &[Column<BatchRow<'static>>] = &[
+const CSV_COLUMNS: &[Column<BatchResult<'static>>] = &[
     ("code", |row| optional(row.code.as_ref())),
     ("detail", |row| optional(row.detail.as_ref())),
     ("id", |row| row.id.to_string()),
@@ -315,21 +315,15 @@ pub struct CreateAll {
 impl CreateAll {
     /// Reads the file, creates its accounts, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let file = self.source.read(
-            self.decimal,
-            quorate_interchange::read_accounts_with_decimals,
-        )?;
+        let file = self
+            .source
+            .read(self.decimal, quorate_interchange::read_accounts)?;
         let client = global.client()?;
         let mut results = Results::default();
-        let whole = file
-            .rows
-            .iter()
-            .find_map(|row| match row.terms.credit_limit {
-                Some(Amount::Minor(minor @ 1..)) => {
-                    Some((row.terms.account.line, Number::Whole(minor)))
-                }
-                _ => None,
-            });
+        let whole = file.rows.iter().find_map(|row| match row.credit_limit {
+            Some(Amount::Minor(minor @ 1..)) => Some((row.line, Number::Whole(minor))),
+            _ => None,
+        });
         if let Some((line, number)) = whole {
             number.warn(&format!("{}, line {line}: credit_limit", file.name), None);
         }
@@ -338,7 +332,7 @@ impl CreateAll {
         warn_of_state(&file, "closed", "close", |row| row.is_closed);
         let (mut accounts, mut units) = (Vec::with_capacity(file.rows.len()), BTreeMap::new());
         for row in file.rows {
-            accounts.push(terms(global, &mut units, row.terms).await?);
+            accounts.push(terms(global, &mut units, row).await?);
         }
         let asks = accounts
             .into_iter()
@@ -354,28 +348,27 @@ impl CreateAll {
 
 /// Warns of the accounts whose `state` is not copied. With that state, a copy would refuse the transfers that give it its balance.
 fn warn_of_state(
-    file: &File<AccountInFile>,
+    file: &File<Account>,
     state: &str,
     command: &str,
-    has_state: fn(&AccountInFile) -> bool,
+    has_state: fn(&Account) -> bool,
 ) {
     let mut rows = file.rows.iter().filter(|row| has_state(row));
     if let Some(first) = rows.next() {
-        let (account, count) = (&first.terms.account, 1 + rows.count());
+        let count = 1 + rows.count();
         note(&format!(
             "warning: {}, line {}: {} is {state} ({count} in all), but a new account is not. Use `quorate account {command}` after its transfers are posted",
-            file.name, account.line, account.id
+            file.name, first.line, first.id
         ));
     }
 }
 
-/// Returns the id and the fields of the account in `row`. `units` has the ledgers that were read for earlier rows.
+/// Returns the id and the fields of `account`. `units` has the ledgers that were read for earlier rows.
 async fn terms(
     global: &Global,
     units: &mut BTreeMap<String, Option<Unit>>,
-    row: CreditAccount,
+    account: Account,
 ) -> Result<(String, AccountTerms)> {
-    let account = row.account;
     let limits = Limits {
         debits_must_not_exceed_credits: account.debits_must_not_exceed_credits,
         credits_must_not_exceed_debits: account.credits_must_not_exceed_debits,
@@ -386,7 +379,7 @@ async fn terms(
     for (name, value) in &account.metadata {
         terms = terms.metadata(name, value);
     }
-    if let Some(limit) = row.credit_limit {
+    if let Some(limit) = account.credit_limit {
         let number: Number = limit.to_string().parse().map_err(Failure::usage)?;
         if number.is_ambiguous() && !units.contains_key(&account.ledger) {
             units.insert(
@@ -490,7 +483,7 @@ impl Results {
 }
 
 /// Creates the object `id`. Returns the result in the same form as that of a transfer in a batch. A refusal is a result, not an error.
-async fn create(client: &Client, id: String, ask: Ask) -> Result<BatchRow<'static>, Error> {
+async fn create(client: &Client, id: String, ask: Ask) -> Result<BatchResult<'static>, Error> {
     match client.ask(&ask).await {
         Ok(answer) => {
             let result = match decode::<Created<()>>(&answer).map(|created| created.existence) {
@@ -498,13 +491,13 @@ async fn create(client: &Client, id: String, ask: Ask) -> Result<BatchRow<'stati
                 Ok(Existence::Existed) => BatchFate::Exists,
                 Err(_) => BatchFate::Refused,
             };
-            Ok(BatchRow::new(id, result))
+            Ok(BatchResult::new(id, result))
         }
         Err(Error::Rejection(rejection)) if matches!(rejection.problem.status, 409 | 422) => {
-            Ok(BatchRow {
+            Ok(BatchResult {
                 code: Some(rejection.problem.code.into()),
                 detail: Some(rejection.problem.detail),
-                ..BatchRow::new(id, BatchFate::Refused)
+                ..BatchResult::new(id, BatchFate::Refused)
             })
         }
         Err(error) => Err(error),

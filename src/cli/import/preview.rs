@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use quorate_client::Time;
-use quorate_client::api::batch::{BatchFate, BatchRow};
-use quorate_client::api::ledgers::AccountBody;
+use quorate_client::api::batch::{BatchFate, BatchResult};
+use quorate_client::api::ledgers::AccountState;
 use quorate_client::api::text;
 use quorate_client::ledgers::{Account, NewTransfer};
 use quorate_client::request::new_key;
@@ -64,7 +64,7 @@ pub async fn run(
         for ((transfer, result), row) in batch.iter().zip(posted).zip(&file.rows[start..end]) {
             // A transaction has one result, with the reason why one of its postings is refused.
             let is_posting = id::is_posting(&transfer.id);
-            let mut told = BatchRow::new(transfer.id.clone(), BatchFate::Created);
+            let mut told = BatchResult::new(transfer.id.clone(), BatchFate::Created);
             match result {
                 TransferResult::Created(_) => {
                     let (count, amount) = moved.entry(&transfer.debit_account).or_default();
@@ -128,7 +128,7 @@ pub async fn run(
 #[derive(Serialize)]
 struct LineResult {
     #[serde(flatten)]
-    row: BatchRow<'static>,
+    row: BatchResult<'static>,
     line: usize,
 }
 
@@ -337,9 +337,9 @@ impl Books {
     }
 
     /// Gives an account its held money and its credit limit, and freezes or closes it.
-    fn restrict(&mut self, account: &AccountBody) -> Result<(), Fault> {
-        let id = account.posted.id.as_str();
-        let rest = format!("rest of {}", account.posted.ledger);
+    fn restrict(&mut self, account: &AccountState) -> Result<(), Fault> {
+        let id = account.id.as_str();
+        let rest = format!("rest of {}", account.ledger);
         let [own, rest] = [id, &rest].map(|id| self.0.find_account(id));
         let [own, rest] = [own?, rest?].map(|number| AccountRef::Number(number.expect("created")));
         let limit = |credit_limit| {
@@ -376,10 +376,10 @@ impl Books {
         if let Some(credit_limit) = account.credit_limit {
             self.apply(limit(credit_limit))?;
         }
-        if let Some(name) = &account.frozen {
+        if let Some(sides) = account.frozen {
             let freeze = [Freeze::Debits, Freeze::Credits, Freeze::Both]
                 .into_iter()
-                .find(|freeze| freeze.name() == name);
+                .find(|freeze| sides == (*freeze).into());
             let account = id.to_owned();
             self.apply(Command::Freeze(FreezeCommand { account, freeze }))?;
         }

@@ -287,13 +287,6 @@ impl<'a> Transactions<'a> {
                     list.is_last_page = page.next_cursor.is_none();
                     (list.page, list.cursor) = (page.data.into(), page.next_cursor);
                 }
-                // A node that knows no time zones sends no dates either.
-                Err(error)
-                    if error.code() == Some("unknown_parameter")
-                        && self.zone.time_zone.is_some() =>
-                {
-                    self.zone = ZoneOption::default();
-                }
                 Err(error) => {
                     let is_further =
                         |gap: &Gap| list.before.as_ref().is_none_or(|time| gap.from < *time);

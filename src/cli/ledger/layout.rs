@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use quorate_client::answer::{Created, Existence};
-use quorate_client::api::ledgers::{AccountBody, Ledger, LedgerBody, Limits};
+use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_machine::decimal;
 use quorate_machine::kinds::Kind;
-use quorate_machine::{decimal, id};
 
 use crate::cli::format::{
     Cells, Column, FORCED, WithJson, nonzero, optional, record_lines, seconds,
@@ -30,10 +30,6 @@ pub const LEDGERS: &[Column<Ledger>] = &[
 
 /// Describes a ledger.
 pub fn ledger(LedgerBody { ledger, time_zone }: &LedgerBody, closed: Option<ClosedDays>) -> String {
-    // Older nodes name the time zone only with the close.
-    let time_zone = time_zone
-        .as_deref()
-        .or(closed.map(|closed| closed.zone.name()));
     let is_unfinished = closed.is_some_and(|closed| !closed.is_complete);
     let unit = Unit::of_ledger(ledger);
     record_lines(&[
@@ -47,7 +43,7 @@ pub fn ledger(LedgerBody { ledger, time_zone }: &LedgerBody, closed: Option<Clos
             "closed before",
             optional(closed.map(|closed| closed.before)),
         ),
-        ("time zone", optional(time_zone)),
+        ("time zone", optional(time_zone.as_ref())),
         (
             "close",
             optional(is_unfinished.then_some("not complete: repeat `quorate ledger close`")),
@@ -68,17 +64,17 @@ pub fn new_ledger(created: &Created<LedgerBody>) -> String {
 }
 
 /// Columns of `quorate account list`.
-pub const ACCOUNTS: &[Column<AccountBody>] = &[
-    ("ID", |row| row.posted.id.clone()),
-    ("LEDGER", |row| row.posted.ledger.clone()),
-    ("CODE", |row| row.posted.code.to_string()),
-    ("BALANCE", |row| row.posted.balance.display.clone()),
-    ("ASSET", |row| row.posted.balance.asset.clone()),
+pub const ACCOUNTS: &[Column<AccountState>] = &[
+    ("ID", |row| row.account.id.clone()),
+    ("LEDGER", |row| row.account.ledger.clone()),
+    ("CODE", |row| row.account.code.to_string()),
+    ("BALANCE", |row| row.account.balance.display.clone()),
+    ("ASSET", |row| row.account.balance.asset.clone()),
     ("DEBITS", |row| {
-        Unit::of_account(&row.posted).number(row.posted.balance.sums.debits_posted)
+        Unit::of_account(&row.account).number(row.account.balance.sums.debits_posted)
     }),
     ("CREDITS", |row| {
-        Unit::of_account(&row.posted).number(row.posted.balance.sums.credits_posted)
+        Unit::of_account(&row.account).number(row.account.balance.sums.credits_posted)
     }),
     ("STATUS", |row| {
         let closed = row.closed.then(|| "closed".to_owned());
@@ -88,18 +84,17 @@ pub const ACCOUNTS: &[Column<AccountBody>] = &[
 ];
 
 /// Returns the cells of an account in a list as CSV. At the end, `frozen` shifts no other column.
-pub fn account_cells(row: &WithJson<AccountBody>) -> Cells {
+pub fn account_cells(row: &WithJson<AccountState>) -> Cells {
     let frozen = row
         .value
         .frozen
-        .clone()
-        .map(|sides| ("frozen".to_owned(), sides));
+        .map(|sides| ("frozen".to_owned(), sides.to_string()));
     row.cells().into_iter().chain(frozen).collect()
 }
 
 /// Describes an account.
-pub fn account(body: &AccountBody) -> String {
-    let (account, balance) = (&body.posted, &body.posted.balance);
+pub fn account(body: &AccountState) -> String {
+    let (account, balance) = (&body.account, &body.account.balance);
     let unit = Unit::of_account(account);
     let mut lines = vec![
         ("account", account.id.clone()),
@@ -138,8 +133,8 @@ pub fn account(body: &AccountBody) -> String {
     record_lines(&lines)
 }
 
-fn credit_limit(body: &AccountBody) -> String {
-    let unit = Unit::of_account(&body.posted);
+fn credit_limit(body: &AccountState) -> String {
+    let unit = Unit::of_account(&body.account);
     optional(body.credit_limit.map(|minor| unit.text(minor)))
 }
 
@@ -151,8 +146,8 @@ fn signed(minor: Option<&str>, unit: &Unit) -> Option<String> {
 }
 
 /// Describes an account that the command has created.
-pub fn new_account(created: &Created<AccountBody>) -> String {
-    let account = &created.row.posted;
+pub fn new_account(created: &Created<AccountState>) -> String {
+    let account = &created.row.account;
     record_lines(&[
         ("account", account.id.clone()),
         ("result", result(created.existence)),
@@ -225,9 +220,9 @@ pub fn is_fee_return(body: &TransferBody) -> bool {
         && body.part_of.is_none()
 }
 
-/// Returns the `id` of the earlier transfer. Older nodes send only `of`.
+/// Returns the `id` of the earlier transfer.
 pub fn of_id(body: &TransferBody) -> String {
-    optional(body.of.as_deref().map(id::named_transfer))
+    optional(body.of_id.as_ref())
 }
 
 const NAME: Column<ShownTransfer> = ("NAME", |row| optional(row.body.name.as_ref()));

@@ -4,14 +4,13 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use quorate_client::api::problem::InvalidPart;
 use quorate_client::api::transfers::{PostedBody, TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::request::new_key;
 use quorate_client::transactions::{
-    BankFee, Fee, NewPosting, Remainder, Split, TransactionTerms, lacks_wins, lose_ask, postings_of,
+    BankFee, Fee, NewPosting, Remainder, Split, TransactionTerms, lose_ask, postings_of,
 };
-use quorate_client::{Amount, Answer, Ask, Error, Level, Quantity};
+use quorate_client::{Amount, Answer, Ask, Level, Quantity};
 use quorate_machine::{decimal, id};
 use serde::de::DeserializeOwned;
 
@@ -306,7 +305,6 @@ impl Pay {
             global,
             units: UnitCache::default(),
             numbers: Vec::new(),
-            decimal: None,
         };
         let (posting, labels) = match self {
             Pay::Send {
@@ -394,30 +392,12 @@ impl Pay {
     }
 }
 
-/// The origin of the unit of `--amount`.
-enum UnitSource {
-    Known(Unit),
-    /// The value of `of`.
-    Earlier(String),
-}
-
-/// Returns whether a node has refused the field `amount`, as 0.1.3 and earlier do with a decimal.
-fn refuses_amount(error: &Error) -> bool {
-    let Error::Rejection(rejection) = error else {
-        return false;
-    };
-    let mut parts = rejection.problem.errors.iter().map(InvalidPart::of);
-    rejection.problem.status == 400 && parts.any(|part| part.pointer == Some("/amount"))
-}
-
-/// Posts one payment. The node converts its amounts, unless it is too old for that.
+/// Posts one payment. The node converts its amounts.
 struct Cashier<'a> {
     global: &'a Global,
     units: UnitCache,
     /// The numbers that the user wrote, each after its option.
     numbers: Vec<(&'static str, Number)>,
-    /// The value of `--amount`, if it has a decimal point.
-    decimal: Option<(String, UnitSource)>,
 }
 
 impl Cashier<'_> {
@@ -460,11 +440,10 @@ impl Cashier<'_> {
                 self.numbers.push(("--amount", number.clone()));
                 let mut unit = None;
                 // After this read, a mistyped account ends the command before it uses up the id.
-                if let Number::Decimal(text) = number
+                if let Number::Decimal(_) = number
                     && let Some(account) = self.read("accounts", &between.debit).await?
                 {
-                    let known = unit.insert(self.units.learn(&account));
-                    self.decimal = Some((text.clone(), UnitSource::Known(known.clone())));
+                    unit = Some(self.units.learn(&account));
                 }
                 number.to_amount_in(unit.as_ref())?
             }
@@ -482,9 +461,6 @@ impl Cashier<'_> {
             (None, None) => return Ok(whole),
         };
         let amount = number.to_amount(self.certain_unit(&part.of)).await?;
-        if let Number::Decimal(text) = &number {
-            self.decimal = Some((text.clone(), UnitSource::Earlier(part.of)));
-        }
         self.numbers.push(("--amount", number));
         Ok(whole.amount(amount))
     }
@@ -562,17 +538,6 @@ impl Cashier<'_> {
         Ok(self.units.common(self.global, &candidates).await)
     }
 
-    /// Converts a decimal `--amount` to minor units, if its unit is certain.
-    async fn minor_units(&mut self) -> Result<Option<u128>> {
-        let (text, unit) = match self.decimal.take() {
-            Some((text, UnitSource::Known(unit))) => (text, Some(unit)),
-            Some((text, UnitSource::Earlier(of))) => (text, self.certain_unit(&of).await?),
-            None => return Ok(None),
-        };
-        unit.map(|unit| unit.minor(&text).map_err(Failure::usage))
-            .transpose()
-    }
-
     /// Returns `None` if the token may not read the object. The node then refuses the payment too, and names the scope that it needs.
     async fn read<T: DeserializeOwned>(&self, resource: &str, id: &str) -> Result<Option<T>> {
         let client = self.global.client()?;
@@ -590,26 +555,12 @@ impl Cashier<'_> {
         if let Some(code) = labels.code {
             posting = posting.code(code);
         }
-        let (global, client) = (self.global, self.global.client()?);
-        let send = async |posting| {
-            let mut terms = TransactionTerms::new(&id, posting);
-            for (name, value) in &labels.metadata {
-                terms = terms.metadata(name, value);
-            }
-            let mut sent = global.try_ask(&client, &terms.ask()).await;
-            if sent.as_ref().is_err_and(lacks_wins) {
-                sent = global
-                    .try_ask(&client, &terms.with_plain_wins().ask())
-                    .await;
-            }
-            (terms.transfer_fields(), sent)
-        };
-        let (mut fields, mut sent) = send(posting.clone()).await;
-        if sent.as_ref().is_err_and(refuses_amount)
-            && let Some(minor) = self.minor_units().await?
-        {
-            (fields, sent) = send(posting.amount(Amount::minor_units(minor))).await;
+        let mut terms = TransactionTerms::new(&id, posting);
+        for (name, value) in &labels.metadata {
+            terms = terms.metadata(name, value);
         }
+        let (global, fields) = (self.global, terms.transfer_fields());
+        let sent = global.try_ask(&global.client()?, &terms.ask()).await;
         let answer = explained(global, ("transfer", &id), &fields, sent).await;
         self.warn(answer.as_ref().ok()).await;
         let answer = answer?;

@@ -1,7 +1,5 @@
 //! The command `quorate transfer`, and its lists.
 
-use std::collections::btree_map::{BTreeMap, Entry};
-
 use clap::{Args, Subcommand};
 use quorate_client::answer::SearchPage;
 use quorate_client::api::transfers::TransferBody;
@@ -21,7 +19,6 @@ use crate::cli::history::HistoryOptions;
 use crate::cli::import::Import;
 use crate::cli::list::{Length, list_with};
 use crate::cli::output::{Failure, Result, note};
-use crate::cli::past::{Calendars, ZoneOption};
 use crate::cli::unit::UnitCache;
 
 /// Post and show transfers.
@@ -93,7 +90,7 @@ impl Transfer {
             Transfer::List(search) => search.run(global).await,
             Transfer::Steps { id, length } => {
                 let ask = steps(global, &id);
-                list_transfers(global, &ask, &ask, layout::STEPS, None, length).await
+                list_transfers(global, &ask, &ask, layout::STEPS, length).await
             }
             Transfer::History { id, options } => options.print(global, "transfers", &id).await,
             Transfer::Show { id } => {
@@ -116,7 +113,7 @@ fn steps(global: &Global, id: &str) -> Ask {
 }
 
 /// Prints the first page of the steps of a payment, if it has several. A failure is only noted,
-/// because the transfer itself was shown, and older nodes have no such list.
+/// because the transfer itself was shown.
 async fn print_steps(global: &Global, units: &mut UnitCache, id: &str) {
     let answer = global.ask(&steps(global, id)).await;
     let Ok(found) = answer.and_then(|answer| decode::<SearchPage<TransferBody>>(&answer)) else {
@@ -185,16 +182,14 @@ impl Search {
         } else {
             layout::TRANSFERS.to_vec()
         };
-        let mut zone = None;
         if filters.by.is_some() && global.output == Format::Table {
             columns.push(layout::DATE_COLUMN);
-            zone = Some(filters.zone);
         }
         let ask = query.ask(global.level());
         // The filters of a list of steps select only its matches.
         let forced = if self.steps { query } else { query.forced() };
         let forced = forced.ask(global.level());
-        list_transfers(global, &ask, &forced, &columns, zone, self.length).await?;
+        list_transfers(global, &ask, &forced, &columns, self.length).await?;
         let is_for_people = matches!(global.output, Format::Table | Format::Spreadsheet);
         if is_for_people && !filters.metadata.is_empty() && !has_steps && !is_held {
             note(
@@ -213,7 +208,7 @@ async fn has_forced(global: &Global, ask: &Ask) -> Result<bool> {
         match global.patiently(&client, rows.next()).await {
             Ok(Some(row)) if row.forced => return Ok(true),
             Ok(Some(_)) => {}
-            // Older nodes refuse the filter. The printed list reports any other refusal.
+            // The printed list reports a refusal, after the rows that precede it.
             Ok(None) | Err(Error::Rejection(_)) => return Ok(false),
             Err(error) => return Err(Failure::of(error, &client)),
         }
@@ -221,36 +216,16 @@ async fn has_forced(global: &Global, ask: &Ask) -> Result<bool> {
 }
 
 /// Prints the transfers that `ask` requests. The list `forced` has at least the forced ones.
-/// `zone` is present if a column shows dates.
 async fn list_transfers(
     global: &Global,
     ask: &Ask,
     forced: &Ask,
     columns: &[Column<ShownTransfer>],
-    zone: Option<ZoneOption>,
     length: Length,
 ) -> Result {
     let mut units = UnitCache::default();
-    let (mut calendars, mut failure) = (BTreeMap::new(), None);
-    let with_unit = async |WithJson::<TransferBody> {
-                               value: mut body,
-                               json,
-                           }| {
-        // Release 0.1.5 lists by date, but sends no dates.
-        if let (None, Some(zone), Some(ledger)) = (&body.date, zone, &body.ledger) {
-            let calendar = match calendars.entry(ledger.clone()) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => match Calendars::read(global, zone, &[ledger]).await {
-                    Ok(calendar) => new.insert(calendar),
-                    Err(error) => {
-                        failure = Some(error);
-                        return None;
-                    }
-                },
-            };
-            body.date = Some(calendar.date_of(&body).to_string());
-        }
-        let value = shown(global, &mut units, body).await;
+    let with_unit = async |row: WithJson<TransferBody>| {
+        let (value, json) = (shown(global, &mut units, row.value).await, row.json);
         Some(WithJson { value, json })
     };
     // Without the first two, a capture or a refund could be posted again as an ordinary transfer.
@@ -258,7 +233,7 @@ async fn list_transfers(
     if global.output == Format::Table {
         rare.push("DISPUTE");
     }
-    // Older command lines refuse a file with this column, so a long list gets it only if needed.
+    // The first row decides the columns, and only a list with a forced transfer has this one.
     if global.output == Format::Csv && has_forced(global, forced).await? {
         rare.push(FORCED);
     }
@@ -272,5 +247,5 @@ async fn list_transfers(
         with_unit,
     )
     .await?;
-    failure.map_or(Ok(()), Err)
+    Ok(())
 }

@@ -1,38 +1,32 @@
 use super::*;
 
-fn view(third_ack_ms: Option<u64>) -> View {
-    let member = |id: u64, ack: Option<u64>| {
+const HEALTHY: &str = "replicating";
+
+/// Returns the view of a leader that gives the third of its three voters this `state`.
+fn view(state: &str) -> View {
+    let member = |id: u64| {
         json!({ "id": id, "role": "voter", "client_url": "http://x:1", "matched_index": "7",
-                    "peer_addr": "x:2", "lag_entries": "0", "last_ack_ms": ack })
+                    "peer_addr": "x:2", "lag_entries": "0", "last_ack_ms": 10 })
+    };
+    let healthy: &[u64] = if state == HEALTHY {
+        &[1, 2, 3]
+    } else {
+        &[1, 2]
     };
     let json = json!({
-        "cluster_id": "c", "node": 1, "role": "leader", "term": "3", "quorum": 2, "silence_max_ms": 1200,
-        "leader": { "id": 1, "client_url": "http://x:1" }, "quorum_ack_ms": 3, "fault": null, "recovered": true,
-        "members": [member(1, Some(99_999)), member(2, Some(10)), member(3, third_ack_ms)],
+        "cluster_id": "c", "node": 1, "role": "leader", "term": "3", "quorum": 2, "silence_max_ms": 1200, "version": "1.0.0",
+        "leader": { "id": 1, "client_url": "http://x:1" }, "quorum_ack_ms": 3, "fault": null, "recovered": true, "changing": false,
+        "members": [member(1), member(2), member(3)], "warnings": [], "problems": [], "placements": [], "index": "7",
+        "states": [{ "node": 1, "state": "leader" }, { "node": 2, "state": HEALTHY }, { "node": 3, "state": state }],
+        "tolerance": { "spare_voters": healthy.len() - 2, "healthy": healthy, "catching_up": [] },
     });
     View::new(json, "x:1".to_owned()).unwrap()
 }
 
 #[test]
-fn a_silent_member_degrades_a_cluster() {
-    assert!(view(Some(1200)).problems().is_empty());
-    assert!(view(Some(20)).render().contains("can lose 1 more of 3"));
-    for silent in [Some(1201), None] {
-        assert_eq!(view(silent).problems(), ["n3 is unreachable"]);
-        let shown = view(silent).render();
-        assert!(shown.contains("can lose 0 more of 3"), "{shown}");
-        assert!(shown.contains("unreachable"), "{shown}");
-    }
-    let mut old = view(Some(4000));
-    old.json.as_object_mut().unwrap().remove("silence_max_ms");
-    let old = View::new(old.json, old.address).unwrap();
-    assert!(old.problems().is_empty());
-}
-
-#[test]
 fn a_member_that_answers_without_progress_degrades_a_cluster_and_is_named() {
     let with = |cause: &str, stops_writes| {
-        let mut view = view(Some(20));
+        let mut view = view(if stops_writes { cause } else { HEALTHY });
         view.cluster.problems.push(NodeProblem {
             node: 3,
             cause: cause.to_owned(),
@@ -54,37 +48,32 @@ fn a_member_that_answers_without_progress_degrades_a_cluster_and_is_named() {
 }
 
 #[test]
-fn a_voter_that_catches_up_is_no_spare() {
-    let mut view = view(Some(20));
-    let judged = json!({ "spare_voters": 0, "healthy": [1, 2], "catching_up": [3] });
-    view.cluster.tolerance = serde_json::from_value(judged).unwrap();
-    assert_eq!(view.problems(), ["n3 is catching up"]);
-    let shown = view.render();
-    assert!(shown.contains("can lose 0 more of 3"), "{shown}");
-    assert!(shown.contains("catching_up"), "{shown}");
+fn a_learner_that_catches_up_does_not_degrade_a_cluster() {
+    let mut view = view("catching_up");
     view.cluster.members[2].role = "learner".to_owned();
     assert!(view.problems().is_empty());
 }
 
 #[test]
 fn the_word_of_the_leader_is_shown_and_decides() {
-    for (word, ack_ms, problem) in [
-        ("replicating", 4000, None),
-        ("unreachable", 20, Some("n3 is unreachable")),
-        ("too_slow", 20, Some("n3 has a disk that is too slow")),
-        ("overheats", 20, Some("n3 has the state overheats")),
+    for (word, problem) in [
+        (HEALTHY, None),
+        ("unreachable", Some("n3 is unreachable")),
+        ("catching_up", Some("n3 is catching up")),
+        ("too_slow", Some("n3 has a disk that is too slow")),
+        ("overheats", Some("n3 has the state overheats")),
     ] {
-        let mut view = view(Some(ack_ms));
-        let states = json!([{ "node": 3, "state": word }]);
-        view.cluster.states = serde_json::from_value(states).unwrap();
+        let view = view(word);
         assert_eq!(view.state(&view.members()[2]), word);
         assert_eq!(view.problems(), Vec::from_iter(problem));
+        let spare = format!("can lose {} more of 3", u8::from(problem.is_none()));
+        assert!(view.render().contains(&spare), "{}", view.render());
     }
 }
 
 #[test]
 fn a_leader_that_only_refuses_this_command_is_not_called_missing() {
-    let mut view = view(Some(1));
+    let mut view = view(HEALTHY);
     (view.cluster.node, view.cluster.role) = (2, NodeRole::Follower);
     view.cluster.last_contact_ms = Some(20);
     let named = "the leader n1 does not answer this command, although n2 hears it";
@@ -99,7 +88,7 @@ fn a_problem_that_two_nodes_report_is_named_once() {
         detail: detail.to_owned(),
         stops_writes: false,
     };
-    let mut view = view(Some(20));
+    let mut view = view(HEALTHY);
     view.cluster.problems.push(clock("8s ahead"));
     let report = Report {
         problems: vec![clock("7s ahead")],
@@ -111,7 +100,7 @@ fn a_problem_that_two_nodes_report_is_named_once() {
 
 #[test]
 fn a_missing_replica_is_shown_and_does_not_degrade_a_cluster() {
-    let mut view = view(None);
+    let mut view = view("unreachable");
     view.cluster.members[2].role = "replica".to_owned();
     view.ages.insert(2, 41);
     assert!(view.problems().is_empty());
@@ -122,7 +111,7 @@ fn a_missing_replica_is_shown_and_does_not_degrade_a_cluster() {
 
 #[test]
 fn a_cluster_that_takes_no_writes_is_degraded() {
-    let mut view = view(Some(20));
+    let mut view = view(HEALTHY);
     view.cluster.writes_refused = Some("the disk of node 1 is full".into());
     assert_eq!(
         view.problems(),
@@ -134,7 +123,7 @@ fn a_cluster_that_takes_no_writes_is_degraded() {
 
 #[test]
 fn a_view_without_a_leader_is_degraded() {
-    let mut follower = view(Some(1));
+    let mut follower = view(HEALTHY);
     follower.cluster.role = NodeRole::Follower;
     assert_eq!(follower.problems(), ["no leader answers"]);
     let mut empty = follower;
@@ -144,7 +133,7 @@ fn a_view_without_a_leader_is_degraded() {
 
 #[test]
 fn a_member_without_contact_is_shown_with_the_reason() {
-    let mut view = view(None);
+    let mut view = view("unreachable");
     let gone = SendError::NotSent("connection refused".to_owned());
     view.answers = [(2, Ok(Report::default())), (3, Err(gone))].into();
     assert_eq!(view.problems(), ["n3 is unreachable: connection refused"]);
@@ -160,7 +149,7 @@ fn a_member_without_contact_is_shown_with_the_reason() {
 
 #[test]
 fn only_a_fresh_message_proves_that_there_is_a_leader() {
-    let mut follower = view(Some(1));
+    let mut follower = view(HEALTHY);
     assert!(follower.has_leader());
     follower.cluster.role = NodeRole::Follower;
     follower.cluster.last_contact_ms = Some(250);
@@ -171,7 +160,7 @@ fn only_a_fresh_message_proves_that_there_is_a_leader() {
 
 #[test]
 fn a_dead_leader_is_the_only_change_to_the_json_of_a_node() {
-    let mut follower = view(None);
+    let mut follower = view("unreachable");
     follower.cluster.role = NodeRole::Follower;
     follower.json["of_a_later_version"] = 1.into();
     let mut expected = follower.json.clone();
@@ -183,17 +172,16 @@ fn a_dead_leader_is_the_only_change_to_the_json_of_a_node() {
 
 #[test]
 fn each_member_is_shown_with_the_build_that_it_reports_itself() {
-    let mut view = view(Some(20));
-    // Like the response of a release before 0.1.5, this one has no version.
-    let of_node = |node| ClusterBody {
+    let mut view = view(HEALTHY);
+    let of_node = |node| cluster::View {
         node,
         ..view.cluster.clone()
     };
-    let (old, other) = (of_node(2), of_node(7));
-    let old = view.report_of(&view.members()[1], old);
+    let (second, other) = (of_node(2), of_node(7));
+    let second = view.report_of(&view.members()[1], second);
     let other = view.report_of(&view.members()[2], other);
-    view.answers = [(2, Ok(old)), (3, Ok(other))].into();
-    view.cluster.version = "0.1.5".to_owned();
+    view.answers = [(2, Ok(second)), (3, Ok(other))].into();
+    view.cluster.version = "1.1.0".to_owned();
     view.cluster.commit = Some("0123456789abcdef".to_owned());
 
     let table = view.render();
@@ -202,7 +190,7 @@ fn each_member_is_shown_with_the_build_that_it_reports_itself() {
         cells[cells.len() - 2..].join(" ")
     });
     let ends: Vec<String> = ends.collect();
-    assert_eq!(ends, ["0.1.5 0123456789", "0.1.0 unknown", "- -"]);
+    assert_eq!(ends, ["1.1.0 0123456789", "1.0.0 unknown", "- -"]);
     let json = view.json_with_builds();
     let rows = json["members"].as_array().unwrap().iter();
     let builds: Vec<Value> = rows
@@ -210,6 +198,6 @@ fn each_member_is_shown_with_the_build_that_it_reports_itself() {
         .collect();
     assert_eq!(
         json!(builds),
-        json!([["0.1.5", "0123456789abcdef"], ["0.1.0", null], [null, null]])
+        json!([["1.1.0", "0123456789abcdef"], ["1.0.0", null], [null, null]])
     );
 }

@@ -22,7 +22,7 @@ fn has_own_date(row: &TransferBody) -> bool {
 }
 
 impl Dates {
-    /// Returns the date for the undo of `payment`, if it has one that stays. Older nodes name none.
+    /// Returns the date for the undo of `payment`, if it has one that stays.
     pub async fn of(&mut self, global: &Global, payment: &Payment) -> Result<Option<String>> {
         let moved = || {
             payment

@@ -40,14 +40,6 @@ impl Reason {
     }
 }
 
-/// The form in which a cluster takes a refund back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RefundForm {
-    Reversal,
-    /// The only form before cluster version 6. The payment does not become refundable again.
-    RefundOfRefund,
-}
-
 /// The step that takes a transfer back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -79,12 +71,12 @@ pub struct Target {
 
 impl Target {
     /// Returns the step for `of`, which stands for the transfer or for its whole transaction.
-    pub fn step(&self, of: &str, form: RefundForm) -> NewPosting {
-        match (&self.action, form) {
-            (Action::Void, _) => NewPosting::void(of),
-            (Action::Reverse, RefundForm::Reversal) => NewPosting::refund(of).reversal(),
-            (Action::Refund | Action::Reverse, _) => NewPosting::refund(of),
-            (Action::RefundAgain(payment), _) => NewPosting::refund(&only(payment))
+    pub fn step(&self, of: &str) -> NewPosting {
+        match &self.action {
+            Action::Void => NewPosting::void(of),
+            Action::Reverse => NewPosting::refund(of).reversal(),
+            Action::Refund => NewPosting::refund(of),
+            Action::RefundAgain(payment) => NewPosting::refund(&only(payment))
                 .amount(Amount::minor_units(self.amount))
                 .code(self.transfer.code),
         }
@@ -186,13 +178,12 @@ impl Plan {
     }
 
     /// Returns the target and the value of `of` for each step.
-    pub fn steps(&self, form: RefundForm) -> Vec<(&Target, String)> {
+    pub fn steps(&self) -> Vec<(&Target, String)> {
         let first = &self.targets[0];
-        let is_uniform = form == RefundForm::RefundOfRefund
-            || self
-                .targets
-                .iter()
-                .all(|target| target.action == first.action);
+        let is_uniform = self
+            .targets
+            .iter()
+            .all(|target| target.action == first.action);
         // With one step, the limits apply to the joint effect, so a fee can cover its payment.
         if self.is_whole && is_uniform {
             return vec![(first, self.of.clone())];

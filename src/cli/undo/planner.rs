@@ -195,7 +195,7 @@ impl<'a> Planner<'a> {
         undone: &TransferBody,
         plan: &mut Plan,
     ) -> Result<(), Error> {
-        // An older node names no date, and keeps neither date nor code in any order.
+        // A transfer has no date if its metadata is in a missing period file.
         if wrong.date.is_some()
             && (&wrong.date, wrong.code) != (&undone.date, undone.code)
             && self.reader.steps(wrong).await?.is_in_effect(wrong)

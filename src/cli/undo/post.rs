@@ -1,7 +1,6 @@
 //! Posts plans as batches of transactions, and writes their marks.
 
-use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow};
-use quorate_client::api::problem::InvalidPart;
+use quorate_client::api::batch::{BatchFate, BatchResult, BatchResults};
 use quorate_client::ledgers::Change;
 use quorate_client::transactions::TransactionTerms;
 use quorate_client::{Ask, Client, Error, Repeat};
@@ -9,9 +8,8 @@ use quorate_interchange::journal::DATE;
 use serde::Serialize;
 
 use super::incident::{Incident, UNDO_AUTHOR, UNDO_INDEX, UNDO_OF};
-use super::plan::{Action, Mark, Plan, Reason, RefundForm, only};
+use super::plan::{Action, Mark, Plan, Reason, only};
 use crate::cli::Global;
-use crate::cli::output::note;
 
 /// What has become of a plan.
 #[derive(Clone, Debug)]
@@ -25,7 +23,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    fn of(plan: &Plan, row: BatchRow<'_>) -> Outcome {
+    fn of(plan: &Plan, row: BatchResult<'_>) -> Outcome {
         match row.result {
             BatchFate::Created | BatchFate::Exists => Outcome::Posted,
             BatchFate::Refused
@@ -46,25 +44,12 @@ struct Batch {
     transactions: Vec<TransactionTerms>,
 }
 
-/// Returns whether `error` shows that the leader or the cluster version is too old for reversals.
-fn lacks_reversals(error: &Error) -> bool {
-    let Error::Rejection(rejection) = error else {
-        return false;
-    };
-    let mut parts = rejection.problem.errors.iter().map(InvalidPart::of);
-    rejection.problem.code == "upgrade_pending"
-        || parts.any(|part| {
-            part.code == "unknown_field" && part.pointer.is_some_and(|at| at.ends_with("/reversal"))
-        })
-}
-
 /// Sends plans to the cluster.
 pub struct Poster<'a> {
     pub global: &'a Global,
     pub client: &'a Client,
     pub incident: &'a Incident,
     pub is_forced: bool,
-    pub form: RefundForm,
 }
 
 impl Poster<'_> {
@@ -92,17 +77,10 @@ impl Poster<'_> {
 
     /// Returns the outcomes of the first `plans`, at least of one. A node rejects a whole batch that
     /// is too large or has one forbidden posting, so such a batch is shortened.
-    pub async fn post_some(&mut self, mut plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
+    pub async fn post_some(&self, mut plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
         loop {
             let reason = match self.post(plans).await {
                 Ok(outcomes) => return Ok(outcomes),
-                Err(error) if self.form == RefundForm::Reversal && lacks_reversals(&error) => {
-                    note(
-                        "warning: before the end of the upgrade, the undo of a refund does not make its payment refundable again",
-                    );
-                    self.form = RefundForm::RefundOfRefund;
-                    continue;
-                }
                 Err(error) => Reason::of(error)?,
             };
             if plans.len() == 1 {
@@ -113,8 +91,8 @@ impl Poster<'_> {
     }
 
     fn terms(&self, plan: &Plan) -> TransactionTerms {
-        let mut steps = plan.steps(self.form).into_iter().map(|(target, of)| {
-            let step = target.step(&of, self.form);
+        let mut steps = plan.steps().into_iter().map(|(target, of)| {
+            let step = target.step(&of);
             if self.is_forced && target.action != Action::Void {
                 step.force()
             } else {
@@ -136,12 +114,9 @@ impl Poster<'_> {
         let batch = Batch {
             transactions: plans.iter().map(|plan| self.terms(plan)).collect(),
         };
-        let mut ask = Ask::post("/v1/transactions/batch", &batch, Repeat::ById);
-        if self.form == RefundForm::Reversal {
-            ask = ask.with_older_form();
-        }
+        let ask = Ask::post("/v1/transactions/batch", &batch, Repeat::ById);
         let answer = self.global.try_ask(self.client, &ask).await?;
-        match serde_json::from_slice::<BatchBody<BatchRow<'_>>>(&answer.body) {
+        match serde_json::from_slice::<BatchResults>(&answer.body) {
             Ok(body) if body.results.len() == plans.len() => {
                 let rows = plans.iter().zip(body.results);
                 Ok(rows.map(|(plan, row)| Outcome::of(plan, row)).collect())

@@ -124,7 +124,6 @@ impl<T: ToSchema> ToSchema for SearchPage<T> {
 
 /// One page of a list of keys.
 #[derive(Clone, Debug, Serialize)]
-#[doc(hidden)]
 pub struct KeyPage<T> {
     #[serde(flatten)]
     pub page: Page<T>,
@@ -157,7 +156,6 @@ impl<T: ToSchema> ToSchema for KeyPage<T> {
 
 /// A JSON body with the additional field `index`: the log index of the state that the body shows.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Indexed<T> {
     /// The other fields.
     #[serde(flatten)]
@@ -222,7 +220,6 @@ impl<T: ToSchema> ToSchema for Created<T> {
 }
 
 /// Returns the schema of the field `result` in the response to a request that creates an object.
-#[doc(hidden)]
 pub fn created_or_exists() -> Object {
     schema::one_of(&["created", "exists"])
 }

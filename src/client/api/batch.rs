@@ -9,12 +9,11 @@ use utoipa::{PartialSchema as _, ToSchema};
 
 use super::{schema, text};
 
-/// The response to a batch. `R` is a [`BatchRow`], or another type that is decoded from one.
+/// The response to a batch. `R` is a [`BatchResult`], or another type that is decoded from one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct BatchBody<R> {
+pub struct BatchResults<R = BatchResult<'static>> {
     /// The log index of this write.
-    #[serde(default, with = "text")]
+    #[serde(with = "text")]
     pub index: u64,
     /// The number of results of each kind.
     pub summary: Summary,
@@ -22,7 +21,7 @@ pub struct BatchBody<R> {
     pub results: Vec<R>,
 }
 
-impl<R: ToSchema> utoipa::PartialSchema for BatchBody<R> {
+impl<R: ToSchema> utoipa::PartialSchema for BatchResults<R> {
     fn schema() -> RefOr<Schema> {
         let mut results = Array::new(Ref::from_schema_name(R::name()));
         let about = "The results of the transfers or transactions, in the order of the request.";
@@ -36,7 +35,7 @@ impl<R: ToSchema> utoipa::PartialSchema for BatchBody<R> {
     }
 }
 
-impl<R: ToSchema> ToSchema for BatchBody<R> {
+impl<R: ToSchema> ToSchema for BatchResults<R> {
     fn name() -> Cow<'static, str> {
         "Results".into()
     }
@@ -51,8 +50,7 @@ impl<R: ToSchema> ToSchema for BatchBody<R> {
 /// The result of one transfer or transaction.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Fate)]
-#[doc(hidden)]
-pub struct BatchRow<'a> {
+pub struct BatchResult<'a> {
     /// The id of the transfer or transaction.
     #[schema(schema_with = schema::id)]
     pub id: Cow<'a, str>,
@@ -121,17 +119,16 @@ pub struct SkippedPosting {
 }
 
 impl SkippedPosting {
-    #[doc(hidden)]
     pub fn new(id: String, name: Option<String>) -> SkippedPosting {
         SkippedPosting { id, name }
     }
 }
 
-impl<'a> BatchRow<'a> {
+impl<'a> BatchResult<'a> {
     /// Creates a result without the optional fields.
     #[inline]
-    pub fn new(id: impl Into<Cow<'a, str>>, result: BatchFate) -> BatchRow<'a> {
-        BatchRow {
+    pub fn new(id: impl Into<Cow<'a, str>>, result: BatchFate) -> BatchResult<'a> {
+        BatchResult {
             id: id.into(),
             result,
             code: None,

@@ -8,13 +8,12 @@ use utoipa::ToSchema;
 
 use super::history::ObjectChange;
 use super::kv::Record;
-use super::ledgers::{AccountBody, Ledger};
+use super::ledgers::{AccountState, Ledger};
 use super::transfers::TransferBody;
 
 /// A change.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Event)]
-#[doc(hidden)]
 pub struct EventBody {
     /// The position of the change in the log, such as `4213.7`. It is not a `mod_index`.
     pub id: String,
@@ -42,7 +41,6 @@ pub struct EventBody {
 
 /// The next changes.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[doc(hidden)]
 pub struct EventPage {
     pub events: Vec<EventBody>,
     /// The value of the parameter `since` for the next page.
@@ -53,7 +51,6 @@ pub struct EventPage {
 
 /// The last changes of a key.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[doc(hidden)]
 pub struct KeyLog {
     /// The newest change comes first.
     pub events: Vec<EventBody>,
@@ -64,7 +61,6 @@ pub struct KeyLog {
 /// The data of an event of a watch: the key after the change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(untagged)]
-#[doc(hidden)]
 pub enum KeyState {
     /// The key was written.
     Written(Record),
@@ -86,7 +82,6 @@ impl KeyState {
 
 /// The data of an event of a watch with `prev=true`, if the node has the previous value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct WithPrevious {
     /// The key after the change.
     #[serde(flatten)]
@@ -98,12 +93,11 @@ pub struct WithPrevious {
 /// The data of an event of the feed.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
-#[doc(hidden)]
 pub enum FeedObject {
     /// A transfer of any kind.
     Transfer(Box<TransferBody>),
     /// An account.
-    Account(Box<AccountBody>),
+    Account(Box<AccountState>),
     /// A ledger.
     Ledger(Ledger),
 }
@@ -113,7 +107,7 @@ impl FeedObject {
     pub fn created_at(&self) -> &str {
         match self {
             FeedObject::Transfer(transfer) => &transfer.created_at,
-            FeedObject::Account(account) => &account.posted.created_at,
+            FeedObject::Account(account) => &account.created_at,
             FeedObject::Ledger(ledger) => &ledger.created_at,
         }
     }

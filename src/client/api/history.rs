@@ -33,7 +33,6 @@ pub struct Fact {
     /// The period file with the `changes`, if the node cannot reach it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    #[doc(hidden)]
     pub archived: Option<ArchivedIn>,
 }
 

@@ -125,7 +125,6 @@ impl Record {
     }
 
     /// Returns the value as the API shows it: as text if it is valid UTF-8, else as base64.
-    #[doc(hidden)]
     pub fn encoded(&self) -> &str {
         &self.value
     }
@@ -142,19 +141,18 @@ impl Record {
 /// The result of a write.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Put)]
-#[doc(hidden)]
-pub struct PutBody {
+pub struct Stored {
     /// The log index of this write.
-    #[serde(default, with = "text")]
-    #[schema(schema_with = schema::digits, required = true)]
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
     pub index: u64,
     /// Version tag of this write.
+    #[serde(rename = "mod_index")]
     #[schema(schema_with = schema::mod_index)]
-    pub mod_index: Tag,
+    pub tag: Tag,
     /// Version tag of the write that created the key.
-    #[serde(default)]
-    #[schema(schema_with = schema::mod_index, required = true)]
-    pub create_index: String,
+    #[schema(schema_with = schema::mod_index)]
+    pub create_index: Tag,
     /// Number of writes since the key was created, including the first.
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
@@ -163,26 +161,22 @@ pub struct PutBody {
 
 /// The result of a deletion.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Deleted)]
-#[doc(hidden)]
-pub struct DeleteBody {
+pub struct Deleted {
     /// The number of removed keys.
-    #[serde(default)]
-    #[schema(schema_with = schema::small, required = true)]
+    #[schema(schema_with = schema::small)]
     pub deleted: u32,
     /// The modification index of the deleted value.
     #[schema(schema_with = schema::mod_index)]
     pub was: Tag,
     /// The log index of this write.
-    #[serde(default, with = "text")]
-    #[schema(schema_with = schema::digits, required = true)]
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
     pub index: u64,
 }
 
 /// The result of a transaction.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = TxnResult)]
-#[doc(hidden)]
 pub struct TxnBody {
     /// Whether all conditions held.
     pub succeeded: bool,
@@ -242,7 +236,6 @@ impl ToSchema for OpResult {
 /// A lease.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Lease)]
-#[doc(hidden)]
 pub struct LeaseBody {
     /// The id of the lease.
     #[serde(with = "text")]

@@ -1,6 +1,8 @@
 //! Types of ledgers and accounts.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Deref;
 
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::rows::{self, LedgerRow};
@@ -57,7 +59,6 @@ pub struct Ledger {
 /// A ledger with its time zone.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = LedgerWithZone)]
-#[doc(hidden)]
 pub struct LedgerBody {
     #[serde(flatten)]
     pub ledger: Ledger,
@@ -169,22 +170,17 @@ fn sides() -> utoipa::openapi::Object {
 /// An account with the money that open holds reserve.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AccountWithHolds)]
-#[doc(hidden)]
-pub struct AccountBody {
+pub struct AccountState {
     #[serde(flatten)]
-    pub posted: Account,
+    pub account: Account,
     /// The present metadata, also in answers about the past.
-    #[serde(default)]
-    #[schema(required = true)]
     pub metadata: BTreeMap<String, String>,
     /// Whether the account is closed now. It then takes part in no new transfers.
-    #[serde(default)]
-    #[schema(required = true)]
     pub closed: bool,
     /// The frozen sides. Absent if there are none, and in answers about the past.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = freezes, required = false)]
-    pub frozen: Option<String>,
+    pub frozen: Option<Freeze>,
     /// The debits that open holds reserve, in minor units. Null in answers about the past.
     #[serde(default, with = "text::option")]
     #[schema(schema_with = schema::maybe_digits, required = true)]
@@ -214,6 +210,46 @@ pub struct AccountBody {
     #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::flag, required = false)]
     pub is_final: Option<bool>,
+}
+
+impl Deref for AccountState {
+    type Target = Account;
+
+    fn deref(&self) -> &Account {
+        &self.account
+    }
+}
+
+/// The sides of an account that take part in no transfer, unless it is forced. It is displayed as its name in the API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Freeze {
+    /// The account cannot be debited.
+    Debits,
+    /// The account cannot be credited.
+    Credits,
+    /// It can be neither debited nor credited.
+    Both,
+    /// A freeze that only a newer node knows.
+    #[serde(other)]
+    Other,
+}
+
+impl From<quorate_machine::Freeze> for Freeze {
+    fn from(sides: quorate_machine::Freeze) -> Freeze {
+        match sides {
+            quorate_machine::Freeze::Debits => Freeze::Debits,
+            quorate_machine::Freeze::Credits => Freeze::Credits,
+            quorate_machine::Freeze::Both => Freeze::Both,
+        }
+    }
+}
+
+impl fmt::Display for Freeze {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 /// The balance of an account.

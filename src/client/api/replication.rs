@@ -22,12 +22,8 @@ pub struct ReplicationBody<R = MemberLag> {
     pub commit_index: u64,
     #[schema(value_type = Vec<MemberLag>)]
     pub members: Vec<R>,
-    /// Absent if the leader runs version 0.1.5 or earlier.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub tolerance: Option<Tolerance>,
-    /// The current problems of all members, as in the leader's view of the cluster. Absent if the leader runs version 0.1.6 or earlier.
-    #[serde(default)]
+    pub tolerance: Tolerance,
+    /// The current problems of all members, as in the leader's view of the cluster.
     pub problems: Vec<NodeProblem>,
     /// The last log index that the leader has applied.
     #[schema(schema_with = schema::digits)]

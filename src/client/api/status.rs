@@ -12,7 +12,7 @@ use super::{schema, text};
 /// This node's view of the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Cluster, bound = "")]
-pub struct ClusterBody<R = Member> {
+pub struct View<R = Member> {
     /// The id of the cluster. Null if there is no cluster yet.
     pub cluster_id: Option<String>,
     /// The epoch of the cluster. It starts at 1 and increases with each recovery or restore. Null if there is no cluster yet.
@@ -20,8 +20,6 @@ pub struct ClusterBody<R = Member> {
     /// The id of this node.
     pub node: u64,
     /// The version of the program that this node runs.
-    #[serde(default = "unnumbered_version")]
-    #[schema(required = true)]
     pub version: String,
     /// The commit from which that program was built. Null if it is unknown.
     pub commit: Option<String>,
@@ -38,8 +36,6 @@ pub struct ClusterBody<R = Member> {
     #[schema(value_type = usize)]
     pub quorum: u64,
     /// Whether the set of voters is changing. During the change, decisions need a majority of the old set and of the new set.
-    #[serde(default)]
-    #[schema(required = true)]
     pub changing: bool,
     /// The smallest id allowed for a new node. Ids are never reused. Null if there is no cluster yet.
     pub next_node_id: Option<u64>,
@@ -57,8 +53,6 @@ pub struct ClusterBody<R = Member> {
     /// Milliseconds since the last contact with a leader; 0 on the leader.
     pub last_contact_ms: Option<u64>,
     /// Milliseconds without an answer after which a leader or its majority counts as missing.
-    #[serde(default = "first_silence_max_ms")]
-    #[schema(required = true)]
     pub silence_max_ms: u64,
     /// Whether this node has applied all entries that were committed before its start.
     pub recovered: bool,
@@ -76,32 +70,24 @@ pub struct ClusterBody<R = Member> {
     /// Problems that will stop this node unless an operator solves them, such as a certificate that expires soon. On the leader,
     /// also the reason why the cluster does not accept all requests of the new version after an upgrade, each zone whose loss
     /// would stop writes, and each setting that should be equal on all nodes and is not.
-    #[serde(default)]
-    #[schema(required = true)]
     pub warnings: Vec<String>,
     /// The current problems of this node and of its leader, and on the leader those of all members. The most serious one is first.
-    #[serde(default)]
-    #[schema(required = true)]
     pub problems: Vec<NodeProblem>,
     /// The leader's judgement of the members. Absent on other nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub tolerance: Option<Tolerance>,
     /// On the leader: the state of each member. Empty on other nodes.
-    #[serde(default)]
-    #[schema(required = true)]
     pub states: Vec<NodeState>,
     /// The zone and the priority of this node, and on the leader those of all members that answer it. A node with neither is left out.
-    #[serde(default)]
-    #[schema(required = true)]
     pub placements: Vec<Placement>,
     /// The continuous backups. Absent if this node has no `backup_target`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub backup: Option<BackupBody>,
     /// The applied index of this node.
-    #[schema(schema_with = schema::digits, required = true)]
-    #[serde(default, with = "text")]
+    #[schema(schema_with = schema::digits)]
+    #[serde(with = "text")]
     pub index: u64,
 }
 
@@ -139,7 +125,7 @@ pub enum MemberState {
     Snapshot,
     TooSlow,
     Unreachable,
-    /// The cause of a problem, or a value of another version.
+    /// The cause of a problem, or a value of a newer node.
     #[serde(untagged)]
     Other(String),
 }
@@ -210,7 +196,6 @@ pub struct BackupBody {
     /// The id of the key with which the backups are encrypted. Null if they are plain text.
     pub key_id: Option<String>,
     /// Before this node belongs to a cluster: the clusters whose backups are in the target.
-    #[serde(default)]
     pub earlier_clusters: Vec<String>,
     /// Null unless the backups fail, are late, or do not exist yet.
     pub warning: Option<String>,
@@ -226,17 +211,6 @@ pub struct BackupChangeBody {
     pub index: u64,
 }
 
-/// Nodes of the first release do not report `silence_max_ms`. It is twice their default
-/// `election_max`.
-fn first_silence_max_ms() -> u64 {
-    4000
-}
-
-/// The releases that do not report their version here all call themselves 0.1.0.
-fn unnumbered_version() -> String {
-    "0.1.0".to_owned()
-}
-
 /// The role of a node in consensus.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -246,7 +220,7 @@ pub enum NodeRole {
     Candidate,
     Learner,
     Stopped,
-    /// A value of another version.
+    /// A value of a newer node.
     #[serde(untagged)]
     Other(String),
 }
@@ -268,12 +242,12 @@ pub enum MemberRole {
     Learner,
     /// A permanent learner.
     Replica,
-    /// A value of another version.
+    /// A value of a newer node.
     Other,
 }
 
 impl MemberRole {
-    /// Returns the role of `member`, whose released field is a string.
+    /// Returns the role of `member`.
     pub fn of(member: &Member) -> MemberRole {
         match member.role.as_str() {
             "voter" => MemberRole::Voter,
@@ -302,15 +276,13 @@ pub struct IncomingSnapshot {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Formed)]
-pub struct FormationBody {
+pub struct Formation {
     #[schema(inline)]
     pub result: Formed,
     /// True if requests to this node need a token.
-    #[serde(default)]
-    #[schema(required = true)]
     pub requires_tokens: bool,
     #[serde(flatten)]
-    pub cluster: ClusterBody,
+    pub view: View,
 }
 
 /// Tells whether a request has changed the members or moved the leadership.
@@ -320,7 +292,7 @@ pub enum Effect {
     Changed,
     Moved,
     Unchanged,
-    /// A value of another version.
+    /// A value of a newer node.
     #[serde(untagged)]
     Other(String),
 }
@@ -333,8 +305,7 @@ impl fmt::Display for Effect {
 
 /// The result of a membership change, with this node's current view of the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = MembersChanged)]
-pub struct MembersChangedBody {
+pub struct MembersChanged {
     /// `changed` by this request, or `unchanged` if the change was already in effect.
     #[schema(schema_with = changed_or_not)]
     pub result: Effect,
@@ -343,7 +314,7 @@ pub struct MembersChangedBody {
     #[serde(default, with = "text::option")]
     pub membership_index: Option<u64>,
     #[serde(flatten)]
-    pub cluster: ClusterBody,
+    pub view: View,
 }
 
 fn changed_or_not() -> Object {
@@ -352,8 +323,7 @@ fn changed_or_not() -> Object {
 
 /// The result of a leadership transfer.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Moved)]
-pub struct MovedBody {
+pub struct Moved {
     /// `moved` if the leader changed, or `unchanged` if the named node was already the leader.
     #[schema(schema_with = moved_or_not)]
     pub result: Effect,
@@ -363,8 +333,6 @@ pub struct MovedBody {
     #[serde(with = "text")]
     pub term: u64,
     /// Milliseconds from the request to this answer.
-    #[serde(default)]
-    #[schema(required = true)]
     pub took_ms: u64,
 }
 

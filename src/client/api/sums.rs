@@ -62,7 +62,6 @@ pub struct Group {
 /// The trial balance of a ledger, now or in the past.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = TrialAtMoment)]
-#[doc(hidden)]
 pub struct TrialBalanceBody {
     #[serde(flatten)]
     pub trial: TrialBalance,
@@ -84,7 +83,6 @@ pub struct Turnover {
 }
 
 impl Turnover {
-    #[doc(hidden)]
     pub fn new(sums: PrefixSums, codes: Vec<CodeSums>) -> Turnover {
         Turnover { sums, codes }
     }
@@ -114,7 +112,6 @@ pub struct CodeSums {
 }
 
 impl CodeSums {
-    #[doc(hidden)]
     pub fn new(code: u32, sums: Balance, scale: u8) -> CodeSums {
         CodeSums {
             code,
@@ -127,7 +124,6 @@ impl CodeSums {
 }
 
 /// Formats the credits minus the debits with `scale` decimal places.
-#[doc(hidden)]
 pub fn net_credit(Balance { debits, credits }: Balance, scale: u8) -> String {
     let sign = if credits < debits { "-" } else { "" };
     format!("{sign}{}", decimal::format(credits.abs_diff(debits), scale))
@@ -146,7 +142,6 @@ pub struct LedgerClose {
     /// The time zone of the days.
     pub time_zone: String,
     /// True once the ledger has its time zone for ever. Until then, its days are in UTC.
-    #[serde(default)]
     pub has_time_zone: bool,
     /// True once the sums of all closed days are stored, so that reports need none of their transfers.
     pub complete: bool,
@@ -154,7 +149,6 @@ pub struct LedgerClose {
 
 /// The data of the event `close`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct CloseEvent {
     pub ledger: String,
     /// The first open day.
@@ -166,7 +160,6 @@ pub struct CloseEvent {
 
 /// The data of the event `time_zone`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ZoneEvent {
     pub ledger: String,
     pub time_zone: String,
@@ -176,7 +169,6 @@ pub struct ZoneEvent {
 
 /// The log times of the transfers that have a day as their date, unless their metadata names one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct DayTimes {
     pub day: String,
     pub from: String,

@@ -42,7 +42,6 @@ pub struct NewToken {
 
 /// The sender of a request.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[doc(hidden)]
 pub struct Identity {
     /// Name of the token or of the user, which becomes the author of its changes. Absent if the node requires no tokens.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -58,7 +57,6 @@ pub struct Identity {
 
 /// A scope for the accounts or keys with one prefix.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[doc(hidden)]
 pub struct Permission {
     /// Name of the scope, such as `ledger:read`.
     pub scope: String,

@@ -19,7 +19,6 @@ use super::{schema, text};
 /// A transfer that was posted or permanently refused.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Transfer)]
-#[doc(hidden)]
 pub struct TransferBody {
     /// The id. `o77/2` is the second posting of the transaction `o77`.
     #[schema(schema_with = schema::transfer_id)]
@@ -169,7 +168,6 @@ pub struct TransferBody {
 
 /// A period file that the operator has deleted or moved out of reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[doc(hidden)]
 pub struct ArchivedIn {
     /// The path below the folder for periods.
     pub file: String,
@@ -178,7 +176,6 @@ pub struct ArchivedIn {
 }
 
 /// The kinds of transfers that are not ordinary ones.
-#[doc(hidden)]
 pub const KINDS: &[&str; 4] = &[
     Kind::Hold.name(),
     Kind::Capture.name(),
@@ -225,7 +222,6 @@ fn refusals() -> Object {
 /// A transaction that was posted or permanently refused.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Transaction)]
-#[doc(hidden)]
 pub struct TransactionBody {
     /// The id, which is also that of the first posting.
     #[schema(schema_with = schema::id)]
@@ -257,8 +253,8 @@ pub struct TransactionBody {
     #[schema(schema_with = schema::digits)]
     pub created_index: u64,
     /// The log index of this write, or the applied index of this read.
-    #[serde(default, with = "text")]
-    #[schema(schema_with = schema::digits, required = true)]
+    #[serde(with = "text")]
+    #[schema(schema_with = schema::digits)]
     pub index: u64,
 }
 
@@ -269,7 +265,6 @@ fn transaction_statuses() -> Object {
 /// The answer to a transfer.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
-#[doc(hidden)]
 pub enum PostedBody {
     Transfer(Box<TransferBody>),
     /// A step that was taken for each posting of a transaction.
@@ -379,7 +374,6 @@ impl StatementLine {
     ];
 
     /// Returns the cells of this line in a CSV file, in the order of [`StatementLine::NAMES`].
-    #[doc(hidden)]
     pub fn cells(&self) -> [String; 11] {
         let line = self.clone();
         let cells = [

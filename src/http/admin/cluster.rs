@@ -6,8 +6,7 @@ use std::time::Instant;
 use axum::http::StatusCode;
 use quorate_client::api::cluster::{Formed, Leader};
 use quorate_client::api::status::{
-    BackupBody, ClusterBody, Effect, FormationBody, IncomingSnapshot, MembersChangedBody,
-    MovedBody, NodeRole,
+    BackupBody, Effect, Formation, IncomingSnapshot, MembersChanged, Moved, NodeRole, View,
 };
 use quorate_client::api::{cluster, schema};
 use quorate_client::{authority, refuse_password};
@@ -50,7 +49,7 @@ pub fn routes() -> Routes {
                 "Get this node's view of the cluster",
                 "Also works if the node belongs to no cluster. Fields that only the leader knows are null on other nodes.",
             )
-            .answers::<ClusterBody>(200, "This node's view of the cluster.")
+            .answers::<View>(200, "This node's view of the cluster.")
             .sends(&["Quorate-Index"]),
         )
         .route(
@@ -65,8 +64,8 @@ pub fn routes() -> Routes {
             )
             .waits()
             .takes(describe(read_members), example)
-            .answers::<FormationBody>(201, "The cluster was formed.")
-            .answers::<FormationBody>(200, "The cluster was formed earlier, with the same members.")
+            .answers::<Formation>(201, "The cluster was formed.")
+            .answers::<Formation>(200, "The cluster was formed earlier, with the same members.")
             .sends(&["Quorate-Index"]),
         )
         .route(
@@ -83,7 +82,7 @@ pub fn routes() -> Routes {
             )
             .waits()
             .takes(describe(heir), json!({ "to": 2 }))
-            .answers::<MovedBody>(200, "The current leader."),
+            .answers::<Moved>(200, "The current leader."),
         )
         .route(
             "POST /v1/cluster/upgrade",
@@ -151,11 +150,11 @@ fn view(member: MemberStatus, last: Option<u64>) -> cluster::Member {
 }
 
 /// Converts the status of this node to the type that the API returns.
-fn cluster_body(app: &Shared, index: u64) -> ClusterBody {
+fn cluster_body(app: &Shared, index: u64) -> View {
     let (status, health) = app.raft.status_and_health();
     let voters = status.members.iter().filter(|member| member.voter).count();
     let last = status.last_log_index;
-    ClusterBody {
+    View {
         cluster_id: status.cluster_id,
         epoch: Some(status.epoch).filter(|epoch| *epoch > 0),
         node: status.node,
@@ -234,7 +233,7 @@ fn backup_body(status: BackupStatus) -> BackupBody {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
     let index = app.state.index();
-    let mut cluster = ClusterBody {
+    let mut cluster = View {
         joining: app.joining(),
         backup: app.raft.backup_status().map(backup_body),
         ..cluster_body(app, index)
@@ -270,10 +269,10 @@ async fn init(app: &Shared, call: &ClientRequest) -> Result {
         Initialized::Formed => (StatusCode::CREATED, Formed::Now),
         Initialized::Already => (StatusCode::OK, Formed::Before),
     };
-    let body = FormationBody {
+    let body = Formation {
         result,
         requires_tokens: app.access.requires_tokens,
-        cluster: cluster_body(app, index),
+        view: cluster_body(app, index),
     };
     Ok(Response::json(&body).status(status).index(index))
 }
@@ -332,7 +331,7 @@ fn member_routes() -> Routes {
     let about = |id, summary, description| {
         Operation::new(id, "cluster", summary, description)
             .waits()
-            .answers::<MembersChangedBody>(
+            .answers::<MembersChanged>(
                 200,
                 "The change is in effect at the log index of the answer.",
             )
@@ -396,7 +395,7 @@ fn member_routes() -> Routes {
                  delays a write.",
             )
             .takes(describe(read_addition), joins)
-            .answers::<MembersChangedBody>(201, "The node was added."),
+            .answers::<MembersChanged>(201, "The node was added."),
         )
         .route(
             "PUT /v1/cluster/members/{id}",
@@ -555,10 +554,10 @@ async fn change_members(app: &Shared, change: MemberChange, deadline: Instant) -
         Changed::Now(at) => (Effect::Changed, Some(at), StatusCode::OK),
         Changed::Before => (Effect::Unchanged, None, StatusCode::OK),
     };
-    let body = MembersChangedBody {
+    let body = MembersChanged {
         result,
         membership_index: at,
-        cluster: cluster_body(app, index),
+        view: cluster_body(app, index),
     };
     Ok(Response::json(&body).status(status).index(index))
 }
@@ -582,7 +581,7 @@ async fn transfer_leader(app: &Shared, call: &ClientRequest) -> Result {
         term,
         moved,
     } = moving.await.expect("a transfer does not panic")?;
-    Ok(Response::json(&MovedBody {
+    Ok(Response::json(&Moved {
         result: if moved {
             Effect::Moved
         } else {

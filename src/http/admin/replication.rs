@@ -72,7 +72,7 @@ async fn show_replication(app: &Shared, call: &ClientRequest) -> Result {
             last_log_index: status.last_log_index.unwrap_or(0),
             commit_index: status.committed_index.unwrap_or(0),
             members: members.collect(),
-            tolerance: Some(tolerance(&health)),
+            tolerance: tolerance(&health),
             problems: problems(&health),
             index,
         };

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use quorate_client::api::answer::{Indexed, KeyPage};
-use quorate_client::api::kv::{DeleteBody, PutBody, Record};
+use quorate_client::api::kv::{Deleted, Record, Stored};
 use quorate_client::api::schema;
 use quorate_machine::{
     Attach, Command, Compare, Done, Expect, KeyCommand, KeyRange, KeyRow, KvDelete, KvPut,
@@ -148,10 +148,10 @@ async fn put(app: &Shared, call: &ClientRequest) -> Result {
             _ => return Err(ApiError::lost("key")),
         },
     };
-    let body = PutBody {
+    let body = Stored {
         index: written.index,
-        mod_index: modified.into(),
-        create_index: created.to_string(),
+        tag: modified.into(),
+        create_index: created.into(),
         version,
     };
     let status = match version {
@@ -266,7 +266,7 @@ async fn delete(app: &Shared, call: &ClientRequest) -> Result {
             _ => return Err(ApiError::lost("key")),
         },
     };
-    let body = DeleteBody {
+    let body = Deleted {
         deleted: 1,
         was: was.into(),
         index: written.index,
@@ -344,8 +344,8 @@ pub fn routes(limits: &Limits) -> Routes {
             .query("ttl", "Removes the key after this time, unless it is written again.", ttl_schema())
             .query("lease", "Removes the key when this lease ends.", lease_schema())
             .takes_bytes(BYTES, limits.value_bytes_max)
-            .answers::<PutBody>(201, "The key was created.")
-            .answers::<PutBody>(200, "The value was replaced.")
+            .answers::<Stored>(201, "The key was created.")
+            .answers::<Stored>(200, "The value was replaced.")
             .sends(&["ETag", "Kv-Version"]),
         )
         .route(
@@ -357,7 +357,7 @@ pub fn routes(limits: &Limits) -> Routes {
                 "Remove a key",
                 "The removal can depend on a condition.",
             ))
-            .answers::<DeleteBody>(200, "The key was removed."),
+            .answers::<Deleted>(200, "The key was removed."),
         )
 }
 

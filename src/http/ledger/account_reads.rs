@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use quorate_client::api::answer::{Indexed, Page};
-use quorate_client::api::ledgers::AccountBody;
+use quorate_client::api::ledgers::AccountState;
 use quorate_client::api::schema;
 use quorate_machine::id;
 use quorate_storage::state::{AccountQuery, Span, Standing, View};
@@ -66,7 +66,7 @@ pub fn routes() -> Routes {
                 schema::one_of(STATUSES),
             )
             .query(METADATA, "Only accounts with this metadata, such as `metadata.customer=9`.", schema::text())
-            .answers_also::<Page<AccountBody>>(200, "A page of accounts, or all as a spreadsheet.", &[(CSV, schema::text())]),
+            .answers_also::<Page<AccountState>>(200, "A page of accounts, or all as a spreadsheet.", &[(CSV, schema::text())]),
         )
         .route(
             "GET /v1/accounts/{id}",
@@ -76,7 +76,7 @@ pub fn routes() -> Routes {
                 .reads()
                 .sends(&["Quorate-Metadata-Index"])
                 .path("id", "The account.", schema::id())
-                .answers::<Indexed<AccountBody>>(200, "The account."),
+                .answers::<Indexed<AccountState>>(200, "The account."),
         )
 }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::time::Instant;
 
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
-use quorate_client::api::batch::{BatchBody, BatchFate, BatchRow, SkippedPosting, Summary};
+use quorate_client::api::batch::{BatchFate, BatchResult, BatchResults, SkippedPosting, Summary};
 use quorate_client::api::schema;
 use quorate_interchange::{Amount, Dropped, Format, Options, Transfer, Unreadable};
 use quorate_machine::{Rejection, Reply, TransferResult, reply};
@@ -452,7 +452,7 @@ pub fn read(body: &[u8], max: usize) -> Result<Vec<Draft<'_>>> {
     Ok(drafts)
 }
 
-type Results<'a> = BatchBody<BatchRow<'a>>;
+type Results<'a> = BatchResults<BatchResult<'a>>;
 
 /// Returns whether an earlier request had already received one of the refusals.
 fn is_repeated(results: &Results<'_>) -> bool {
@@ -476,7 +476,7 @@ fn describe<'d>(
     let mut summary = Summary::default();
     let mut earlier = earlier.into_iter();
     let results = drafts.iter().zip(results).map(|(draft, result)| {
-        let mut fate = BatchRow::new(&*draft.id, BatchFate::Created);
+        let mut fate = BatchResult::new(&*draft.id, BatchFate::Created);
         match result {
             TransferResult::Created(at) => {
                 summary.created += 1;

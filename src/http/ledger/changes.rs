@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use quorate_client::api::answer::Indexed;
-use quorate_client::api::ledgers::AccountBody;
+use quorate_client::api::ledgers::AccountState;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::{
@@ -54,7 +54,7 @@ pub fn routes() -> Routes {
             .writes()
             .path("id", "The account.", schema::id())
             .takes(describe(of_account), example.clone())
-            .answers::<Indexed<AccountBody>>(200, "The account at `index`."),
+            .answers::<Indexed<AccountState>>(200, "The account at `index`."),
         )
         .route(
             "PATCH /v1/transfers/{id}",

@@ -1,7 +1,7 @@
 //! The endpoint that freezes an account.
 
 use quorate_client::api::answer::Indexed;
-use quorate_client::api::ledgers::AccountBody;
+use quorate_client::api::ledgers::AccountState;
 use quorate_client::api::schema;
 use quorate_machine::{Command, Freeze, FreezeCommand, Reply};
 use serde_json::json;
@@ -35,7 +35,7 @@ pub fn routes() -> Routes {
         .writes()
         .path("id", "The account.", schema::id())
         .takes(describe(read), json!({ "frozen": "none" }))
-        .answers::<Indexed<AccountBody>>(200, "The account at `index`."),
+        .answers::<Indexed<AccountState>>(200, "The account at `index`."),
     )
 }
 

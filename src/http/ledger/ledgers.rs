@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use quorate_client::api::answer::{Created, Indexed, Page};
-use quorate_client::api::ledgers::{AccountBody, Ledger, LedgerBody};
+use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody};
 use quorate_client::api::{ledgers, schema};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::zone::Zone;
@@ -90,8 +90,8 @@ fn account_routes() -> Routes {
             )
             .writes()
             .takes(describe(new_account), example)
-            .answers::<Created<AccountBody>>(201, "The account was created.")
-            .answers::<Created<AccountBody>>(200, "The account already exists with the same fields.")
+            .answers::<Created<AccountState>>(201, "The account was created.")
+            .answers::<Created<AccountState>>(200, "The account already exists with the same fields.")
             .sends(&["Location"]),
         )
 }
@@ -292,7 +292,7 @@ pub fn account_body(
         credit_limit,
         freeze,
     }: AccountWithCredit,
-) -> AccountBody {
+) -> AccountState {
     let side = normal_side(row.limits);
     let (sign, size) = signed(side, row.balance);
     // Held money is missing on the normal side, so it counts on the other one.
@@ -317,7 +317,7 @@ pub fn account_body(
         format!("{sign}{}", limit.abs_diff(free))
     });
     let display = balance_text(&row, row.balance);
-    let posted = ledgers::Account {
+    let account = ledgers::Account {
         id: row.id,
         ledger: row.ledger,
         code: row.code,
@@ -335,11 +335,11 @@ pub fn account_body(
         created_at: rfc3339(row.created_ns),
         created_index: row.created.index,
     };
-    AccountBody {
-        posted,
+    AccountState {
+        account,
         metadata: metadata_pairs(&row.metadata),
         closed: row.is_closed,
-        frozen: freeze.map(|freeze| freeze.name().to_owned()),
+        frozen: freeze.map(Into::into),
         debits_pending: Some(row.pending.debits),
         credits_pending: Some(row.pending.credits),
         available: Some(format!("{free_sign}{free}")),

@@ -1,12 +1,9 @@
 //! Disputes, reversals, and the rules that the command line leaves to the node.
 
-use quorate_client::{Ask, Client, Repeat};
-use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::TcpListener;
+use serde_json::json;
 
 use super::{expect, file, prepared};
-use crate::nodes::{patient, run};
+use crate::nodes::run;
 
 const SEND: &str = "transfer send --debit bank --credit users:alice";
 
@@ -166,44 +163,10 @@ fn a_ledger_gets_its_time_zone_at_its_creation_or_once_later() {
     });
 }
 
-/// Returns the URL of a proxy for `node` that refuses decimal amounts, as release 0.1.3 does.
-async fn without_decimals(node: &str) -> String {
-    let client = Client::new(&[node], patient()).unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(async move {
-        loop {
-            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
-            let (mut head, mut body) = (String::new(), Vec::new());
-            while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
-            let target = head.split(' ').nth(1).unwrap();
-            let mut ask = Ask::get(target);
-            if head.starts_with("POST") {
-                stream.read_until(b'}', &mut body).await.unwrap();
-                let mut transfer: Value = serde_json::from_slice(&body).unwrap();
-                transfer["amount"] = transfer["amount"]
-                    .as_str()
-                    .unwrap()
-                    .replace('.', "?")
-                    .into();
-                ask = Ask::post(target, &transfer, Repeat::ById);
-            }
-            let answer = client.ask_one(&client.endpoints()[0], &ask).await.unwrap();
-            let (status, text) = (answer.status, answer.text());
-            let response = format!(
-                "HTTP/1.1 {status}\r\nquorate-served-by: 1\r\nconnection: close\r\n\r\n{text}"
-            );
-            stream.write_all(response.as_bytes()).await.unwrap();
-        }
-    });
-    url
-}
-
 #[test]
 fn an_amount_has_the_unit_of_the_posting_that_the_node_selects_or_is_refused() {
     run(async {
         let (nodes, url) = prepared().await;
-        let old = without_decimals(&url).await;
         for line in [
             "ledger create kwd --asset KWD --scale 3",
             "account create guest --ledger kwd",
@@ -213,23 +176,19 @@ fn an_amount_has_the_unit_of_the_posting_that_the_node_selects_or_is_refused() {
         ] {
             expect(&url, 0, line).await;
         }
-        for (url, line, minor) in [
-            (&url, "refund bill --amount 5.0", Some("5000")),
-            (&url, "refund bill/7f3a --amount 5.0", Some("5000")),
-            (&url, "refund bill/2 --amount 1.500", Some("1500")),
-            (&url, "refund bill --amount 1.500", None),
-            (&url, "capture deposit --amount 1.500", None),
+        for (line, minor) in [
+            ("refund bill --amount 5.0", Some("5000")),
+            ("refund bill/7f3a --amount 5.0", Some("5000")),
+            ("refund bill/2 --amount 1.500", Some("1500")),
+            ("refund bill --amount 1.500", None),
+            ("capture deposit --amount 1.500", None),
             (
-                &old,
                 "send --id t --debit guest --credit 7f3a --amount 2.500",
                 Some("2500"),
             ),
-            (&old, "refund t --amount 1.5", Some("1500")),
-            (&old, "refund bill/2 --amount 5.0", Some("5000")),
-            (&old, "refund bill --amount 5.0", None),
         ] {
             let code = if minor.is_some() { 0 } else { 2 };
-            let ran = expect(url, code, &format!("transfer {line} -o jsonl")).await;
+            let ran = expect(&url, code, &format!("transfer {line} -o jsonl")).await;
             if let Some(minor) = minor {
                 assert!(
                     ran.out.contains(&format!("\"amount\":{}", json!(minor))),

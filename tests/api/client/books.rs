@@ -123,7 +123,7 @@ fn a_split_payment_is_closed_and_charged_back_from_a_frozen_account() {
 }
 
 #[test]
-fn a_batch_warns_of_the_postings_that_a_step_leaves_out() {
+fn a_batch_names_the_postings_that_a_step_leaves_out() {
     static WARNING: OnceLock<String> = OnceLock::new();
     run(async {
         let (nodes, url) = prepared().await;
@@ -137,7 +137,8 @@ fn a_batch_warns_of_the_postings_that_a_step_leaves_out() {
         assert_eq!(WARNING.get(), None);
 
         let capture = TransactionTerms::new("paid", NewPosting::capture("cart"));
-        q.post_all(&[capture]).await.unwrap();
+        let posted = q.post_all(&[capture]).await.unwrap();
+        assert_eq!(posted.results[0].skipped[0].id, "cart/2");
         assert_eq!(WARNING.get().unwrap(), "nothing was posted for cart/2");
         nodes.end().await;
     });
@@ -207,23 +208,6 @@ fn empty_credit_is_skipped_a_dispute_is_won_and_the_month_has_a_statement() {
     });
 }
 
-#[test]
-#[expect(deprecated, reason = "it tests the released types")]
-fn a_released_step_with_the_code_0_names_no_code() {
-    use quorate_client::ledgers::{NewStep, Posting, StepKind};
-    for (code, sent) in [(0, json!(null)), (7, json!(7))] {
-        let kind = StepKind::Void { of: "h".into() };
-        let step = NewStep {
-            id: "v".into(),
-            kind: kind.clone(),
-            code,
-            metadata: [].into(),
-        };
-        assert_eq!(json!(step)["code"], sent);
-        assert_eq!(json!(Posting::Step { kind, code })["code"], sent);
-    }
-}
-
 /// Returns a client of a server that answers the requests for a close with these `statuses`.
 async fn answered_with(statuses: &'static [u16]) -> Client {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -232,7 +216,7 @@ async fn answered_with(statuses: &'static [u16]) -> Client {
         for status in statuses {
             let mut stream = BufReader::new(listener.accept().await.unwrap().0);
             stream.read_until(b'}', &mut Vec::new()).await.unwrap();
-            let close = json!({ "ledger": "usd", "before": "2020-02-01", "time_zone": "UTC", "complete": *status == 200 });
+            let close = json!({ "ledger": "usd", "before": "2020-02-01", "time_zone": "UTC", "has_time_zone": true, "complete": *status == 200 });
             let body = if *status < 400 {
                 close.to_string()
             } else {

@@ -1,6 +1,6 @@
 //! Reads the pages of a list of accounts, now or in the past.
 
-use quorate_client::api::ledgers::AccountBody;
+use quorate_client::api::ledgers::AccountState;
 use quorate_storage::state::{AccountPage, AccountQuery, AccountRow, Reading};
 
 use crate::app::Shared;
@@ -60,14 +60,14 @@ impl Report {
         reading: &Reading<'_>,
         after: Option<String>,
         limit: usize,
-    ) -> Result<AccountPage<AccountBody>> {
+    ) -> Result<AccountPage<AccountState>> {
         let AccountPage { rows, more } = reading.accounts(&self.query, after, limit)?;
         let Some(past) = self.past else {
             let rows = Vec::from_iter(reading.with_sums(rows)?.into_iter().map(account_body));
             return Ok(AccountPage { rows, more });
         };
         // The pending sums of the distant past are not known.
-        let body = |row: AccountRow| AccountBody {
+        let body = |row: AccountRow| AccountState {
             debits_pending: None,
             credits_pending: None,
             available: None,

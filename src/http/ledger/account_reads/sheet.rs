@@ -160,16 +160,16 @@ impl Sheet {
         let credits = decimal::format(row.balance.credits, row.scale);
         let body = account_body(row.into());
         let cells: [String; COLUMNS.len()] = [
-            body.posted.id,
+            body.account.id,
             debits,
             credits,
-            body.posted.balance.display,
-            body.posted.balance.asset,
-            body.posted.normal_side,
-            body.posted.ledger,
-            body.posted.code.to_string(),
+            body.account.balance.display,
+            body.account.balance.asset,
+            body.account.normal_side,
+            body.account.ledger,
+            body.account.code.to_string(),
             body.closed.to_string(),
-            body.posted.created_at,
+            body.account.created_at,
             is_final.map_or_else(String::new, |is_final| is_final.to_string()),
         ];
         let mut cells = Vec::from(cells);
