@@ -21,7 +21,6 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib/tiers.sh"
 
 # Cargo unites the features of the chosen packages. All commands without the optimizer choose the whole workspace, and so share one build.
-CARGO_TEST="cargo test --locked --quiet --no-fail-fast"
 DEBUG_PROGRAM=$BUILD_DIR/debug/quorate
 RECIPES=$(printf 'export QUORATE_RECIPES=%q' "$BUILD_DIR/debug/examples/recipes")
 # Without the names of the packages, the features that only unit tests need would reach the program.
@@ -39,6 +38,9 @@ cached() { printf 'PROFILE=%s scripts/lib/cache.sh crates %s; (%s); PROFILE=%s s
 lint_step() {
   computing_step "$1" "$2" "$3" "$(cached lints/debug "$(printf 'export CARGO_TARGET_DIR=%q' "$BUILD_DIR/lints"); $4" debug)"
 }
+
+# named FILTER OPTIONS: prints a command that runs the Rust tests whose names contain FILTER, and fails if there is none.
+named() { printf 'source scripts/lib/lib.sh; test_by_name %s %s --quiet --no-fail-fast' "$1" "$2"; }
 
 # generator NAME: prints the options of cargo for a package in benches/compare.
 generator() { printf -- '--locked --manifest-path benches/compare/%s/Cargo.toml --target-dir %q' "$1" "$BUILD_DIR/generators"; }
@@ -72,14 +74,14 @@ preparations() {
 core_steps() {
   program_step short-faults all '' "nodes are killed, frozen and cut off under every workload, and no write is lost or doubled and no read stale" \
     'scripts/faults.sh short'
-  takes 10 step units 2 build "\`cargo test\` without its slow tests: unit tests, the state machine, the API, the checkers, released Rust items and the rules of the source" \
+  takes 10 step units 2 build "\`cargo test\` without its slow tests: unit tests, the state machine, the API, the checkers and the rules of the source" \
     'tests/units/units.sh quick'
   step demo 1 build "the first command of the README" \
     "$(printf 'tests/install/demo-check.sh %q' "$DEBUG_PROGRAM")"
   program_step manual 1 '' "the other commands of the README, and those of the tour and of the page on the ledger" \
     'tests/install/manual.sh'
   program_step formats 1 '' "the data and the backups of the releases are read" \
-    "$CARGO_TEST --test cluster formats::"
+    "$(named formats:: '--locked --test cluster')"
   step format 1 setup "the format of the Rust code" \
     "$(printf 'cargo fmt --all --check --manifest-path %q; ' "$ROOT"/{.,benches/compare/*}/Cargo.toml)"
   lint_step lints build "the lints of the compiler and of Clippy" \
@@ -141,8 +143,6 @@ area_steps() {
     'tests/clients/grpc.sh'
   program_step description 1 '' "the responses to generated requests match the description of the API" \
     'tests/compat/schemathesis.sh'
-  step judged-reads 1 build "no read of the API is missing from the test that compares responses with those of an idle cluster" \
-    "$CARGO_TEST --test cluster states::the_oracle_judges_every_read_of_the_api"
   program_step generated-go 1 '' "a client for Go is generated from that description, and pays through a killed leader as its guide shows" \
     'tests/generated/generated.sh go; tests/install/manual.sh docs/languages.md'
   takes 10 computing_step simulation setup "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
@@ -165,13 +165,13 @@ release_steps() {
   # The features of the tests hide unused code from Clippy. Cargo repeats the warnings of a build that is up to date.
   computing_step program optimized-tests "the optimized program has no warnings, and no crash points of the fault tests" \
     "cargo build $OPTIMIZED 2>&1 | awk '{ print } /^warning/ { has_warning = 1 } END { exit has_warning }'
-     cargo test $OPTIMIZED --quiet --test tidy nothing_of_the_crash_points_is_in_the_program"
+     $(named nothing_of_the_crash_points_is_in_the_program "$OPTIMIZED --test tidy")"
   takes 5 optimized_step upgrades all releases "a cluster of each release is upgraded under load" \
     'tests/cluster/upgrade.sh'
   takes 8 optimized_step clusters 2 optimized-tests "clusters of real processes" \
     "cargo test $OPTIMIZED --quiet --test cluster -- --test-threads 3"
   takes 10 step crashes 1 build "the state crashes at every point, instead of at every fifth" \
-    "QUORATE_ALL_CRASHES=1 $CARGO_TEST --lib state::tests::crashes::"
+    "export QUORATE_ALL_CRASHES=1; $(named state::tests::crashes:: '--locked --lib')"
   optimized_step limits 1 '' "some of the most expensive requests neither end nor stall a node" \
     'tests/limits/limits.sh'
   optimized_step packages 1 '' "the packages are installed, upgraded and removed" \
@@ -246,7 +246,7 @@ tier release release_steps
 area consensus 'slow-units clusters scenarios half-failures zones simulation distant-faults' 'src/raft src/net src/node src/node.rs src/config'
 area durability 'slow-units damage disk-errors power-cuts full-disks simulation closed-month' 'src/storage src/machine'
 area backups 'slow-units backups' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
-area HTTP 'slow-units description judged-reads clusters closed-month guides' 'src/http'
+area HTTP 'slow-units description clusters closed-month guides' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
 area console 'browser broken-links' 'src/http/console'
 area clients 'slow-units clients clusters broken-links' 'src/client tests/openapi.json'

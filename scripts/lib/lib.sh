@@ -337,6 +337,15 @@ cargo_step() {
   (cd "$ROOT" && progress "$name" "$expected" cargo "$@")
 }
 
+# test_by_name FILTER ARGUMENT...: runs `cargo test` with these arguments, for the tests whose names contain FILTER. Fails if there is no
+# such test, because cargo would report a success.
+test_by_name() {
+  local listed
+  listed=$(cargo test "${@:2}" -- --list "$1") || return
+  grep --quiet ': test$' <<<"$listed" || die "no test has $1 in its name"
+  cargo test "${@:2}" -- "$1"
+}
+
 # wait_until SECONDS COMMAND...: polls until the command succeeds; fails when the time is up.
 wait_until() {
   local deadline=$((SECONDS + $1))

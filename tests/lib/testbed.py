@@ -4,6 +4,7 @@
 """
 
 import atexit
+import fnmatch
 import http.client
 import json
 import os
@@ -217,16 +218,35 @@ def with_elections():
     return os.environ | ELECTIONS
 
 
+class Loader(unittest.TestLoader):
+    """Keeps the full names of the tests that it has selected."""
+
+    def __init__(self):
+        super().__init__()
+        self.selected = []
+
+    def getTestCaseNames(self, case):
+        names = super().getTestCaseNames(case)
+        self.selected += [f"{case.__module__}.{case.__qualname__}.{name}" for name in names]
+        return names
+
+    def unused_patterns(self):
+        return [pattern for pattern in self.testNamePatterns or [] if not fnmatch.filter(self.selected, pattern)]
+
+
 def main(arguments=None):
     """Runs the tests of the calling module. Each reason for a skip gets a line that scripts/test.sh recognizes."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    argv, loader = [sys.argv[0], *(sys.argv[1:] if arguments is None else arguments)], Loader()
     try:
-        result = unittest.main(argv=[sys.argv[0], *(sys.argv[1:] if arguments is None else arguments)], verbosity=2, exit=False).result
+        result = unittest.main(argv=argv, testLoader=loader, verbosity=2, exit=False).result
     finally:
         # After Ctrl-C, unittest would leave the servers of the module running.
         unittest.doModuleCleanups()
     for reason in dict.fromkeys(reason for _, reason in result.skipped):
         print(f"skipped: {reason}", flush=True)
+    if unused := loader.unused_patterns():
+        sys.exit(f"no test matches {', '.join(unused)}")
     if not result.testsRun and not result.skipped:
         sys.exit("no test has run")
     sys.exit(not result.wasSuccessful())

@@ -1,6 +1,10 @@
 //! Forms that the OpenAPI document must not have, because generators make broken clients from them. `tests/generated` tries the real
 //! generator, and `src/http/openapi/forms.rs` gives most schemas the right form by itself.
 
+#[path = "../cluster/states/reads.rs"]
+mod reads;
+
+use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::{Value, json};
@@ -222,4 +226,18 @@ fn the_document_has_all_members_of_problems() {
     assert_clean(&undescribed_members(&rust_files(&["src/http"])));
     let call = "problem.with(\n    \"colour\",\n    1,\n)";
     crate::assert_caught(undescribed_members, "src/http/app.rs", call);
+}
+
+#[test]
+fn the_oracle_judges_every_read_of_the_api() {
+    // The first three show the log or the files of one node, and the test of the oracle has no tokens.
+    const INCOMPARABLE: [&str; 4] = ["getAppliedLog", "getBackup", "getHistory", "listTokens"];
+    let document = document();
+    let operations = members(&document["paths"]).map(|(_, path)| &path["get"]);
+    let reads = operations.filter(|get| get["parameters"].to_string().contains("MaxStaleness"));
+    let judged = reads::READS.iter().map(|(id, _)| *id).chain(INCOMPARABLE);
+    assert_eq!(
+        BTreeSet::from_iter(reads.filter_map(|get| get["operationId"].as_str())),
+        judged.collect()
+    );
 }
