@@ -1,11 +1,14 @@
-//! Writes the data that cluster version 4 already has.
+//! The data that cluster version 4 already has, and the effects that it must keep.
+
+use std::net::SocketAddr;
 
 use quorate_test_support::cluster::{Cluster, PATIENCE};
-use quorate_test_support::http::{Connection, Response};
+use quorate_test_support::http::{Connection, Response, request};
 use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
 use super::fixture::CENTURY;
+use super::responses::{amounts, check_repeated, post, post_step, response};
 use crate::write_until_done;
 
 /// The requests whose responses are kept beside a new directory.
@@ -57,19 +60,65 @@ fn transfer(id: &str, debit: &str, credit: &str, amount: &str) -> Value {
     json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount, "code": 1 })
 }
 
+fn batch() -> [Value; 2] {
+    [
+        transfer("b1", "alice", "bank", "1"),
+        transfer("b2", "bank", "alice", "2"),
+    ]
+}
+
+/// Two holds, a void and a capture. In the end, the hold `open` still reserves 300.
+fn holds() -> [Value; 4] {
+    let hold = |id: &str| json!({ "id": id, "kind": "hold", "debit_account": "alice", "credit_account": "bank", "amount": "500", "expires_in": CENTURY });
+    [
+        hold("open"),
+        hold("voided"),
+        json!({ "id": "void", "kind": "void", "of": "voided" }),
+        json!({ "id": "capture", "kind": "capture", "of": "open", "amount": "200", "keep": true, "metadata": { "invoice": "A1" } }),
+    ]
+}
+
+fn order() -> Value {
+    let postings = json!([
+        { "kind": "refund", "of": "capture", "amount": "50" },
+        { "debit_account": "bank", "credit_account": "alice", "amount": "3" },
+    ]);
+    json!({ "id": "order", "postings": postings })
+}
+
+/// A payment on credit with all kinds of steps, whose hold stays open, and a transfer of all that is
+/// available. Each request comes with its list. The ids begin with `name`.
+fn payment_on_credit(name: &str) -> [(&'static str, Value); 4] {
+    let id = |step: &str| format!("{name}-{step}");
+    let fee = json!({ "account": "bank", "share": "2.9%", "amount": "30" });
+    let capture =
+        json!({ "kind": "capture", "of": id("hold"), "amount": "600", "keep": true, "fee": fee });
+    [
+        (
+            "transfers",
+            json!({ "id": id("hold"), "kind": "hold", "debit_account": "borrower", "credit_account": "shop", "amount": "1000", "expires_in": CENTURY, "metadata": { "order": name } }),
+        ),
+        (
+            "transactions",
+            json!({ "id": id("capture"), "postings": [capture] }),
+        ),
+        (
+            "transfers",
+            json!({ "id": id("refund"), "kind": "refund", "of": id("capture/1"), "amount": "100" }),
+        ),
+        (
+            "transfers",
+            json!({ "id": id("sweep"), "debit_account": "shop", "credit_account": "bank", "amount": "available" }),
+        ),
+    ]
+}
+
 /// Adds holds, metadata and a closed account, and a key with a lease. Returns the path of the lease.
 fn add_auxiliary_rows(cluster: &Cluster) -> String {
     let write = |method: &str, path: &str, body: Value| {
         write_until_done(cluster, method, path, &body.to_string())
     };
-    for id in ["open", "voided"] {
-        let hold = json!({ "id": id, "kind": "hold", "debit_account": "alice", "credit_account": "bank", "amount": "500", "expires_in": CENTURY });
-        write("POST", "/v1/transfers", hold);
-    }
-    for transfer in [
-        json!({ "id": "void", "kind": "void", "of": "voided" }),
-        json!({ "id": "capture", "kind": "capture", "of": "open", "amount": "200", "keep": true, "metadata": { "invoice": "A1" } }),
-    ] {
+    for transfer in holds() {
         write("POST", "/v1/transfers", transfer);
     }
     write(
@@ -93,29 +142,60 @@ fn add_auxiliary_rows(cluster: &Cluster) -> String {
     format!("/v1/leases/{lease}")
 }
 
-/// Adds what cluster version 4 has: a payment on credit with all kinds of steps, whose hold stays
-/// open, and a transfer of all that is available. The ids begin with `name`.
 fn add_payment_on_credit(cluster: &Cluster, name: &str, credit_limit: &str) {
     let write = |method: &str, path: &str, body: Value| {
         write_until_done(cluster, method, path, &body.to_string())
     };
-    let id = |step: &str| format!("{name}-{step}");
-    let limit = json!({ "credit_limit": credit_limit });
-    write("PATCH", "/v1/accounts/borrower", limit);
-    let hold = json!({ "id": id("hold"), "kind": "hold", "debit_account": "borrower", "credit_account": "shop", "amount": "1000", "expires_in": CENTURY, "metadata": { "order": name } });
-    write("POST", "/v1/transfers", hold);
-    let fee = json!({ "account": "bank", "share": "2.9%", "amount": "30" });
-    let capture =
-        json!({ "kind": "capture", "of": id("hold"), "amount": "600", "keep": true, "fee": fee });
-    let capture = json!({ "id": id("capture"), "postings": [capture] });
-    write("POST", "/v1/transactions", capture);
-    let path = format!("/v1/transactions/{}", id("capture"));
+    write(
+        "PATCH",
+        "/v1/accounts/borrower",
+        json!({ "credit_limit": credit_limit }),
+    );
+    for (list, body) in payment_on_credit(name) {
+        write("POST", &format!("/v1/{list}"), body);
+    }
+    let path = format!("/v1/transactions/{name}-capture");
     write("PATCH", &path, json!({ "metadata": { "parcel": "1" } }));
-    let refund =
-        json!({ "id": id("refund"), "kind": "refund", "of": id("capture/1"), "amount": "100" });
-    write("POST", "/v1/transfers", refund);
-    let sweep = json!({ "id": id("sweep"), "debit_account": "shop", "credit_account": "bank", "amount": "available" });
-    write("POST", "/v1/transfers", sweep);
+}
+
+/// Adds the commands for keys and leases that the other data does not need. `etcd` is where the node
+/// serves the API of etcd.
+pub(super) fn add_key_commands(cluster: &Cluster, etcd: SocketAddr) {
+    let write = |method: &str, path: &str, body: Value| {
+        write_until_done(cluster, method, path, &body.to_string())
+    };
+    write("PUT", "/v1/kv-revision", json!({ "at_least": "1000" }));
+    let lease = write("POST", "/v1/leases", json!({ "ttl": CENTURY })).field("id");
+    let success = json!([
+        { "op": "put", "key": "a", "value": "value", "lease": lease },
+        { "op": "put", "key": "b", "value": "value" },
+        { "op": "get", "key": "a" },
+    ]);
+    let compare = json!([{ "key": "a", "exists": false }]);
+    write(
+        "POST",
+        "/v1/kv-txn",
+        json!({ "compare": compare, "success": success }),
+    );
+    write("POST", &format!("/v1/leases/{lease}/renew"), json!({}));
+    let call = |method: &str, body: Value| {
+        let path = format!("/v3/kv/{method}");
+        let response =
+            request(etcd, "POST", &path, body.to_string().as_bytes()).expect("a response");
+        assert_eq!(response.status, 200, "{}", response.text());
+        response.json()
+    };
+    // In Base64, the keys are `a`, `b` and `c`.
+    let success = json!([
+        { "request_range": { "key": "YQ==", "range_end": "Yw==", "limit": 1, "sort_order": "DESCEND" } },
+        { "request_delete_range": { "key": "Yg==" } },
+    ]);
+    let done = call("txn", json!({ "success": success }));
+    call(
+        "compaction",
+        json!({ "revision": done["header"]["revision"] }),
+    );
+    write_until_done(cluster, "DELETE", &format!("/v1/leases/{lease}"), "");
 }
 
 /// Adds what is going to be archived. Returns the path of a lease.
@@ -166,20 +246,87 @@ pub(super) fn add_recent(cluster: &Cluster) {
     write_until_done(cluster, "DELETE", "/v1/kv/deleted", "");
     assert_eq!(once(cluster, "key-2", "/v1/kv/kept").status, 201);
     let post = |path: &str, body: Value| write_until_done(cluster, "POST", path, &body.to_string());
-    post(
-        "/v1/transfers/batch",
-        json!({ "transfers": [transfer("b1", "alice", "bank", "1"), transfer("b2", "bank", "alice", "2")] }),
-    );
-    let postings = json!([
-        { "kind": "refund", "of": "capture", "amount": "50" },
-        { "debit_account": "bank", "credit_account": "alice", "amount": "3" },
-    ]);
-    post(
-        "/v1/transactions",
-        json!({ "id": "order", "postings": postings }),
-    );
+    post("/v1/transfers/batch", json!({ "transfers": batch() }));
+    post("/v1/transactions", order());
     for value in ["first", "second"] {
         write_until_done(cluster, "PUT", "/v1/kv/changed", value);
     }
     add_payment_on_credit(cluster, "recent", "2000");
+}
+
+/// The requests of a release with this cluster version are recognized, and its payments can be refunded.
+pub(super) fn check_effects(cluster: &Cluster, cluster_version: u8, expected: &Value) {
+    let plain = transfer("t1", "bank", "alice", "1250");
+    for transfer in batch().iter().chain([&plain]) {
+        check_repeated(cluster, "transfers", transfer);
+    }
+    let other = post(
+        cluster,
+        "transfers",
+        &transfer("t1", "bank", "alice", "1251"),
+    );
+    assert_eq!(other.status, 409, "{}", other.text());
+    let refund = post_step(cluster, "t3-back", &json!({ "kind": "refund", "of": "t3" }));
+    assert_eq!(amounts(&refund), ["1250"]);
+    assert_eq!(refund[0]["code"], 1);
+    if cluster_version >= 3 {
+        check_holds(cluster);
+        check_lease(cluster, expected);
+    }
+    if cluster_version >= 4 {
+        check_payments_on_credit(cluster);
+    }
+}
+
+fn check_holds(cluster: &Cluster) {
+    for transfer in holds() {
+        check_repeated(cluster, "transfers", &transfer);
+    }
+    check_repeated(cluster, "transactions", &order());
+    for (kind, of, rest) in [("capture", "open", "300"), ("refund", "capture", "150")] {
+        let step = post_step(
+            cluster,
+            &format!("{of}-rest"),
+            &json!({ "kind": kind, "of": of }),
+        );
+        assert_eq!(amounts(&step), [rest]);
+    }
+}
+
+fn check_payments_on_credit(cluster: &Cluster) {
+    let spend = |id: &str, amount: &str| {
+        post(
+            cluster,
+            "transfers",
+            &transfer(id, "borrower", "shop", amount),
+        )
+    };
+    // Of the limit of 2,000, each of the two payments has spent 500 and still holds 400.
+    assert_eq!(spend("too-much", "201").field("code"), "exceeds_credits");
+    assert_eq!(spend("the-rest", "200").status, 201);
+    for name in ["archived", "recent"] {
+        for (list, body) in payment_on_credit(name) {
+            check_repeated(cluster, list, &body);
+        }
+        let id = |step: &str| format!("{name}-{step}");
+        let capture = json!({ "kind": "capture", "of": id("hold") });
+        assert_eq!(amounts(&post_step(cluster, &id("rest"), &capture)), ["400"]);
+        let steps = response(cluster, &format!("/v1/transfers/{}/steps", id("hold")));
+        let steps = steps["body"]["data"].as_array().expect("steps");
+        assert_eq!(steps.len(), 5, "hold, capture, fee, refund and the rest");
+        let refund = json!({ "kind": "refund", "of": id("capture") });
+        assert_eq!(
+            amounts(&post_step(cluster, &id("back"), &refund)),
+            ["500", "47"]
+        );
+    }
+}
+
+fn check_lease(cluster: &Cluster, expected: &Value) {
+    let answers = expected["answers"].as_array().expect("responses").iter();
+    let mut paths = answers.filter_map(|answer| answer["path"].as_str());
+    let lease = paths.find(|path| path.starts_with("/v1/leases/"));
+    assert_eq!(response(cluster, "/v1/kv/leased")["status"], 200);
+    write_until_done(cluster, "DELETE", lease.expect("a lease"), "");
+    assert_eq!(response(cluster, "/v1/kv/leased")["status"], 404);
 }

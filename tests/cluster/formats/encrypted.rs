@@ -5,14 +5,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_test_support::cluster::{PATIENCE, said};
-use quorate_test_support::wait::wait_for;
+use quorate_test_support::cluster::said;
 
-use super::fixture::{Backup, Fixture, copy, files, verified};
-use super::responses::{check_responses, response};
+use super::fixture::{Backup, Fixture, copy, files};
 
-/// The state format of cluster version 5.
-const FORMAT: &str = "6";
+const RELEASE: &str = "0.1.5";
 /// The plain text in a chunk of Cobblestone, in bytes.
 const CHUNK_LEN: usize = 16 << 10;
 
@@ -61,7 +58,7 @@ fn assert_refused(backup: &Backup, cause: &str) {
 
 #[test]
 fn the_target_needs_two_keys() {
-    let fixture = Fixture::named(FORMAT);
+    let fixture = Fixture::of(RELEASE);
     let objects = objects_by_key(&fixture.target().path);
     assert_eq!(objects.len(), 2, "{:?}", objects.keys());
     let keys = fs::read_to_string(fixture.key_file()).expect("a key file");
@@ -86,7 +83,7 @@ fn the_target_needs_two_keys() {
 
 #[test]
 fn each_key_protects_an_object_of_several_chunks_to_its_end() {
-    let fixture = Fixture::named(FORMAT);
+    let fixture = Fixture::of(RELEASE);
     let dir = tempfile::tempdir().expect("a temporary directory");
     copy(&fixture.target().path, dir.path());
     let target = Backup {
@@ -103,41 +100,4 @@ fn each_key_protects_an_object_of_several_chunks_to_its_end() {
         assert_refused(&target, "fails authentication");
         fs::write(&path, bytes).expect("written");
     }
-}
-
-/// The rules of a released cluster version never change, or old and new nodes would differ. This
-/// restore executes every command of the release again, so it notices such a change.
-fn check_log(fixture: &Fixture) {
-    let (target, expected) = (fixture.target(), fixture.expected());
-    let first = full_backups(&target.path)[0];
-    assert!(first < 10, "the log begins only after the index {first}");
-    let (report, mut cluster) = target.restore(&["--full", &first.to_string()]);
-    assert_eq!(report["backup"]["full_backup"], first.to_string());
-    assert_eq!(report["backup"]["digest"], expected["target"]["digest"]);
-
-    let contents = |node: &Path| -> Vec<Vec<u8>> {
-        let read = |path| fs::read(path).expect("a period file");
-        files(&node.join("periods")).into_iter().map(read).collect()
-    };
-    let released = contents(&fixture.node());
-    assert!(!released.is_empty(), "the release has archived nothing");
-    wait_for("the period files", PATIENCE, || {
-        let listed = response(&cluster, "/v1/periods");
-        (listed["body"]["periods"].as_array()?.len() == released.len()).then_some(())
-    });
-    check_responses(&cluster, &target.path, &expected);
-    assert!(cluster.terminate(1).success());
-    let own = cluster.data_dir(1);
-    assert!(contents(&own) == released, "the period files differ");
-    verified(&own);
-}
-
-#[test]
-fn the_log_of_cluster_version_5_gives_the_same_digest_and_period_files() {
-    check_log(&Fixture::named(FORMAT));
-}
-
-#[test]
-fn the_log_of_cluster_version_6_gives_the_same_digest_and_period_files() {
-    check_log(&Fixture::named("7"));
 }

@@ -11,32 +11,35 @@ use serde_json::Value;
 /// A hundred years, so that no hold or lease expires before a run of this test.
 pub(super) const CENTURY: &str = "876000h";
 
-/// The files that one release has written. The name of the folder is their state format.
+/// Each release with its cluster version.
+const RELEASES: [(&str, u8); 6] = [
+    ("0.1.2", 2),
+    ("0.1.3", 3),
+    ("0.1.4", 4),
+    ("0.1.5", 5),
+    ("0.1.6", 6),
+    ("0.1.7", 7),
+];
+
+/// The files that one release has written.
 pub(super) struct Fixture {
     pub(super) dir: PathBuf,
-}
-
-/// Where the folders are kept.
-fn kept() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats")
+    pub(super) cluster_version: u8,
 }
 
 impl Fixture {
-    pub(super) fn named(name: &str) -> Fixture {
-        let dir = kept().join(name);
-        Fixture { dir }
+    pub(super) fn of(release: &str) -> Fixture {
+        let listed = RELEASES.into_iter().find(|(name, _)| *name == release);
+        let (_, cluster_version) = listed.expect("a release of the list");
+        let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats");
+        Fixture {
+            dir: kept.join(release),
+            cluster_version,
+        }
     }
 
-    pub(super) fn all() -> Vec<Fixture> {
-        let entries = fs::read_dir(kept()).expect("tests/formats");
-        let dirs = entries.map(|entry| entry.expect("an entry").path());
-        dirs.map(|dir| Fixture { dir }).collect()
-    }
-
-    pub(super) fn format(&self) -> u8 {
-        let name = self.dir.file_name().and_then(|name| name.to_str());
-        name.and_then(|name| name.parse().ok())
-            .expect("a folder is named after its format")
+    pub(super) fn all() -> [Fixture; RELEASES.len()] {
+        RELEASES.map(|(release, _)| Fixture::of(release))
     }
 
     /// The data directory.
@@ -119,10 +122,16 @@ impl Backup {
         let mut command = self.command(&["restore", "--output", "json"]);
         command.args(options).args(["--member", &cluster.member(1)]);
         let report = run(command.arg("--data-dir").arg(cluster.data_dir(1)));
-        cluster.join(1);
-        cluster.wait_ready(1);
+        start(&mut cluster);
         (report, cluster)
     }
+}
+
+/// Starts the only node of `cluster` on the files that its directory already has.
+pub(super) fn start(cluster: &mut Cluster) {
+    cluster.join(1);
+    cluster.wait_ready(1);
+    crate::write_until_done(cluster, "POST", "/v1/cluster/upgrade", "{}");
 }
 
 /// A command of the program about a path.

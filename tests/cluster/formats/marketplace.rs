@@ -1,12 +1,11 @@
 //! The data that cluster version 5 has added, and the effects that it must keep.
 
 use quorate_test_support::cluster::{Cluster, PATIENCE};
-use quorate_test_support::http::{Connection, Response};
 use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
 use super::fixture::CENTURY;
-use super::responses::response;
+use super::responses::{amounts, ask_as, check_repeated, post, post_step, response};
 use crate::write_until_done;
 
 /// The name of the token that writes the orders.
@@ -39,7 +38,7 @@ impl Age {
         }
     }
 
-    fn date(self) -> &'static str {
+    pub(super) fn date(self) -> &'static str {
         match self {
             Age::Archived => "2026-01-15",
             Age::Flushed => "2026-01-31",
@@ -51,11 +50,6 @@ impl Age {
 /// The path of a key above 1 KiB.
 fn long_key() -> String {
     format!("/v1/kv/long/{}", "k".repeat(1024))
-}
-
-pub(super) fn post(cluster: &Cluster, list: &str, body: &Value) -> Response {
-    let response = cluster.ask(1, "POST", &format!("/v1/{list}"), &body.to_string());
-    response.expect("a response")
 }
 
 /// Creates the ledger and its accounts. Returns the secret of the author's token.
@@ -121,13 +115,7 @@ fn order(age: Age) -> Vec<Value> {
 
 /// Adds an order, two refused transfers, and a hold that expires.
 pub(super) fn add_order(cluster: &Cluster, token: &str, age: Age) {
-    let ask = |method: &str, path: &str, body: &str| {
-        let mut connection = Connection::open(cluster.addr(1)).expect("a connection");
-        let header = format!("authorization: Bearer {token}\r\n");
-        let sent = connection.send_with(method, path, &header, body.as_bytes());
-        sent.and_then(|()| connection.receive())
-            .expect("a response")
-    };
+    let ask = |method: &str, path: &str, body: &str| ask_as(cluster, token, method, path, body);
     for transaction in order(age) {
         let created = ask("POST", "/v1/transactions", &transaction.to_string());
         assert_eq!(created.status, 201, "{}", created.text());
@@ -205,38 +193,49 @@ fn check_restrictions(cluster: &Cluster, name: &str) {
     }
 }
 
-/// The requests of the release are recognized, and its names, holds, fees and restrictions decide
-/// about new ones. `split_codes` are the codes that the refund of the split must get in each order.
-pub(super) fn check_effects(cluster: &Cluster, split_codes: [u16; 3]) {
+/// The requests of the release are recognized, and its names, holds, fees, chargebacks and restrictions
+/// decide about new ones.
+pub(super) fn check_effects(cluster: &Cluster) {
     check_restrictions(cluster, "late");
-    let amounts = |age: Age, kind: &str, of: &str| -> Vec<Value> {
-        let postings = json!([{ "kind": kind, "of": age.id(of) }]);
-        let transaction = json!({ "id": age.id(kind), "postings": postings });
-        let created = post(cluster, "transactions", &transaction);
-        assert_eq!(created.status, 201, "{}", created.text());
-        let postings = created.json()["postings"].take();
-        let postings = postings.as_array().expect("postings").iter();
-        postings.map(|posting| posting["amount"].clone()).collect()
-    };
     for age in Age::ALL {
         for transaction in Age::ALL.into_iter().flat_map(order) {
-            let repeated = post(cluster, "transactions", &transaction);
-            assert_eq!(repeated.field("result"), "exists", "{}", repeated.text());
+            check_repeated(cluster, "transactions", &transaction);
         }
-        assert_eq!(amounts(age, "capture", "cart/bikes"), ["5000"]);
+        let step = |kind: &str, of: &str| {
+            post_step(
+                cluster,
+                &age.id(kind),
+                &json!({ "kind": kind, "of": age.id(of) }),
+            )
+        };
+        assert_eq!(amounts(&step("capture", "cart/bikes")), ["5000"]);
         // Of 2,999 with a fee of 117 and a split of 374, a third has been returned.
-        assert_eq!(amounts(age, "refund", "paid/books"), ["1999", "78", "250"]);
-        write_until_done(cluster, "POST", "/v1/cluster/upgrade", "{}");
+        let refund = step("refund", "paid/books");
+        assert_eq!(amounts(&refund), ["1999", "78", "250"]);
+        assert_eq!(refund[2]["code"], 7, "the code of the split");
+        check_chargeback(cluster, age);
     }
-    check_restrictions(cluster, "upgraded");
-    let code_of_split = |age: Age| {
-        response(cluster, &format!("/v1/transactions/{}", age.id("refund")))["body"]["postings"][2]
-            ["code"]
-            .take()
-    };
-    assert_eq!(Age::ALL.map(code_of_split), split_codes);
     let held = response(cluster, "/v1/transfers?account=ann&status=held");
     assert_eq!(held["body"]["data"], json!([]));
     let authored = response(cluster, &format!("/v1/transfers?author={AUTHOR}&limit=1"));
     assert_eq!(authored["body"]["data"][0]["id"], Age::Archived.id("paid"));
+}
+
+/// The forced refund of the release is a chargeback with an open dispute, although it does not say so.
+fn check_chargeback(cluster: &Cluster, age: Age) {
+    let rest = json!({ "kind": "refund", "of": age.id("deposit") });
+    let only_fee = json!({ "id": age.id("only-fee"), "postings": [rest] });
+    let refused = post(cluster, "transactions", &only_fee);
+    assert_eq!(
+        refused.field("code"),
+        "exceeds_remaining",
+        "{}",
+        refused.text()
+    );
+    let win = json!({ "kind": "refund", "of": age.id("chargeback"), "dispute": "won" });
+    assert_eq!(amounts(&post_step(cluster, &age.id("win"), &win)), ["2000"]);
+    assert_eq!(
+        amounts(&post_step(cluster, &age.id("goodwill"), &rest)),
+        ["2000", "88"]
+    );
 }

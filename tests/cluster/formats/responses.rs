@@ -1,13 +1,93 @@
-//! Records the responses of a node, and compares them with those of a release.
+//! Sends requests to the node, records its responses, and compares them with those of a release.
 
 use std::path::Path;
 
 use quorate_test_support::cluster::Cluster;
+use quorate_test_support::http::{Connection, Response};
 use serde_json::{Value, json};
 
-/// The response of the node to a `GET`. Of the headers, it has the version of a key.
+/// The preferences that add fields or events to a response.
+const ALL_FIELDS: &str = "refunds, disputes, dates, authors, closes";
+
+/// Sends a request with one more header.
+fn ask_with(cluster: &Cluster, header: &str, method: &str, path: &str, body: &str) -> Response {
+    let mut connection = Connection::open(cluster.addr(1)).expect("a connection");
+    let sent = connection.send_with(method, path, &format!("{header}\r\n"), body.as_bytes());
+    sent.and_then(|()| connection.receive())
+        .expect("a response")
+}
+
+/// Sends a request with the secret of a token.
+pub(super) fn ask_as(
+    cluster: &Cluster,
+    token: &str,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Response {
+    ask_with(
+        cluster,
+        &format!("authorization: Bearer {token}"),
+        method,
+        path,
+        body,
+    )
+}
+
+pub(super) fn post(cluster: &Cluster, list: &str, body: &Value) -> Response {
+    let response = cluster.ask(1, "POST", &format!("/v1/{list}"), &body.to_string());
+    response.expect("a response")
+}
+
+/// Sends a request that a release has executed. The node must recognize it.
+pub(super) fn check_repeated(cluster: &Cluster, list: &str, body: &Value) {
+    let repeated = post(cluster, list, body);
+    assert_eq!(
+        repeated.field("result"),
+        "exists",
+        "{body}: {}",
+        repeated.text()
+    );
+}
+
+/// Posts a new transaction of one posting. Returns all postings that it has become.
+pub(super) fn post_step(cluster: &Cluster, id: &str, posting: &Value) -> Vec<Value> {
+    let transaction = json!({ "id": id, "postings": [posting] });
+    let created = post(cluster, "transactions", &transaction);
+    assert_eq!(created.status, 201, "{transaction}: {}", created.text());
+    check_repeated(cluster, "transactions", &transaction);
+    created.json()["postings"]
+        .as_array()
+        .expect("postings")
+        .clone()
+}
+
+pub(super) fn amounts(postings: &[Value]) -> Vec<&str> {
+    let amounts = postings.iter().map(|posting| posting["amount"].as_str());
+    amounts.collect::<Option<_>>().expect("amounts")
+}
+
+/// The response of the node to a `GET`, in the form in which it is kept.
 pub(super) fn response(cluster: &Cluster, path: &str) -> Value {
-    let response = cluster.ask(1, "GET", path, "").expect("a response");
+    kept(path, &cluster.ask(1, "GET", path, "").expect("a response"))
+}
+
+/// The same with all optional fields.
+pub(super) fn full_response(cluster: &Cluster, path: &str) -> Value {
+    preferred_response(cluster, path, ALL_FIELDS)
+}
+
+fn preferred_response(cluster: &Cluster, path: &str, prefer: &str) -> Value {
+    let mut found = kept(
+        path,
+        &ask_with(cluster, &format!("prefer: {prefer}"), "GET", path, ""),
+    );
+    found["prefer"] = prefer.into();
+    found
+}
+
+/// Of the headers, only the version of a key is kept.
+fn kept(path: &str, response: &Response) -> Value {
     // These fields depend on the request, the length of the log, the time or the directory.
     let mut body = response.json();
     if let Some(body) = body.as_object_mut() {
@@ -51,7 +131,11 @@ pub(super) fn remove_new(answer: &mut Value, earlier: &Value) {
 /// Compares the responses of the node with those of the earlier version.
 pub(super) fn check_responses(cluster: &Cluster, dir: &Path, expected: &Value) {
     for earlier in expected["answers"].as_array().expect("responses") {
-        let mut found = response(cluster, earlier["path"].as_str().expect("a path"));
+        let path = earlier["path"].as_str().expect("a path");
+        let mut found = match earlier["prefer"].as_str() {
+            Some(prefer) => preferred_response(cluster, path, prefer),
+            None => response(cluster, path),
+        };
         remove_new(&mut found, earlier);
         assert_eq!(&found, earlier, "{}", dir.display());
     }

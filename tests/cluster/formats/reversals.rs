@@ -3,7 +3,8 @@
 use quorate_test_support::cluster::Cluster;
 use serde_json::{Value, json};
 
-use super::marketplace::{Age, post};
+use super::marketplace::Age;
+use super::responses::{amounts, check_repeated, post, post_step};
 use crate::write_until_done;
 
 /// The code of each sale, which its steps take over.
@@ -97,16 +98,11 @@ pub(super) fn questions() -> Vec<String> {
 pub(super) fn check_effects(cluster: &Cluster) {
     for age in Age::ALL {
         for transaction in sale(age) {
-            let repeated = post(cluster, "transactions", &transaction);
-            assert_eq!(repeated.field("result"), "exists", "{}", repeated.text());
+            check_repeated(cluster, "transactions", &transaction);
         }
-        let postings = json!([{ "kind": "refund", "of": age.id("sale/goods") }]);
-        let refund = json!({ "id": age.id("cancelled"), "postings": postings });
-        let created = post(cluster, "transactions", &refund);
-        assert_eq!(created.status, 201, "{}", created.text());
-        let postings = created.json()["postings"].take();
-        assert_eq!(postings[0]["amount"], "10000", "{postings}");
-        assert_eq!(postings[0]["code"], CODE, "{postings}");
-        assert_eq!(postings[1]["amount"], "1000", "{postings}");
+        let refund = json!({ "kind": "refund", "of": age.id("sale/goods") });
+        let postings = post_step(cluster, &age.id("cancelled"), &refund);
+        assert_eq!(amounts(&postings), ["10000", "1000"]);
+        assert_eq!(postings[0]["code"], CODE);
     }
 }

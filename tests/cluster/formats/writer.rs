@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::fixture::{Fixture, copy, quorate, run, verified};
 use super::marketplace::{self, Age};
-use super::responses::response;
-use super::{basics, encrypted, reversals};
+use super::responses::full_response;
+use super::{basics, disputes, encrypted, reversals};
 use crate::write_until_done;
 
 /// Small and few files, and a truncation soon.
@@ -83,7 +83,10 @@ pub(super) fn write(fixture: &Fixture) {
     let target = tempfile::tempdir().expect("a temporary directory");
     let key_file = fixture.key_file();
     add_key(&key_file);
+    let mut cluster = Cluster::formed_with(1, TINY);
+    let etcd = cluster.addr(2);
     let settings = [
+        ("QUORATE_ETCD_LISTEN", etcd.to_string()),
         ("QUORATE_BACKUP_TARGET", target.path().display().to_string()),
         ("QUORATE_BACKUP_KEY_FILE", key_file.display().to_string()),
     ];
@@ -95,14 +98,18 @@ pub(super) fn write(fixture: &Fixture) {
     };
 
     // The first full backup is empty, so the uploaded log has every command.
-    let mut cluster = Cluster::formed_with(1, TINY);
     restart(&mut cluster, &settings);
     wait_backed_up(&cluster);
+    basics::add_key_commands(&cluster, etcd);
     let lease = basics::add_early(&cluster);
     let token = marketplace::open(&cluster);
+    let tokens = disputes::Tokens::create(&cluster, &token);
     // Only a node that requires tokens records authors.
-    restart(&mut cluster, &with(&[("QUORATE_REQUIRE_TOKENS", "true")]));
+    let with_authors = with(&[("QUORATE_REQUIRE_TOKENS", "true")]);
+    restart(&mut cluster, &with_authors);
     marketplace::add_order(&cluster, &token, Age::Archived);
+    disputes::open(&cluster, &tokens);
+    disputes::add_cases(&cluster, &tokens, Age::Archived);
     restart(&mut cluster, &settings);
     reversals::open(&cluster);
     reversals::add_sale(&cluster, Age::Archived);
@@ -110,6 +117,8 @@ pub(super) fn write(fixture: &Fixture) {
     reversals::add_sale(&cluster, Age::Flushed);
     marketplace::add_order(&cluster, &token, Age::Flushed);
     marketplace::add_restrictions(&cluster);
+    restart(&mut cluster, &with_authors);
+    disputes::add_cases(&cluster, &tokens, Age::Flushed);
     let eager = [
         ("QUORATE_SNAPSHOT_EVERY", "1s"),
         ("QUORATE_SEAL_JOURNAL_BYTES", "16KiB"),
@@ -128,11 +137,14 @@ pub(super) fn write(fixture: &Fixture) {
     basics::add_recent(&cluster);
     marketplace::add_order(&cluster, &token, Age::Recent);
     reversals::add_sale(&cluster, Age::Recent);
+    disputes::add_cases(&cluster, &tokens, Age::Recent);
     wait_backed_up(&cluster);
     let paths = basics::QUESTIONS.iter().map(|path| (*path).to_owned());
     let paths = paths.chain([lease]).chain(marketplace::questions());
-    let paths = paths.chain(reversals::questions());
-    let answers: Vec<Value> = paths.map(|path| response(&cluster, &path)).collect();
+    let paths = paths
+        .chain(reversals::questions())
+        .chain(disputes::questions());
+    let answers: Vec<Value> = paths.map(|path| full_response(&cluster, &path)).collect();
     cluster.kill(1);
     copy(&cluster.data_dir(1), &fixture.node());
     copy(target.path(), &fixture.target().path);
@@ -156,6 +168,7 @@ pub(super) fn write(fixture: &Fixture) {
         "answers": answers,
         "transfers": state["transfers"],
         "keys": state["keys"],
+        "refund_token": tokens.support,
         "backup": fixture.saved().verified(),
         "target": fixture.target().verified(),
     });
