@@ -18,7 +18,7 @@ pub use quorate_client as client;
 #[doc(hidden)]
 pub mod program {
     pub use crate::cli::main;
-    pub use crate::config::{Config, NodeConfig};
+    pub use crate::config::Config;
     #[cfg(feature = "fuzzing")]
     pub use crate::fuzzing::readers;
     pub use crate::node::{Node, raise_open_files, tune_allocator};

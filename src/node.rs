@@ -31,7 +31,7 @@ use quorate_storage::pulse;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
 use tokio::net::TcpListener;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{SetOnce, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -40,7 +40,7 @@ use tower::Service;
 
 use crate::config::join::HostList;
 use crate::config::urls::warn_of_uncovered;
-use crate::config::{Config, Layout, NodeConfig, Stop};
+use crate::config::{Config, Stop};
 use hosts::Hosts;
 use join::Join;
 use process::{Signals, notify};
@@ -52,8 +52,8 @@ mod offline;
 mod process;
 
 pub(crate) use first_host::{check_others_can_join, member_to_restore};
+pub(crate) use offline::finish_restore;
 pub use offline::{Remains, Restored, relocate, remains, restore};
-pub(crate) use offline::{finish_restore, restore_from};
 pub use process::{listen_for_signals, on_signals, tune_allocator};
 
 /// Interval at which a running node checks whether consensus has failed, and whether the node was removed from the
@@ -79,33 +79,15 @@ fn commit() -> Option<&'static str> {
 /// # Errors
 /// If the node cannot start, its consensus core fails, or it cannot stop cleanly.
 pub fn serve(config: Config) -> anyhow::Result<()> {
-    serve_with(config.into())
-}
-
-/// Does the same as [`serve`] with all settings.
-///
-/// # Errors
-/// See [`serve`].
-pub fn serve_with(mut config: NodeConfig) -> anyhow::Result<()> {
     let signals = Signals::listen()?;
     config.check()?;
-    let known_id = known_id(&config.base.data_dir);
-    config.base = config.base.complete(known_id)?;
-    raise_open_files(files_needed(&config.base))?;
-    let threads = config.base.threads;
-    let main = runtime("quorate", threads.workers)?;
-    let clients = match threads.layout {
-        Layout::Shared => None,
-        Layout::Separate => Some(runtime("quorate-client", threads.client_workers)?),
-    };
-    let client_handle = clients
-        .as_ref()
-        .map_or_else(|| main.handle().clone(), |r| r.handle().clone());
-    let ended = main.block_on(run(config, client_handle, signals));
+    let known_id = known_id(&config.data_dir);
+    let config = config.complete(known_id)?;
+    raise_open_files(files_needed(&config))?;
+    let runtime = runtime(config.workers)?;
+    let ended = runtime.block_on(run(config, signals));
     // Without a time limit, the process would wait for threads that are blocked by a disk, possibly forever.
-    for runtime in [Some(main), clients].into_iter().flatten() {
-        runtime.shutdown_timeout(REST);
-    }
+    runtime.shutdown_timeout(REST);
     ended
 }
 
@@ -154,7 +136,7 @@ pub fn raise_open_files(needed: u64) -> anyhow::Result<()> {
     setrlimit(Resource::Nofile, raised).context("cannot raise the limit of open files")
 }
 
-fn runtime(name: &str, workers: usize) -> anyhow::Result<Runtime> {
+fn runtime(workers: usize) -> anyhow::Result<Runtime> {
     /// An idle thread for blocking work ends after this time, which frees its cache in the
     /// allocator. The threads get their work in turns, so with a longer time, a few requests per
     /// second would keep all threads of the last burst, and each would collect megabytes.
@@ -162,17 +144,17 @@ fn runtime(name: &str, workers: usize) -> anyhow::Result<Runtime> {
 
     let mut builder = Builder::new_multi_thread();
     builder.thread_keep_alive(IDLE_THREAD_MAX);
-    builder.enable_all().thread_name(name);
+    builder.enable_all().thread_name("quorate");
     if workers > 0 {
         builder.worker_threads(workers);
     }
     builder.build().context("cannot start threads")
 }
 
-async fn run(config: NodeConfig, clients: Handle, mut signals: Signals) -> anyhow::Result<()> {
+async fn run(config: Config, mut signals: Signals) -> anyhow::Result<()> {
     // A start may take long if the state must be fetched from a peer.
     let node = tokio::select! {
-        node = Box::pin(Node::start_with(config, &clients)) => node?,
+        node = Box::pin(Node::start(config)) => node?,
         name = signals.first() => {
             tracing::info!("{name}: stopped during the start");
             return Ok(());
@@ -222,35 +204,26 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node on the current runtime. The runtime `clients` serves the client requests.
+    /// Starts a node on the current runtime.
     ///
     /// # Errors
     /// If an address is in use, or storage cannot be opened or recovered.
-    pub async fn start(config: Config, clients: &Handle) -> anyhow::Result<Node> {
-        Box::pin(Node::start_with(config.into(), clients)).await
-    }
-
-    /// Does the same as [`Node::start`] with all settings.
-    ///
-    /// # Errors
-    /// See [`Node::start`].
-    pub async fn start_with(config: NodeConfig, clients: &Handle) -> anyhow::Result<Node> {
+    pub async fn start(config: Config) -> anyhow::Result<Node> {
         config.check()?;
         let tls = config.load_tls()?;
         let (access, profile) = (config.access_rules(), config.profile());
         config.backup.check_variables()?;
-        let state = config.state_settings();
         let memory_budget_bytes = config.memory_budget_bytes();
         if let Some(limit) = profile.memory.filter(|limit| limit.is_too_small()) {
             tracing::warn!("this node {limit}");
         }
         // The addresses are bound before storage is opened, because an address in use is the most frequent mistake and
         // recovery may take long.
-        let client_listener = bind(config.base.listen, "--listen").await?;
-        let peer_listener = bind(config.base.peer_listen, "--peer-listen").await?;
+        let client_listener = bind(config.listen, "--listen").await?;
+        let peer_listener = bind(config.peer_listen, "--peer-listen").await?;
         let (client_addr, peer_addr) = (client_listener.local_addr()?, peer_listener.local_addr()?);
-        let member = config.base.member(client_addr, peer_addr)?;
-        let etcd_listener = match config.base.etcd_listen {
+        let member = config.member(client_addr, peer_addr)?;
+        let etcd_listener = match config.etcd_listen {
             Some(address) => Some(bind(address, "--etcd-listen").await?),
             None => None,
         };
@@ -261,7 +234,6 @@ impl Node {
         let etcd_url =
             etcd_addr.map(|address| config.etcd_url(&member.client_url, address, tls.as_ref()));
         warn_of_uncovered(&member.client_url, etcd_url.as_deref(), tls.as_ref());
-        let (backup, config) = (config.backup, config.base);
         let hosts = config.host_list()?;
         let listed = hosts.iter().flat_map(HostList::hosts);
         let urls = listed
@@ -279,7 +251,7 @@ impl Node {
         let (client_phase, client_follow) = watch::channel(Phase::Serving);
         // From here on, the node answers clients, so that they do not mistake a starting node for a failed one. If the
         // start fails, `client_phase` is dropped, which ends this task.
-        let client_task = clients.spawn(serve_clients(
+        let client_task = tokio::spawn(serve_clients(
             client_listener,
             front.clone(),
             (config.clients, encryption(Side::Clients)),
@@ -287,17 +259,17 @@ impl Node {
         ));
         let hosts = hosts.map(|list| Hosts::new(list, config.node_id, &member, tls.as_ref()));
         if let Some(hosts) = &hosts {
-            first_host::await_restore(hosts, &config.data_dir, &backup, &stage).await;
+            first_host::await_restore(hosts, &config.data_dir, &config.backup, &stage).await;
         }
         await_unlocked(&config.data_dir).await;
         let dir = Arc::new(DataDir::open(&config.data_dir, config.node_id)?);
         let silence_max = quorate_raft::silence_max(&config.raft);
         let options = config.raft.clone();
         let laboratory = options.laboratory.clone();
-        let (raft, peer) = quorate_raft::start_with(
+        let (raft, peer) = quorate_raft::start(
             dir.clone(),
             config.log,
-            state,
+            config.state,
             options,
             member.clone(),
             tls.clone(),
@@ -305,7 +277,8 @@ impl Node {
         )
         .await?;
         raft.set_profile(profile);
-        let backups = quorate_backup::Service::start(BackupSource::new(raft.clone()), backup)?;
+        let backups =
+            quorate_backup::Service::start(BackupSource::new(raft.clone()), config.backup)?;
 
         let refused = Arc::new(SetOnce::new());
         let begun = hosts.as_ref();
@@ -342,7 +315,7 @@ impl Node {
         front.open(service.clone());
         // Clients of etcd would not understand the answers of a starting node, so their connections wait until now.
         let client_task = AbortOnDropHandle::new(client_task);
-        let client_task = clients.spawn(async move {
+        let client_task = tokio::spawn(async move {
             let serving = etcd_listener
                 .map(|listener| serve_etcd(listener, service, of_clients, client_follow));
             drop(tokio::join!(client_task, OptionFuture::from(serving)));

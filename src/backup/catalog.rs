@@ -46,7 +46,6 @@ pub struct Chain {
 
 /// Why the backups do not cover every moment.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Survey {
     /// A description of each recorded gap. A gap is no fault of the target.
     pub gaps: Vec<String>,
@@ -233,17 +232,6 @@ impl Catalog {
         let name = |full: &Point| format!("{}/{}", self.cluster, full.manifest_path());
         survey.missing.extend(lost.map(name).map(Error::Missing));
         survey
-    }
-
-    /// Returns the gaps of [`Catalog::survey`] as [`Error::NotCovered`], and its missing objects.
-    #[deprecated(since = "0.1.5", note = "use `survey`")]
-    #[doc(hidden)]
-    pub fn interruptions(&self) -> Vec<Error> {
-        let Survey { gaps, missing } = self.survey();
-        gaps.into_iter()
-            .map(Error::NotCovered)
-            .chain(missing)
-            .collect()
     }
 
     /// Returns the last log index that the cluster is known to have reached. The head alone does

@@ -76,7 +76,7 @@ impl From<Error> for io::Error {
 
 impl From<Fault> for Error {
     fn from(fault: Fault) -> Error {
-        Error::Local(fault.what)
+        Error::Local(fault.to_string())
     }
 }
 

@@ -13,7 +13,6 @@ use crate::repository::Repository;
 
 /// The objects that have one key, or that are plain text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct KeyUse {
     /// Number of full backups.
     pub fulls: u64,

@@ -43,7 +43,6 @@ impl Keys {
     }
 
     /// Returns a warning if every user of this machine may read or change the file at `path`.
-    #[doc(hidden)]
     pub fn exposure(path: &Path) -> Option<String> {
         const READ_OR_WRITE_BY_OTHERS: u32 = 0o006;
         let file = path.metadata().ok().filter(Metadata::is_file)?;

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use quorate_machine::BackupKeyId;
-use quorate_raft::{BackupSource, WriteError};
+use quorate_raft::BackupSource;
 
 use crate::encryption::Encryption;
 use crate::error::{Error, Result};
@@ -37,23 +37,17 @@ impl KeyChoice<'_> {
     /// On the leader, records the backups and the newest key in the policy, unless it has them.
     pub fn record(&self) -> Result {
         let keys = self.keys()?;
-        let is_settled = match self.source.policy()? {
-            Some(policy) => policy.key >= keys.newest(),
-            None => self.file.is_none() && !self.source.knows_policy(),
-        };
+        let policy = self.source.policy()?;
+        let is_settled = policy.is_some_and(|policy| policy.key >= keys.newest());
         // A new leader may not have applied the last change of the policy yet.
         if is_settled || self.source.confirm_leadership().is_none() {
             return Ok(());
         }
         // The file of another cluster must not take over, because the other nodes lack its keys.
         check_has(&keys, self.recorded()?)?;
-        match self.source.record_key(keys.newest()) {
-            Err(WriteError::UpgradePending(why)) => Err(Error::Local(format!(
-                "encryption needs the end of the upgrade: {why}"
-            ))),
-            // The next round tries again. Until then, the old policy holds.
-            _ => Ok(()),
-        }
+        // After a failure, the next round tries again. Until then, the old policy holds.
+        let _ = self.source.record_key(keys.newest());
+        Ok(())
     }
 
     /// Returns whether the node may upload with `encryption` what it has applied so far. A node with a

@@ -12,6 +12,7 @@ use std::slice;
 
 use quorate_machine::entry::Entry;
 use quorate_machine::{Fault, log_time};
+use quorate_storage::OpenError;
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::{PeriodFiles, State, StateOptions, Summary};
 use quorate_storage::{Applied, Kind, LogEntry, directory};
@@ -29,6 +30,7 @@ const STATE_OPTIONS: StateOptions = StateOptions {
     seal_journal_bytes: 128 << 20,
     cache_bytes: 64 << 20,
     accounts_bytes: 256 << 20,
+    id_filter_bytes: 512 << 20,
 };
 
 /// The choices of a restore.
@@ -93,7 +95,7 @@ pub fn rebuild(
     };
     let missing_periods = fetch_full(repository, files, &manifest, root, &mut advance)?;
 
-    let state = State::open(root, STATE_OPTIONS)?;
+    let state = State::open(root, STATE_OPTIONS).map_err(OpenError::from)?;
     let mut replay = Replay {
         state,
         moment: request.moment,

@@ -54,7 +54,6 @@ const STOP_MAX: Duration = Duration::from_secs(5);
 
 /// The settings of continuous backups.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct BackupOptions {
     /// Without a target, the node makes no backups by itself.
     pub target: Option<Location>,
@@ -84,25 +83,11 @@ impl Default for BackupOptions {
 }
 
 impl BackupOptions {
-    /// Checks the key file, and the variables that a bucket needs. It sends no request.
-    ///
-    /// # Errors
-    /// If credentials are missing, or a value is invalid.
-    pub fn check_environment(&self) -> Result {
-        self.check_variables()?;
-        self.key_file
-            .as_deref()
-            .map(Keys::load)
-            .transpose()
-            .map(drop)
-    }
-
     /// Checks what a node needs to start. A target or a key file that fails only stops the backups,
     /// because both can change while the node runs.
     ///
     /// # Errors
     /// If credentials are missing, or a value is invalid.
-    #[doc(hidden)]
     pub fn check_variables(&self) -> Result {
         if let Some(Location::Bucket { name, .. }) = &self.target {
             Environment::of_process().client(name, None)?;
@@ -114,7 +99,6 @@ impl BackupOptions {
     ///
     /// # Errors
     /// If the target fails.
-    #[doc(hidden)]
     pub fn clusters(&self) -> Result<Vec<String>> {
         match &self.target {
             Some(location) => clusters(&Target::open(location)?),

@@ -25,9 +25,9 @@ use super::format::show;
 use super::global::asking;
 use super::output::{Exit, Failure, Result, at};
 use super::{Global, arguments};
-use crate::config::NodeConfig;
+use crate::config::Config;
 use crate::config::sources::FILE_ENV;
-use crate::node::{Restored, check_others_can_join, member_to_restore, restore_from};
+use crate::node::{Restored, check_others_can_join, member_to_restore, restore};
 use continuous::{RestoreOptions, is_target};
 use keys::{KeyFile, Trust};
 use report::{BackupReport, RestoreReport, give_verdict};
@@ -272,7 +272,7 @@ impl Restore {
     pub fn run(
         mut self,
         global: &Global,
-        node_settings: fn(Option<PathBuf>) -> Result<NodeConfig, String>,
+        node_settings: fn(Option<PathBuf>) -> Result<Config, String>,
     ) -> Result {
         if let (Some(file), Some(data_dir), Some(member)) =
             (&self.file, &self.data_dir, &self.member)
@@ -300,7 +300,7 @@ impl Restore {
         };
         self.trust.file.or(config.backup.key_file.as_deref());
         let member = asking(async { Ok(member_to_restore(config.clone()).await?) })?;
-        self.restore(global, &file, &config.base.data_dir, &member)
+        self.restore(global, &file, &config.data_dir, &member)
     }
 
     fn restore(&self, global: &Global, file: &Path, data_dir: &Path, member: &NewMember) -> Result {
@@ -324,7 +324,7 @@ impl Restore {
             node,
             manifest,
             summary,
-        } = asking(async { Ok(restore_from(input, data_dir, member).await?) })?;
+        } = asking(async { Ok(restore(input, data_dir, member).await?) })?;
         let report = RestoreReport {
             node,
             cluster_id: &cluster_id,

@@ -19,7 +19,7 @@ use super::output::{Failure, Result, at, print};
 use crate::config::memory::Part;
 use crate::config::settings::{Kind, Place, SETTINGS, example, find, spelling};
 use crate::config::sources::{Derivation, FILE_ENV, Given, Origin};
-use crate::config::{BESIDE_BYTES, LogFormat, NodeConfig, cgroup};
+use crate::config::{BESIDE_BYTES, LogFormat, cgroup};
 use crate::node;
 
 /// Builds the whole command line. The variables of its options are no misspelled settings.
@@ -76,15 +76,15 @@ impl Serve {
         }
         let given = self.flags.given(cli);
         let derivations = given.derivations();
-        let mut config = given.finish_all().map_err(Failure::usage)?;
+        let mut config = given.finish().map_err(Failure::usage)?;
         for derivation in derivations {
             tracing::info!("{derivation}");
         }
-        keep_private(&config.base.data_dir);
-        let node = config.base.node_id;
+        keep_private(&config.data_dir);
+        let node = config.node_id;
         let laboratory = |address| Laboratory { address, node };
-        config.base.raft.laboratory = self.laboratory.map(laboratory);
-        Ok(node::serve_with(config)?)
+        config.raft.laboratory = self.laboratory.map(laboratory);
+        Ok(node::serve(config)?)
     }
 }
 
@@ -137,7 +137,7 @@ impl Config {
             Config::Show(flags) => {
                 let given = flags.given(cli);
                 tell(global.output, &rows(&given), &json!(report(&given)));
-                given.check_all().map(drop).map_err(Failure::usage)
+                given.check().map(drop).map_err(Failure::usage)
             }
             Config::Check { file } => {
                 let mut given = Given::default();
@@ -150,7 +150,7 @@ impl Config {
                     false => given.file(file),
                 }
                 let missing = given.missing();
-                let config = given.check_all().map_err(Failure::refused)?;
+                let config = given.check().map_err(Failure::refused)?;
                 print(&format!("{}: no errors\n", file.display()));
                 if !missing.is_empty() {
                     let names: Vec<_> = missing.iter().map(|place| SETTINGS[*place].name).collect();
@@ -158,7 +158,7 @@ impl Config {
                     print(&format!(
                         "not in the file, so each node needs them as flags or in its environment: {names}\n"
                     ));
-                } else if let Err(why) = config.base.check_addresses() {
+                } else if let Err(why) = config.check_addresses() {
                     print(&format!(
                         "needed as a flag or in the environment: {why:#}\n"
                     ));
@@ -200,7 +200,7 @@ fn rows(given: &Given) -> String {
 }
 
 /// Returns the memory budget with its parts, and how it compares with the limit.
-fn memory(config: &NodeConfig) -> String {
+fn memory(config: &crate::config::Config) -> String {
     let costs = Part::ALL.map(|part| format!("{} for {}", part.cost(config) >> 20, part.setting()));
     let budget = format!(
         "memory: about {} MiB at most: {} and {} for the rest\n",
@@ -301,9 +301,12 @@ impl Flags {
 }
 
 /// Returns the settings that `quorate serve` would take from `file` and the environment.
-pub fn node_settings(file: Option<PathBuf>, cli: CommandLine) -> Result<NodeConfig, String> {
+pub fn node_settings(
+    file: Option<PathBuf>,
+    cli: CommandLine,
+) -> Result<crate::config::Config, String> {
     let values = Vec::new();
-    Flags { file, values }.given(cli).finish_all()
+    Flags { file, values }.given(cli).finish()
 }
 
 /// Returns the names of all environment variables that set command-line options and are not settings of a node.

@@ -122,7 +122,7 @@ pub use time::{AsOf, Time};
 pub use balancer::Contact;
 
 pub use bytes::Bytes;
-pub use quorate_machine::{KvRow, ModIndex};
+pub use quorate_machine::{KeyRow, ModIndex};
 pub use quorate_net::tls::Connector;
 pub use quorate_net::tls::names::Expiry;
 pub use {http_body_util, hyper, serde_json};

@@ -14,5 +14,5 @@ fn settings(bytes: &[u8]) {
     given.text("file", text);
     given.rows();
     given.memory_budget_bytes();
-    let _ = given.check_all();
+    let _ = given.check();
 }

@@ -4,7 +4,7 @@
 
 use quorate_raft::MemoryLimit;
 
-use super::{BESIDE_BYTES, NodeConfig};
+use super::{BESIDE_BYTES, Config};
 
 const MIB: u64 = 1 << 20;
 
@@ -45,44 +45,46 @@ impl Part {
     }
 
     /// Returns the most memory that this part needs, in bytes.
-    pub(crate) fn cost(self, config: &NodeConfig) -> u64 {
-        let base = &config.base;
+    pub(crate) fn cost(self, config: &Config) -> u64 {
         let eighths = |bytes: u64, count: u64| (bytes / 8).saturating_mul(count);
         match self {
             // The state has already divided this among its caches, with room for the allocator.
-            Part::StateCache => base.state.cache_bytes,
+            Part::StateCache => config.state.cache_bytes,
             // The pending sums take up to a quarter more, and the accounts that wait for a slot an eighth.
-            Part::Accounts => eighths(base.state.accounts_bytes, 11),
+            Part::Accounts => eighths(config.state.accounts_bytes, 11),
             // An index flush writes one index of recent transfers and holds while the next one grows. Each can approach twice
             // the size that starts a flush.
-            Part::Recents => 4 * base.state.recents_bytes(),
-            Part::LogCache => base.log.cache_bytes,
+            Part::Recents => 4 * config.state.recents_bytes(),
+            Part::LogCache => config.log.cache_bytes,
             // While the node builds the largest filter, it also keeps the one of half that size.
-            Part::IdFilter => eighths(config.id_filter_bytes, 12),
+            Part::IdFilter => eighths(config.state.id_filter_bytes, 12),
             // This setting also limits the watches, the calls of gRPC and their buffers, which take as much again.
-            Part::Requests => (base.requests.bodies_bytes_max as u64).saturating_mul(2),
-            Part::Queue => base.raft.queue_bytes_max as u64,
+            Part::Requests => (config.requests.bodies_bytes_max as u64).saturating_mul(2),
+            Part::Queue => config.raft.queue_bytes_max as u64,
         }
     }
 
     /// Lowers the setting to `share` of its value, but not below what a node needs to work.
-    fn shrink(self, config: &mut NodeConfig, share: Share) {
-        let base = &mut config.base;
+    fn shrink(self, config: &mut Config, share: Share) {
         match self {
-            Part::StateCache => base.state.cache_bytes = share.of(base.state.cache_bytes, 16 * MIB),
+            Part::StateCache => {
+                config.state.cache_bytes = share.of(config.state.cache_bytes, 16 * MIB)
+            }
             Part::Accounts => {
-                base.state.accounts_bytes = share.of(base.state.accounts_bytes, 4 * MIB);
+                config.state.accounts_bytes = share.of(config.state.accounts_bytes, 4 * MIB);
             }
             Part::Recents => {
-                base.state.seal_journal_bytes = share.of(base.state.seal_journal_bytes, 16 * MIB);
+                config.state.seal_journal_bytes =
+                    share.of(config.state.seal_journal_bytes, 16 * MIB);
             }
-            Part::LogCache => base.log.cache_bytes = share.of(base.log.cache_bytes, 4 * MIB),
+            Part::LogCache => config.log.cache_bytes = share.of(config.log.cache_bytes, 4 * MIB),
             // A filter grows by halves of its limit. With a power of two, its stored copy still suits after a change of the limit.
             Part::IdFilter => {
-                config.id_filter_bytes = 1 << share.of(config.id_filter_bytes, 8 * MIB).ilog2();
+                config.state.id_filter_bytes =
+                    1 << share.of(config.state.id_filter_bytes, 8 * MIB).ilog2();
             }
             Part::Requests => {
-                let limits = &mut base.requests;
+                let limits = &mut config.requests;
                 let body = limits.batch_body_bytes_max.max(limits.body_bytes_max);
                 let least = 2 * body.max(limits.page_bytes_max) as u64;
                 let bytes = share.of(limits.bodies_bytes_max as u64, least);
@@ -114,7 +116,7 @@ fn usable(limit: u64) -> u64 {
     limit / 10 * 9
 }
 
-impl NodeConfig {
+impl Config {
     /// Returns the most memory that a node with these settings needs, in bytes.
     pub(crate) fn memory_budget_bytes(&self) -> u64 {
         let costs = Part::ALL.iter().map(|part| part.cost(self));

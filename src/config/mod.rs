@@ -1,5 +1,4 @@
-//! The settings of a node. [`NodeConfig`] has all of them. Most are in its [`Config`], which
-//! contains the options of each layer, such as consensus and storage.
+//! The settings of a node. [`Config`] has all of them, with the options of each layer, such as consensus and storage.
 //!
 //! [`settings`] is the table of all settings. [`sources`] reads their values from files, the environment and flags.
 
@@ -24,7 +23,6 @@ use quorate_backup::{BackupOptions, Location};
 use quorate_client::{authority, refuse_password};
 use quorate_net::tls::{NodeTls, TlsFiles};
 use quorate_server::{AccessRules, listener};
-use quorate_storage::state::StateSettings;
 
 /// The part of the memory budget that no setting changes, in bytes:
 ///
@@ -36,130 +34,7 @@ use quorate_storage::state::StateSettings;
 /// The budget does not cover the two bytes for each account, which stay in memory whatever the settings are.
 pub const BESIDE_BYTES: u64 = 384 << 20;
 
-/// All settings of a node. A program creates this from a [`Config`], and then sets the other fields.
-///
-/// Every new setting belongs here: programs construct [`Config`] and its parts, so a new field in
-/// those would break them.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct NodeConfig {
-    /// The settings that have no field of their own here.
-    pub base: Config,
-    /// Separate files for the listener for clients of etcd. A client certificate of this authority
-    /// names its user by the common name. If the paths are empty, the listener uses [`Config::tls`].
-    pub etcd_tls: TlsFiles,
-    /// URL of the listener for clients of etcd in the list of members. If absent, it is derived from the client URL or the listener.
-    pub advertise_etcd_url: Option<String>,
-    /// Continuous backups.
-    pub backup: BackupOptions,
-    /// Name of the group of machines that can fail together with this one. Empty if there is none.
-    pub zone: String,
-    /// The leader hands over to a healthy voter with a higher priority.
-    pub leader_priority: u64,
-    /// Maximum memory for the filter of transfer ids, in bytes. While the filter grows to this size, the node needs half as much again.
-    pub id_filter_bytes: u64,
-    /// The memory that the node may use, in bytes. The node warns if its settings need more. [`sources::Given`] also shrinks the
-    /// caches that are not set, so that they fit.
-    pub memory_max: Option<u64>,
-}
-
-impl From<Config> for NodeConfig {
-    fn from(base: Config) -> NodeConfig {
-        let state = StateSettings::from(base.state);
-        NodeConfig {
-            base,
-            etcd_tls: TlsFiles::default(),
-            advertise_etcd_url: None,
-            backup: BackupOptions::default(),
-            zone: String::new(),
-            leader_priority: 0,
-            id_filter_bytes: state.id_filter_bytes,
-            memory_max: None,
-        }
-    }
-}
-
-impl NodeConfig {
-    /// Does the same as [`Config::check`] for all settings.
-    ///
-    /// # Errors
-    /// If the settings are unsafe or contradict each other.
-    pub fn check(&self) -> anyhow::Result<()> {
-        self.check_etcd_tls()?;
-        self.check_etcd_url()?;
-        if let Some(Location::Directory(target)) = &self.backup.target
-            && let (Ok(target), Ok(data)) = (absolute(target), absolute(&self.base.data_dir))
-            && target.starts_with(data)
-        {
-            bail!("--backup-target must be outside --data-dir, or both are lost together");
-        }
-        if let (Some(Location::Directory(target)), Some(keys)) =
-            (&self.backup.target, &self.backup.key_file)
-            && let (Ok(target), Ok(keys)) = (absolute(target), absolute(keys))
-            && keys.starts_with(target)
-        {
-            bail!("--backup-key-file must be outside --backup-target, or it protects nothing");
-        }
-        self.base.check()
-    }
-
-    fn check_etcd_tls(&self) -> anyhow::Result<()> {
-        if !self.has_etcd_tls() {
-            return Ok(());
-        }
-        check_together(&self.etcd_tls, "--etcd-tls")?;
-        if self.base.etcd_listen.is_none() {
-            bail!("--etcd-tls-cert, --etcd-tls-key and --etcd-tls-ca need --etcd-listen");
-        }
-        if !self.base.needs_encryption() {
-            bail!(
-                "--etcd-tls-ca needs --tls-cert, --tls-key and --tls-ca (`quorate certs` creates \
-                 the files), without --tls-accept-plain: the leader accepts the user of a \
-                 forwarded write only from a node with a certificate"
-            );
-        }
-        if self.base.insecure_no_auth {
-            bail!(
-                "--etcd-tls-ca requires a certificate or a token of every client: remove \
-                 --insecure-no-auth"
-            );
-        }
-        Ok(())
-    }
-
-    fn has_etcd_tls(&self) -> bool {
-        self.etcd_tls != TlsFiles::default()
-    }
-
-    /// Returns which requests need a token. An authority for clients of etcd would protect nothing
-    /// if any listener served the same keys to everyone.
-    pub(crate) fn access_rules(&self) -> AccessRules {
-        let mut rules = self.base.access_rules();
-        rules.requires_tokens |= self.has_etcd_tls();
-        rules
-    }
-
-    /// Returns all settings of the state database.
-    pub(crate) fn state_settings(&self) -> StateSettings {
-        let mut settings = StateSettings::from(self.base.state);
-        settings.id_filter_bytes = self.id_filter_bytes;
-        settings
-    }
-
-    /// Loads the certificates of all listeners, if the node has any.
-    pub(crate) fn load_tls(&self) -> anyhow::Result<Option<NodeTls>> {
-        let base = &self.base;
-        if !base.is_encrypted() {
-            return Ok(None);
-        }
-        let etcd = self.has_etcd_tls().then(|| self.etcd_tls.clone());
-        let loaded =
-            NodeTls::load_with_etcd(base.tls.clone(), etcd, base.node_id, base.tls_accept_plain);
-        Ok(Some(loaded.map_err(anyhow::Error::msg)?))
-    }
-}
-
-/// The basic settings of a node. [`NodeConfig`] has the others.
+/// The settings of a node.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// Id of the node. No other node of the cluster may ever have used it. If it is 0, the node finds its id in `join`.
@@ -203,10 +78,24 @@ pub struct Config {
     pub requests: quorate_server::Limits,
     /// If set, the node writes a log line for each client request.
     pub request_log: bool,
-    /// Number of worker threads in each runtime.
-    pub threads: Threads,
+    /// Number of worker threads. 0 means one per core.
+    pub workers: usize,
     /// Time limits for a graceful stop.
     pub stop: Stop,
+    /// Separate files for the listener for clients of etcd. A client certificate of this authority
+    /// names its user by the common name. If the paths are empty, the listener uses [`Config::tls`].
+    pub etcd_tls: TlsFiles,
+    /// URL of the listener for clients of etcd in the list of members. If absent, it is derived from the client URL or the listener.
+    pub advertise_etcd_url: Option<String>,
+    /// Continuous backups.
+    pub backup: BackupOptions,
+    /// Name of the group of machines that can fail together with this one. Empty if there is none.
+    pub zone: String,
+    /// The leader hands over to a healthy voter with a higher priority.
+    pub leader_priority: u64,
+    /// The memory that the node may use, in bytes. The node warns if its settings need more. [`sources::Given`] also shrinks the
+    /// caches that are not set, so that they fit.
+    pub memory_max: Option<u64>,
 }
 
 /// Format of the lines that a node logs.
@@ -221,31 +110,6 @@ pub enum LogFormat {
 impl LogFormat {
     /// Names of the formats in settings, in the order of the variants.
     pub const NAMES: &'static [&'static str] = &["text", "json"];
-}
-
-/// The number of worker threads in each Tokio runtime, and the choice between one shared runtime and two separate ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Threads {
-    /// One runtime for all work, or a separate runtime for clients.
-    pub layout: Layout,
-    /// Number of worker threads in the runtime for consensus and peers. 0 means one per core.
-    pub workers: usize,
-    /// Number of worker threads in the runtime for clients, if that runtime is separate. 0 means one per core.
-    pub client_workers: usize,
-}
-
-/// Assignment of a node's work to Tokio runtimes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Layout {
-    /// One runtime for all work, so that a client request never has to pass from one runtime to another.
-    Shared,
-    /// A separate runtime for clients, so that client requests cannot delay heartbeats in a shared queue.
-    Separate,
-}
-
-impl Layout {
-    /// Names of the layouts in settings, in the order of the variants.
-    pub const NAMES: &'static [&'static str] = &["shared", "separate"];
 }
 
 /// Time limits for the steps of a graceful stop.
@@ -292,17 +156,19 @@ impl Config {
             peers: listener::ConnectionLimits::peers(),
             requests: quorate_server::Limits::default(),
             request_log: false,
-            threads: Threads {
-                layout: Layout::Shared,
-                workers: 0,
-                client_workers: 0,
-            },
+            workers: 0,
             stop: Stop {
                 hand_over: Duration::from_secs(5),
                 polite: Duration::from_secs(1),
                 drain: Duration::from_secs(10),
                 shutdown: Duration::from_secs(60),
             },
+            etcd_tls: TlsFiles::default(),
+            advertise_etcd_url: None,
+            backup: BackupOptions::default(),
+            zone: String::new(),
+            leader_priority: 0,
+            memory_max: None,
         }
     }
 
@@ -317,6 +183,9 @@ impl Config {
     /// # Errors
     /// If a listener is reachable from other machines without encryption or `insecure_no_auth`, or settings contradict each other.
     pub fn check(&self) -> anyhow::Result<()> {
+        self.check_etcd_tls()?;
+        self.check_etcd_url()?;
+        self.check_backup_paths()?;
         if self.node_id == 0 && self.join.is_none() {
             bail!("node id 0 is reserved: use 1 or more");
         }
@@ -393,6 +262,51 @@ impl Config {
         Ok(())
     }
 
+    fn check_backup_paths(&self) -> anyhow::Result<()> {
+        if let Some(Location::Directory(target)) = &self.backup.target
+            && let (Ok(target), Ok(data)) = (absolute(target), absolute(&self.data_dir))
+            && target.starts_with(data)
+        {
+            bail!("--backup-target must be outside --data-dir, or both are lost together");
+        }
+        if let (Some(Location::Directory(target)), Some(keys)) =
+            (&self.backup.target, &self.backup.key_file)
+            && let (Ok(target), Ok(keys)) = (absolute(target), absolute(keys))
+            && keys.starts_with(target)
+        {
+            bail!("--backup-key-file must be outside --backup-target, or it protects nothing");
+        }
+        Ok(())
+    }
+
+    fn check_etcd_tls(&self) -> anyhow::Result<()> {
+        if !self.has_etcd_tls() {
+            return Ok(());
+        }
+        check_together(&self.etcd_tls, "--etcd-tls")?;
+        if self.etcd_listen.is_none() {
+            bail!("--etcd-tls-cert, --etcd-tls-key and --etcd-tls-ca need --etcd-listen");
+        }
+        if !self.needs_encryption() {
+            bail!(
+                "--etcd-tls-ca needs --tls-cert, --tls-key and --tls-ca (`quorate certs` creates \
+                 the files), without --tls-accept-plain: the leader accepts the user of a \
+                 forwarded write only from a node with a certificate"
+            );
+        }
+        if self.insecure_no_auth {
+            bail!(
+                "--etcd-tls-ca requires a certificate or a token of every client: remove \
+                 --insecure-no-auth"
+            );
+        }
+        Ok(())
+    }
+
+    fn has_etcd_tls(&self) -> bool {
+        self.etcd_tls != TlsFiles::default()
+    }
+
     /// Checks that the settings contain the addresses that this node must announce.
     ///
     /// # Errors
@@ -425,12 +339,14 @@ impl Config {
     }
 
     /// Returns which requests need a token. A node that other machines can reach requires tokens, unless `insecure_no_auth` is
-    /// set.
+    /// set. An authority for clients of etcd would protect nothing if any listener served the same keys to everyone.
     pub fn access_rules(&self) -> AccessRules {
         let mut listeners = self.etcd_listen.iter().chain([&self.listen]);
         let is_local = listeners.all(|address| address.ip().is_loopback());
         AccessRules {
-            requires_tokens: self.require_tokens || !is_local && !self.insecure_no_auth,
+            requires_tokens: self.require_tokens
+                || self.has_etcd_tls()
+                || !is_local && !self.insecure_no_auth,
             is_local,
             checks_host: !self.insecure_no_auth,
         }
@@ -441,7 +357,12 @@ impl Config {
     /// # Errors
     /// If a file is missing or invalid.
     pub fn load_tls(&self) -> anyhow::Result<Option<NodeTls>> {
-        NodeConfig::from(self.clone()).load_tls()
+        if !self.is_encrypted() {
+            return Ok(None);
+        }
+        let etcd = self.has_etcd_tls().then(|| self.etcd_tls.clone());
+        let loaded = NodeTls::load(self.tls.clone(), etcd, self.node_id, self.tls_accept_plain);
+        Ok(Some(loaded.map_err(anyhow::Error::msg)?))
     }
 
     /// Returns the addresses that this node announces to clients and to other nodes. `client` and `peer` are the
@@ -521,14 +442,4 @@ fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
 fn has_port(address: &str) -> bool {
     let port = address.rsplit_once(':').map(|(_, port)| port.parse());
     port.is_some_and(|port: Result<u16, _>| port.is_ok())
-}
-
-impl Config {
-    /// Returns the most memory that a node with these settings needs, in bytes. The filter of ids comes on top: see
-    /// [`NodeConfig::id_filter_bytes`].
-    pub fn memory_budget_bytes(&self) -> u64 {
-        let mut config = NodeConfig::from(self.clone());
-        config.id_filter_bytes = 0;
-        config.memory_budget_bytes()
-    }
 }

@@ -2,7 +2,7 @@
 
 use quorate_raft::Profile;
 
-use super::NodeConfig;
+use super::Config;
 use super::settings::SETTINGS;
 
 /// The settings that should be equal on all nodes, because otherwise a change of the leader changes the behavior of the cluster.
@@ -22,7 +22,7 @@ const SHARED: [&str; 10] = [
 /// Only so many characters at the end of a value are compared, because a health report must stay small.
 const VALUE_CHARS_MAX: usize = 120;
 
-impl NodeConfig {
+impl Config {
     pub(crate) fn profile(&self) -> Profile {
         let mut profile = Profile::default();
         profile.zone = (!self.zone.is_empty()).then(|| self.zone.clone());
@@ -56,11 +56,10 @@ impl NodeConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
 
     #[test]
     fn a_profile_has_every_shared_setting_and_is_far_smaller_than_a_packet() {
-        let mut config = NodeConfig::from(Config::unset());
+        let mut config = Config::unset();
         config.zone = "z".repeat(63);
         config.backup.target = Some(format!("/{}", "long/".repeat(100)).parse().unwrap());
         config.memory_max = Some(1 << 30);

@@ -14,11 +14,10 @@ use std::{io, vec};
 
 use quorate_backup::Location;
 use quorate_client::refuse_password;
-use quorate_machine::entry::ENTRY_LEN_MAX;
 use quorate_machine::units::{self, DURATIONS, SIZES, Units, millis};
 use quorate_machine::{BATCH_LEN_MAX, LARGE_VALUE_LEN_MAX};
 
-use super::{Config, Layout, LogFormat, NodeConfig};
+use super::{Config, LogFormat};
 
 /// A setting of a node.
 #[derive(Debug)]
@@ -33,10 +32,8 @@ pub struct Setting {
     pub doc: &'static str,
     /// If the setting has no default value, help texts show this text instead.
     pub unset: Option<&'static str>,
-    /// Whether the value is in [`NodeConfig::base`].
-    is_in_base: bool,
-    get: fn(&NodeConfig, &Kind) -> Option<String>,
-    set: fn(&mut NodeConfig, &Kind, &str) -> Result<(), String>,
+    get: fn(&Config, &Kind) -> Option<String>,
+    set: fn(&mut Config, &Kind, &str) -> Result<(), String>,
 }
 
 /// The names of a setting as a flag and as an environment variable.
@@ -50,44 +47,22 @@ pub struct Spelling {
 
 impl Setting {
     /// Returns the value of this setting in `config` as text, or `None` if it is not set.
-    pub fn get(&self, config: &Config) -> Option<String> {
-        self.value(&config.clone().into())
-    }
-
-    /// Does the same as [`Setting::get`] for any setting.
-    pub(super) fn value(&self, config: &NodeConfig) -> Option<String> {
+    pub(super) fn value(&self, config: &Config) -> Option<String> {
         (self.get)(config, &self.kind)
     }
 
-    /// Sets this setting in `config` to the value that a user wrote. Accepts the text that [`Setting::get`] returns.
+    /// Sets this setting in `config` to the value that a user wrote. Accepts the text that [`Setting::value`] returns.
     ///
     /// # Errors
     /// If the text is not a valid value or is out of bounds. The caller puts the name of the setting and a colon before
-    /// the message. Also if only [`NodeConfig`] has the setting.
-    pub fn set(&self, config: &mut Config, text: &str) -> Result<(), String> {
-        self.check_in_base()?;
-        let mut all = config.clone().into();
-        self.assign(&mut all, text)?;
-        *config = all.base;
-        Ok(())
-    }
-
-    /// Fails if a [`Config`] would lose the value of this setting.
-    pub(super) fn check_in_base(&self) -> Result<(), String> {
-        if !self.is_in_base {
-            return Err("needs a program that uses NodeConfig instead of Config".to_owned());
-        }
-        Ok(())
-    }
-
-    /// Does the same as [`Setting::set`] for any setting.
-    pub(super) fn assign(&self, config: &mut NodeConfig, text: &str) -> Result<(), String> {
+    /// the message.
+    pub(super) fn assign(&self, config: &mut Config, text: &str) -> Result<(), String> {
         (self.set)(config, &self.kind, text)
     }
 
     /// Returns the default value, or `None` if the setting has none; see [`Setting::unset`].
     pub fn default(&self) -> Option<String> {
-        static DEFAULT: LazyLock<NodeConfig> = LazyLock::new(|| Config::unset().into());
+        static DEFAULT: LazyLock<Config> = LazyLock::new(Config::unset);
         match self.unset {
             Some(_) => None,
             None => self.value(&DEFAULT),
@@ -168,7 +143,6 @@ macro_rules! settings {
             kind: $kind,
             doc: $doc,
             unset: settings!(@unset $($unset)?),
-            is_in_base: settings!(@in_base $($field)+),
             get: |config, kind| config.$($field).+.show(kind),
             set: |config, kind, text| {
                 config.$($field).+ = Field::read(kind, text)?;
@@ -176,8 +150,6 @@ macro_rules! settings {
             },
         }),+];
     };
-    (@in_base base $($field:ident)+) => { true };
-    (@in_base $($field:ident)+) => { false };
     (@unset) => { None };
     (@unset $unset:expr) => { Some($unset) };
 }
@@ -185,23 +157,23 @@ macro_rules! settings {
 use Kind::{Address, Bytes, Choice, Count, List, Switch, Text, Time};
 
 settings! {
-    NODE: node_id, Count("", 1, u64::MAX), base.node_id, unset REQUIRED;
+    NODE: node_id, Count("", 1, u64::MAX), node_id, unset REQUIRED;
         "Id of this node; never reuse the id of another node; optional if join is set"
-    NODE: join, List("HOST,HOST..."), base.join, unset "the node waits for `quorate init` or `quorate node add`";
+    NODE: join, List("HOST,HOST..."), join, unset "the node waits for `quorate init` or `quorate node add`";
         "Hosts with which a new node forms a cluster, or whose cluster it joins; the same list on every host, as [ID=]HOST[:PORT]"
-    NODE: data_dir, Text("DIR"), base.data_dir, unset REQUIRED;
+    NODE: data_dir, Text("DIR"), data_dir, unset REQUIRED;
         "Directory for all durable data; created if it does not exist"
-    NODE: listen, Address, base.listen, unset REQUIRED;
+    NODE: listen, Address, listen, unset REQUIRED;
         "Address of the client listener"
-    NODE: peer_listen, Address, base.peer_listen, unset REQUIRED;
+    NODE: peer_listen, Address, peer_listen, unset REQUIRED;
         "Address of the peer listener"
-    NODE: etcd_listen, Address, base.etcd_listen, unset "no such listener";
+    NODE: etcd_listen, Address, etcd_listen, unset "no such listener";
         "Address of the listener for clients of etcd, with gRPC and JSON"
-    NODE: advertise_client_url, Text("URL"), base.advertise_client_url, unset "derived from listen";
+    NODE: advertise_client_url, Text("URL"), advertise_client_url, unset "derived from listen";
         "Base URL of the client listener for other machines"
     NODE: advertise_etcd_url, Text("URL"), advertise_etcd_url, unset "derived from advertise_client_url and etcd_listen";
         "URL of the listener for clients of etcd in the list of members, to which some clients switch"
-    NODE: advertise_peer, Text("HOST:PORT"), base.advertise_peer, unset "same as peer_listen";
+    NODE: advertise_peer, Text("HOST:PORT"), advertise_peer, unset "same as peer_listen";
         "Address of the peer listener for other nodes"
     NODE: zone, Text("NAME"), zone, unset "no zone";
         "Group of machines that can fail together, such as a data center; `quorate status` warns if the loss of one would stop writes"
@@ -209,13 +181,13 @@ settings! {
         "The leader hands over to a voter with a higher priority once that voter has been healthy for a while"
     NODE: memory_max, Bytes(64 * MIB, 1024 * 1024 * GIB), memory_max, unset "the limit of the cgroup, if there is one";
         "Memory that this node may use; the caches that are not set shrink to fit it. A lower limit of the cgroup takes precedence"
-    NODE: tls_cert, Text("FILE"), base.tls.cert, unset "no encryption";
+    NODE: tls_cert, Text("FILE"), tls.cert, unset "no encryption";
         "File with the certificate of this node; `quorate certs` creates one"
-    NODE: tls_key, Text("FILE"), base.tls.key, unset "no encryption";
+    NODE: tls_key, Text("FILE"), tls.key, unset "no encryption";
         "File with the private key of this node"
-    NODE: tls_ca, Text("FILE"), base.tls.ca, unset "no encryption";
+    NODE: tls_ca, Text("FILE"), tls.ca, unset "no encryption";
         "File with the certificate authority of all nodes"
-    NODE: tls_accept_plain, Switch, base.tls_accept_plain;
+    NODE: tls_accept_plain, Switch, tls_accept_plain;
         "Also use connections without TLS, while the nodes of a running cluster switch to TLS one after the other"
     NODE: etcd_tls_cert, Text("FILE"), etcd_tls.cert, unset "the listener uses tls_cert";
         "File with a separate certificate for the listener for clients of etcd"
@@ -223,78 +195,68 @@ settings! {
         "File with the private key of etcd_tls_cert"
     NODE: etcd_tls_ca, Text("FILE"), etcd_tls.ca, unset "the listener uses tls_ca";
         "File with the authority of the clients of etcd, who get the scopes of the token with their common name; implies require_tokens"
-    NODE: insecure_no_auth, Switch, base.insecure_no_auth;
+    NODE: insecure_no_auth, Switch, insecure_no_auth;
         "Allow connections from other machines without encryption and tokens: any client that connects can move money"
-    NODE: require_tokens, Switch, base.require_tokens;
+    NODE: require_tokens, Switch, require_tokens;
         "Require tokens even if only this machine reaches the node; other nodes require them unless insecure_no_auth is set"
-    NODE: log_format, Choice(LogFormat::NAMES), base.log_format;
+    NODE: log_format, Choice(LogFormat::NAMES), log_format;
         "Format of the log lines; json writes one object per line, with all fields"
 
-    CONSENSUS: heartbeat, Time(10, 10 * SEC), base.raft.heartbeat;
+    CONSENSUS: heartbeat, Time(10, 10 * SEC), raft.heartbeat;
         "Heartbeat interval of an idle leader; at most half of election_min. If only some of heartbeat, election_min and election_max are set, the others are 200ms, 1s and 2s"
-    CONSENSUS: election_min, Time(50, 60 * SEC), base.raft.election_min;
+    CONSENSUS: election_min, Time(50, 60 * SEC), raft.election_min;
         "Minimum time without a leader before a node starts an election"
-    CONSENSUS: election_max, Time(100, 120 * SEC), base.raft.election_max;
+    CONSENSUS: election_max, Time(100, 120 * SEC), raft.election_max;
         "Maximum time without a leader before a node starts an election, and the leader lease; the same on every node"
-    CONSENSUS: quorum_loss_probe, Time(100, 600 * SEC), base.raft.quorum_loss_probe, unset "twice election_max";
+    CONSENSUS: quorum_loss_probe, Time(100, 600 * SEC), raft.quorum_loss_probe, unset "twice election_max";
         "Without a quorum, a leader stops and resumes heartbeats at this interval, so others can win; at least twice election_max"
-    CONSENSUS: flush_abort, Time(SEC, 600 * SEC), base.raft.flush_abort;
+    CONSENSUS: flush_abort, Time(SEC, 600 * SEC), raft.flush_abort;
         "Maximum time for a write to the log; a node whose disk hangs for longer stops"
-    CONSENSUS: clock_tolerance, Time(10, 3600 * SEC), base.raft.clock_tolerance;
+    CONSENSUS: clock_tolerance, Time(10, 3600 * SEC), raft.clock_tolerance;
         "Maximum difference between clocks that agree; unless the clocks of a majority of voters agree, nothing expires"
 
-    WRITES: batch_in_flight, Count("entries", 1, 64), base.raft.batch_in_flight;
-        "Log entries in flight below which waiting writes are sent at once instead of being batched; at most 2 while answers take less than 10ms"
-    WRITES: batch_commands_max, Count("commands", 1, 65_536), base.raft.batch_commands_max;
-        "Maximum number of commands in one log entry"
-    WRITES: batch_bytes_max, Bytes(4 * KIB, ENTRY_LEN_MAX as u64), base.raft.batch_bytes_max;
-        "Maximum bytes of commands in one log entry; a single larger command is allowed"
-    WRITES: queue_commands_max, Count("commands", 1, 1_000_000), base.raft.queue_commands_max;
+    WRITES: queue_commands_max, Count("commands", 1, 1_000_000), raft.queue_commands_max;
         "Maximum number of writes that wait or are in flight; more are refused as overloaded"
-    WRITES: queue_bytes_max, Bytes(MIB, 16 * GIB), base.raft.queue_bytes_max;
+    WRITES: queue_bytes_max, Bytes(MIB, 16 * GIB), raft.queue_bytes_max;
         "Maximum total bytes of the writes that wait or are in flight; above a sixteenth of it, large requests wait for their turn"
-    WRITES: queue_wait_max, Time(1, 600 * SEC), base.raft.queue_wait_max;
+    WRITES: queue_wait_max, Time(1, 600 * SEC), raft.queue_wait_max;
         "Maximum age of the oldest unanswered write; beyond it, writes are refused as overloaded if over four full entries wait; large requests wait while the queue needs a quarter of it"
-    WRITES: unflushed_bytes_max, Bytes(64 * KIB, GIB), base.raft.unflushed_bytes_max;
-        "Maximum bytes of log entries that are not yet on the disk; beyond it, no new entries are proposed"
 
-    STORAGE: log_segment_bytes, Bytes(8 * KIB, GIB), base.log.segment_bytes;
+    STORAGE: log_segment_bytes, Bytes(8 * KIB, GIB), log.segment_bytes;
         "Initial size of a log file, rounded up to 4 KiB"
-    STORAGE: log_cache_bytes, Bytes(0, 64 * GIB), base.log.cache_bytes;
+    STORAGE: log_cache_bytes, Bytes(0, 64 * GIB), log.cache_bytes;
         "Memory for log entries that followers may still need"
-    STORAGE: witness_sync, Time(10, 10 * SEC), base.log.witness_sync;
-        "Sync interval of the witness file, which records the end of the log; after a power failure it is at most this old"
-    STORAGE: seal_journal_bytes, Bytes(16 * KIB, 64 * GIB), base.state.seal_journal_bytes;
+    STORAGE: seal_journal_bytes, Bytes(16 * KIB, 64 * GIB), state.seal_journal_bytes;
         "Size of the new changes after which a node writes their index and the balances to disk; a start replays up to twice this much"
-    STORAGE: state_cache_bytes, Bytes(MIB, 1024 * GIB), base.state.cache_bytes;
+    STORAGE: state_cache_bytes, Bytes(MIB, 1024 * GIB), state.cache_bytes;
         "Memory for cached keys, leases, account ids and blocks of the state"
-    STORAGE: accounts_cache_bytes, Bytes(KIB, 256 * GIB), base.state.accounts_bytes;
+    STORAGE: accounts_cache_bytes, Bytes(KIB, 256 * GIB), state.accounts_bytes;
         "Memory for accounts, at 64 bytes each; the other accounts are read from the disk, which makes batches slower"
-    STORAGE: id_filter_bytes, Bytes(8 * MIB, 4 * GIB), id_filter_bytes;
+    STORAGE: id_filter_bytes, Bytes(8 * MIB, 4 * GIB), state.id_filter_bytes;
         "Maximum memory for the filter that shows that a transfer id is new; with less than a byte for each id, batches with random ids become gradually slower"
-    STORAGE: history_dirs, List("DIR,DIR..."), base.raft.history_dirs, unset "only the folder periods in the data directory";
+    STORAGE: history_dirs, List("DIR,DIR..."), raft.history_dirs, unset "only the folder periods in the data directory";
         "Folders to which you have moved period files, which hold old transfers"
-    STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), base.raft.cut_every;
+    STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.cut_every;
         "Minimum time between two removals of old changes because of their age; `quorate history set` chooses that age"
 
-    STORAGE: disk_low_bytes, Bytes(0, 1024 * GIB), base.raft.space.low_bytes;
+    STORAGE: disk_low_bytes, Bytes(0, 1024 * GIB), raft.space.low_bytes;
         "Free disk space below which a leader hands over to a voter with more, or else accepts only deletes; at most 15 per cent of the disk, 0B for never"
-    STORAGE: disk_full_bytes, Bytes(0, 1024 * GIB), base.raft.space.full_bytes;
+    STORAGE: disk_full_bytes, Bytes(0, 1024 * GIB), raft.space.full_bytes;
         "Free disk space below which a node accepts no data and gives up leadership; at most 5 per cent of the disk, 0B for never"
-    STORAGE: scrub_every, Time(SEC, 30 * 24 * 3600 * SEC), base.raft.scrub.every;
+    STORAGE: scrub_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.scrub.every;
         "Interval between checks of the state, the snapshot and the closed log segments for damage"
-    STORAGE: scrub_rate, Bytes(0, 1024 * GIB), base.raft.scrub.rate;
+    STORAGE: scrub_rate, Bytes(0, 1024 * GIB), raft.scrub.rate;
         "Maximum bytes per second that the damage checks read; 0B disables the checks"
 
-    SNAPSHOTS: snapshot_log_bytes, Bytes(MIB, 1024 * GIB), base.raft.snapshots.log_bytes;
+    SNAPSHOTS: snapshot_log_bytes, Bytes(MIB, 1024 * GIB), raft.snapshots.log_bytes;
         "Log size since the last snapshot that triggers the next one; log entries in a snapshot are no longer needed"
-    SNAPSHOTS: snapshot_every, Time(SEC, 30 * 24 * 3600 * SEC), base.raft.snapshots.every;
+    SNAPSHOTS: snapshot_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.snapshots.every;
         "Maximum time between two snapshots, even if less was written; no snapshot is made if nothing was written"
-    SNAPSHOTS: log_keep_bytes, Bytes(0, 1024 * GIB), base.raft.snapshots.log_keep_bytes;
+    SNAPSHOTS: log_keep_bytes, Bytes(0, 1024 * GIB), raft.snapshots.log_keep_bytes;
         "Newest log data kept after a snapshot, in whole log files, so that a node needs no snapshot after a short absence"
-    SNAPSHOTS: snapshot_rate, Bytes(0, 1024 * GIB), base.raft.snapshots.rate;
+    SNAPSHOTS: snapshot_rate, Bytes(0, 1024 * GIB), raft.snapshots.rate;
         "Maximum bytes per second of a snapshot sent to one node; 0B for no limit"
-    SNAPSHOTS: snapshot_stall, Time(100, 3600 * SEC), base.raft.snapshots.stall;
+    SNAPSHOTS: snapshot_stall, Time(100, 3600 * SEC), raft.snapshots.stall;
         "Maximum time without progress of a snapshot transfer; it is then cancelled, and the next transfer resumes it"
 
     BACKUPS: backup_target, Text("DIR|s3://BUCKET/FOLDER"), backup.target, unset "no continuous backups";
@@ -310,73 +272,63 @@ settings! {
     BACKUPS: backup_backlog_bytes_max, Bytes(0, 1024 * GIB), backup.backlog_bytes_max;
         "Maximum log that is kept while the target fails; beyond it, the backups get a gap"
 
-    CLIENTS: connections_max, Count("connections", 1, 1_000_000), base.clients.connections_max;
+    CLIENTS: connections_max, Count("connections", 1, 1_000_000), clients.connections_max;
         "Maximum number of client connections; more are refused, except those of probes and other nodes"
-    CLIENTS: connections_per_address_max, Count("connections", 1, 1_000_000), base.clients.per_address_max;
+    CLIENTS: connections_per_address_max, Count("connections", 1, 1_000_000), clients.per_address_max;
         "Maximum number of client connections from one address or IPv6 /64 network; raise it behind a proxy"
-    CLIENTS: head_timeout, Time(SEC, 300 * SEC), base.clients.head;
+    CLIENTS: head_timeout, Time(SEC, 300 * SEC), clients.head;
         "Maximum time from the first to the last byte of a request's head; then the connection is closed without an answer"
-    CLIENTS: idle_timeout, Time(SEC, 3600 * SEC), base.clients.idle;
+    CLIENTS: idle_timeout, Time(SEC, 3600 * SEC), clients.idle;
         "Maximum idle time between two requests of a connection"
-    CLIENTS: headers_max, Count("headers", 16, 1024), base.clients.headers_max;
+    CLIENTS: headers_max, Count("headers", 16, 1024), clients.headers_max;
         "Maximum number of headers in a request"
-    CLIENTS: head_bytes_max, Bytes(8 * KIB, 256 * KIB), base.clients.head_len_max;
+    CLIENTS: head_bytes_max, Bytes(8 * KIB, 256 * KIB), clients.head_len_max;
         "Maximum size of a request's head"
 
-    REQUESTS: timeout_default, Time(10, 3600 * SEC), base.requests.timeout_default;
+    REQUESTS: timeout_default, Time(10, 3600 * SEC), requests.timeout_default;
         "Deadline of a request that does not set one"
-    REQUESTS: timeout_max, Time(10, 3600 * SEC), base.requests.timeout_max;
+    REQUESTS: timeout_max, Time(10, 3600 * SEC), requests.timeout_max;
         "Maximum deadline of a request; a longer one is reduced to it"
-    REQUESTS: uri_bytes_max, Bytes(4 * KIB, 64 * KIB), base.requests.uri_bytes_max;
+    REQUESTS: uri_bytes_max, Bytes(4 * KIB, 64 * KIB), requests.uri_bytes_max;
         "Maximum size of path and query"
-    REQUESTS: body_bytes_max, Bytes(4 * KIB, 8 * MIB), base.requests.body_bytes_max;
+    REQUESTS: body_bytes_max, Bytes(4 * KIB, 8 * MIB), requests.body_bytes_max;
         "Maximum size of a JSON body"
-    REQUESTS: batch_body_bytes_max, Bytes(4 * KIB, 64 * MIB), base.requests.batch_body_bytes_max;
+    REQUESTS: batch_body_bytes_max, Bytes(4 * KIB, 64 * MIB), requests.batch_body_bytes_max;
         "Maximum size of the body of a batch"
-    REQUESTS: batch_transfers_max, Count("transfers", 1, BATCH_LEN_MAX as u64), base.requests.batch_transfers_max;
+    REQUESTS: batch_transfers_max, Count("transfers", 1, BATCH_LEN_MAX as u64), requests.batch_transfers_max;
         "Maximum number of transfers in a batch"
-    REQUESTS: value_bytes_max, Bytes(1, LARGE_VALUE_LEN_MAX as u64), base.requests.value_bytes_max;
+    REQUESTS: value_bytes_max, Bytes(1, LARGE_VALUE_LEN_MAX as u64), requests.value_bytes_max;
         "Maximum size of a value in the key-value store"
-    REQUESTS: page_bytes_max, Bytes(KIB, 64 * MIB), base.requests.page_bytes_max;
+    REQUESTS: page_bytes_max, Bytes(KIB, 64 * MIB), requests.page_bytes_max;
         "Size of keys and values that ends a page of a list"
-    REQUESTS: bodies_bytes_max, Bytes(MIB, 64 * GIB), base.requests.bodies_bytes_max;
+    REQUESTS: bodies_bytes_max, Bytes(MIB, 64 * GIB), requests.bodies_bytes_max;
         "Memory for requests in progress: bodies, what is parsed and read for them, and unsent answers; beyond it, reads wait and others are refused as overloaded"
-    REQUESTS: writes_max, Count("writes", 1, 1_000_000), base.requests.writes_max;
+    REQUESTS: writes_max, Count("writes", 1, 1_000_000), requests.writes_max;
         "Maximum number of writes in progress on a node; more are refused as overloaded before they are parsed"
-    REQUESTS: lag_max, Time(1, 600 * SEC), base.requests.lag_max;
+    REQUESTS: lag_max, Time(1, 600 * SEC), requests.lag_max;
         "Maximum delay of the threads that serve clients; beyond it, writes are refused as overloaded before their body is read"
-    REQUESTS: body_timeout, Time(SEC, 600 * SEC), base.requests.body_timeout;
+    REQUESTS: body_timeout, Time(SEC, 600 * SEC), requests.body_timeout;
         "Maximum time to receive a body, at any speed"
-    REQUESTS: body_grace, Time(100, 600 * SEC), base.requests.body_grace;
+    REQUESTS: body_grace, Time(100, 600 * SEC), requests.body_grace;
         "Time before body_rate_min applies"
-    REQUESTS: body_rate_min, Bytes(0, GIB), base.requests.body_rate_min;
+    REQUESTS: body_rate_min, Bytes(0, GIB), requests.body_rate_min;
         "Minimum bytes per second of a body; 0B for no limit"
-    REQUESTS: request_log, Switch, base.request_log;
+    REQUESTS: request_log, Switch, request_log;
         "Log a line for each request: method, path, status, duration and request id"
 
-    PEERS: peer_connections_max, Count("connections", 4, 65_536), base.peers.connections_max;
+    PEERS: peer_connections_max, Count("connections", 4, 65_536), peers.connections_max;
         "Maximum number of peer connections; more are refused"
-    PEERS: peer_connections_per_address_max, Count("connections", 4, 65_536), base.peers.per_address_max;
-        "Maximum number of peer connections from one address"
-    PEERS: peer_head_timeout, Time(SEC, 300 * SEC), base.peers.head;
-        "Maximum time from the first to the last byte of the head of a peer's request"
-    PEERS: peer_idle_timeout, Time(SEC, 3600 * SEC), base.peers.idle;
-        "Maximum idle time between two requests of a peer connection"
 
-    THREADS: threads, Choice(Layout::NAMES), base.threads.layout;
-        "One thread pool for all work, so that a request changes threads less often, or a separate one for clients"
-    THREADS: workers, Count("threads", 0, 1024), base.threads.workers;
-        "Worker threads, or those for consensus and peers if clients have threads of their own; 0 for one per core"
-    THREADS: client_workers, Count("threads", 0, 1024), base.threads.client_workers;
-        "Worker threads for clients if they are separate; 0 for one per core"
+    THREADS: workers, Count("threads", 0, 1024), workers;
+        "Worker threads; 0 for one per core"
 
-    STOPPING: stop_hand_over, Time(0, 600 * SEC), base.stop.hand_over;
+    STOPPING: stop_hand_over, Time(0, 600 * SEC), stop.hand_over;
         "Maximum time for a stopping leader to transfer leadership to another node"
-    STOPPING: stop_polite, Time(0, 600 * SEC), base.stop.polite;
+    STOPPING: stop_polite, Time(0, 600 * SEC), stop.polite;
         "Time for clients to close their connections after an answer that requests it"
-    STOPPING: stop_drain, Time(0, 600 * SEC), base.stop.drain;
+    STOPPING: stop_drain, Time(0, 600 * SEC), stop.drain;
         "Maximum wait for answers in progress"
-    STOPPING: stop_shutdown, Time(SEC, 3600 * SEC), base.stop.shutdown;
+    STOPPING: stop_shutdown, Time(SEC, 3600 * SEC), stop.shutdown;
         "Maximum wait for replication to stop and the state to be written to disk"
 }
 
@@ -457,7 +409,7 @@ pub enum Kind {
     List(&'static str),
 }
 
-/// Units of a duration in output. They lack days, because not every release can read those.
+/// Units of a duration in output. They lack days, because nodes compare these texts with those of 0.1.7.
 const UP_TO_HOURS: Units = DURATIONS.split_at(1).1;
 /// The unit of a number without a unit.
 const NO_UNIT: Units = &[("", 1)];
@@ -543,7 +495,7 @@ fn look_up(text: &str) -> io::Result<vec::IntoIter<SocketAddr>> {
     text.to_socket_addrs()
 }
 
-/// The type of a field of [`NodeConfig`] that contains the value of a setting.
+/// The type of a field of [`Config`] that contains the value of a setting.
 trait Field: Sized {
     /// Returns the value as text, or `None` if it is not set.
     fn show(&self, kind: &Kind) -> Option<String>;
@@ -712,30 +664,16 @@ impl Field for PathBuf {
     }
 }
 
-/// Returns the item of `all` whose name is `text`. The names are in the same order.
-fn choose<T: Copy>(all: [T; 2], names: &[&str], text: &str) -> Result<T, String> {
-    let found = names.iter().position(|name| *name == text);
-    let found = found.ok_or_else(|| format!("{text:?} is not one of {}", names.join(", ")))?;
-    Ok(all[found])
-}
-
-impl Field for Layout {
-    fn show(&self, _: &Kind) -> Option<String> {
-        Some(Layout::NAMES[*self as usize].to_owned())
-    }
-
-    fn read(_: &Kind, text: &str) -> Result<Layout, String> {
-        choose([Layout::Shared, Layout::Separate], Layout::NAMES, text)
-    }
-}
-
 impl Field for LogFormat {
     fn show(&self, _: &Kind) -> Option<String> {
         Some(LogFormat::NAMES[*self as usize].to_owned())
     }
 
     fn read(_: &Kind, text: &str) -> Result<LogFormat, String> {
-        choose([LogFormat::Text, LogFormat::Json], LogFormat::NAMES, text)
+        let names = LogFormat::NAMES;
+        let found = names.iter().position(|name| *name == text);
+        let found = found.ok_or_else(|| format!("{text:?} is not one of {}", names.join(", ")))?;
+        Ok([LogFormat::Text, LogFormat::Json][found])
     }
 }
 

@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 use super::cgroup::CgroupLimit;
 use super::memory::Part;
 use super::settings::{ENV_PREFIX, Place, SETTINGS, find, spelling};
-use super::{Config, LogFormat, NodeConfig};
+use super::{Config, LogFormat};
 
 /// The source of a setting's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,8 +44,7 @@ pub const FILE_ENV: &str = "QUORATE_CONFIG";
 const TYPO_MAX: usize = 2;
 
 /// The times that must fit together, each with the value that it gets if it is not set and another
-/// one is. These are the defaults of the first release, for which a file that
-/// sets only some of them may have been written.
+/// one is. These values are far apart, so that they fit most times that a user sets.
 const ELECTION_TIMES: [(&str, &str); 3] = [
     ("heartbeat", "200ms"),
     ("election_min", "1s"),
@@ -79,7 +78,7 @@ impl fmt::Display for Derivation {
 /// The settings that were read so far. Required settings may still be missing.
 #[derive(Debug)]
 pub struct Given {
-    config: NodeConfig,
+    config: Config,
     origins: Vec<Origin>,
     problems: Vec<String>,
     cgroup: Option<CgroupLimit>,
@@ -88,7 +87,7 @@ pub struct Given {
 impl Default for Given {
     fn default() -> Given {
         Given {
-            config: Config::unset().into(),
+            config: Config::unset(),
             origins: vec![Origin::Default; SETTINGS.len()],
             problems: Vec::new(),
             cgroup: None,
@@ -209,12 +208,7 @@ impl Given {
 
     /// Returns the log format according to the sources that were read so far.
     pub fn log_format(&self) -> LogFormat {
-        self.config.base.log_format
-    }
-
-    /// Returns all problems that were found so far.
-    pub fn problems(&self) -> &[String] {
-        &self.problems
+        self.config.log_format
     }
 
     /// Returns the required settings that are missing.
@@ -225,7 +219,7 @@ impl Given {
     }
 
     fn is_missing(&self, place: Place) -> bool {
-        let finds_itself = SETTINGS[place].name == "node_id" && self.config.base.join.is_some();
+        let finds_itself = SETTINGS[place].name == "node_id" && self.config.join.is_some();
         SETTINGS[place].is_required() && self.origins[place] == Origin::Default && !finds_itself
     }
 
@@ -249,28 +243,28 @@ impl Given {
     ///
     /// # Errors
     /// If a setting is missing, wrong or contradicts another one. The message lists all problems, one per line.
-    pub fn finish_all(mut self) -> Result<NodeConfig, String> {
+    pub fn finish(mut self) -> Result<Config, String> {
         for place in self.missing() {
             let (name, spelling) = (SETTINGS[place].name, spelling(place));
             let (flag, env) = (&spelling.flag, &spelling.env);
             let problem = format!("{name} is not set: set --{flag}, {env}, or {name} in a file");
             self.problems.push(problem);
         }
-        let config = self.check_all()?;
-        let checked = config.base.check_addresses();
+        let config = self.check()?;
+        let checked = config.check_addresses();
         checked.map_err(|error| format!("{error:#}"))?;
         Ok(config)
     }
 
-    /// Checks the settings as [`Given::finish_all`] does, but allows required settings to be missing.
+    /// Checks the settings as [`Given::finish`] does, but allows required settings to be missing.
     ///
     /// # Errors
     /// If a setting is wrong or contradicts another one. The message lists all problems, one per line.
-    pub fn check_all(self) -> Result<NodeConfig, String> {
+    pub fn check(self) -> Result<Config, String> {
         let (mut config, derivations) = self.derive();
         let mut problems = self.problems;
-        if config.base.node_id == 0 && config.base.join.is_none() {
-            config.base.node_id = 1;
+        if config.node_id == 0 && config.join.is_none() {
+            config.node_id = 1;
         }
         if problems.is_empty()
             && let Err(error) = config.check()
@@ -290,52 +284,22 @@ impl Given {
         }
     }
 
-    /// Does the same as [`Given::finish_all`], and returns [`NodeConfig::base`].
-    ///
-    /// # Errors
-    /// Also if a setting outside of the result is set.
-    pub fn finish(self) -> Result<Config, String> {
-        Ok(self.only_base().finish_all()?.base)
-    }
-
-    /// Does the same as [`Given::check_all`], and returns [`NodeConfig::base`].
-    ///
-    /// # Errors
-    /// Also if a setting outside of the result is set.
-    pub fn check(self) -> Result<Config, String> {
-        Ok(self.only_base().check_all()?.base)
-    }
-
-    /// Adds a problem for each value that a [`Config`] would lose. A node must not silently run
-    /// without a setting that protects it.
-    fn only_base(mut self) -> Given {
-        for (setting, origin) in SETTINGS.iter().zip(&self.origins) {
-            if *origin != Origin::Default
-                && let Err(why) = setting.check_in_base()
-            {
-                self.problems
-                    .push(format!("{origin}: {}: {why}", setting.name));
-            }
-        }
-        self
-    }
-
     /// Returns the settings that are not set, but differ from their usual values.
     pub(crate) fn derivations(&self) -> Vec<Derivation> {
         self.derive().1
     }
 
     /// Returns the settings, with the values that follow from other settings.
-    pub(crate) fn derived(&self) -> NodeConfig {
+    pub(crate) fn derived(&self) -> Config {
         self.derive().0
     }
 
-    fn derive(&self) -> (NodeConfig, Vec<Derivation>) {
+    fn derive(&self) -> (Config, Vec<Derivation>) {
         let place_of = |name| find(name).expect("it is in the table");
         let is_unset = |place: Place| self.origins[place] == Origin::Default;
         let (mut config, mut derivations) = (self.config.clone(), Vec::new());
-        // A time that is set to its default counts too. Older nodes derive the same values from
-        // it, and their leases would outlast shorter ones during an upgrade.
+        // A time that is set to its default counts too. All nodes with the same file must derive the same
+        // values, or the lease of one would outlast those of the others.
         let set = ELECTION_TIMES
             .iter()
             .find(|(name, _)| !is_unset(place_of(name)));
@@ -355,9 +319,9 @@ impl Given {
             }
         }
         let place = place_of("quorum_loss_probe");
-        let probe = config.base.raft.election_max * 2;
-        if is_unset(place) && config.base.raft.quorum_loss_probe != probe {
-            config.base.raft.quorum_loss_probe = probe;
+        let probe = config.raft.election_max * 2;
+        if is_unset(place) && config.raft.quorum_loss_probe != probe {
+            config.raft.quorum_loss_probe = probe;
             derivations.push(Derivation {
                 place,
                 value: SETTINGS[place].value(&config).unwrap_or_default(),
@@ -370,9 +334,9 @@ impl Given {
     }
 
     /// Applies the limit of the cgroup to `config`, and fits the settings that are not set into its limit.
-    fn derive_memory(&self, config: &mut NodeConfig) -> Vec<Derivation> {
+    fn derive_memory(&self, config: &mut Config) -> Vec<Derivation> {
         let place_of = |name| find(name).expect("it is in the table");
-        let derivation = |config: &NodeConfig, place: Place, reason| Derivation {
+        let derivation = |config: &Config, place: Place, reason| Derivation {
             place,
             value: SETTINGS[place].value(config).unwrap_or_default(),
             reason,

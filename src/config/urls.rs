@@ -7,9 +7,9 @@ use http::Uri;
 use quorate_client::authority;
 use quorate_net::tls::node::{NodeTls, Side};
 
-use super::NodeConfig;
+use super::Config;
 
-impl NodeConfig {
+impl Config {
     pub(super) fn check_etcd_url(&self) -> anyhow::Result<()> {
         let Some(url) = &self.advertise_etcd_url else {
             return Ok(());
@@ -17,11 +17,11 @@ impl NodeConfig {
         authority(url)
             .map_err(anyhow::Error::msg)
             .context("--advertise-etcd-url")?;
-        if self.base.etcd_listen.is_none() {
+        if self.etcd_listen.is_none() {
             bail!("--advertise-etcd-url needs --etcd-listen");
         }
         let is_encrypted = url.starts_with("https://");
-        if self.base.needs_encryption() && !is_encrypted {
+        if self.needs_encryption() && !is_encrypted {
             bail!(
                 "--advertise-etcd-url {url} must begin with https://, because this node accepts only encrypted connections"
             );
@@ -52,7 +52,7 @@ impl NodeConfig {
         // A separate certificate for this listener may have only its address.
         let needs_address =
             !is_covered(&by_name, Side::Etcd, tls) && is_covered(&by_address, Side::Etcd, tls);
-        let shares_address = address.ip() == self.base.listen.ip();
+        let shares_address = address.ip() == self.listen.ip();
         if address.ip().is_unspecified() || (shares_address && !needs_address) {
             by_name
         } else {
@@ -94,13 +94,12 @@ mod tests {
     use quorate_net::tls::issue::Authority;
 
     use super::*;
-    use crate::config::Config;
 
-    fn config(listen: &str, etcd_listen: &str) -> NodeConfig {
+    fn config(listen: &str, etcd_listen: &str) -> Config {
         let peer = "127.0.0.1:7101".parse().unwrap();
-        let mut base = Config::new(1, "x".into(), listen.parse().unwrap(), peer);
-        base.etcd_listen = Some(etcd_listen.parse().unwrap());
-        base.into()
+        let mut config = Config::new(1, "x".into(), listen.parse().unwrap(), peer);
+        config.etcd_listen = Some(etcd_listen.parse().unwrap());
+        config
     }
 
     #[test]
@@ -147,7 +146,7 @@ mod tests {
         ] {
             let issued = authority.issue(1, &[certified.to_owned()], 1).unwrap();
             let (cert, key, ca) = (issued.cert, issued.key, dir.path().join("ca.pem"));
-            let tls = NodeTls::load(TlsFiles { cert, key, ca }, 1, false).unwrap();
+            let tls = NodeTls::load(TlsFiles { cert, key, ca }, None, 1, false).unwrap();
             let (config, address) = (config(listen, etcd_listen), etcd_listen.parse().unwrap());
             let url = config.etcd_url("https://db.example:7001", address, Some(&tls));
             assert_eq!(url, format!("https://{expected}:2379"));
@@ -168,7 +167,7 @@ mod tests {
         }
         config.advertise_etcd_url = Some("http://db.example:32379/".to_owned());
         config.check().unwrap();
-        let address = config.base.etcd_listen.take().unwrap();
+        let address = config.etcd_listen.take().unwrap();
         let url = config.etcd_url("http://127.0.0.1:7001", address, None);
         assert_eq!(url, "http://db.example:32379");
         assert!(config.check().is_err());

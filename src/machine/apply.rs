@@ -18,40 +18,6 @@ pub struct Outcome {
     pub replies: Vec<Reply>,
 }
 
-/// Does the same as [`apply_in_term`] for a log whose entries are all of the first term.
-///
-/// # Errors
-/// Those of [`apply_in_term`].
-pub fn apply<S: Store>(
-    bytes: &[u8],
-    index: u64,
-    last_time_ns: u64,
-    store: &mut S,
-) -> Result<Outcome, Fault> {
-    apply_in_term(bytes, 1, index, last_time_ns, store)
-}
-
-/// Applies the entry `bytes`, which has this `term` and log `index`, to `store`. `last_time_ns` is the log time of the previous entry.
-/// When the function returns, the journal of `store` contains all changes that the entry made. The caller must write
-/// these changes to the disk.
-///
-/// # Errors
-/// If the bytes are not a valid entry, if the entry has a newer version, or if the store failed. The state is then
-/// undefined, and the node must stop.
-///
-/// # Panics
-/// If the debits and credits of a ledger differ after the entry. In that case, the state is wrong, and the node must
-/// not serve reads from it.
-pub fn apply_in_term<S: Store>(
-    bytes: &[u8],
-    term: u64,
-    index: u64,
-    last_time_ns: u64,
-    store: &mut S,
-) -> Result<Outcome, Fault> {
-    apply_decoded(&DecodedEntry::new(bytes, index)?, term, last_time_ns, store)
-}
-
 /// A log entry with its commands. A store can prepare for them before it locks its state.
 #[derive(Debug)]
 pub struct DecodedEntry<'a> {
@@ -101,11 +67,16 @@ fn invalid(index: u64, what: &str) -> Fault {
     Fault::new(format!("log entry {index}: {what}"))
 }
 
-/// Does the same as [`apply_in_term`] for an entry that is already decoded.
+/// Applies an entry of this `term` to `store`. `last_time_ns` is the log time of the previous entry. When the function returns, the
+/// journal of `store` contains all changes that the entry made. The caller must write these changes to the disk.
 ///
 /// # Errors
-/// If the store failed.
-pub fn apply_decoded<S: Store>(
+/// If the store failed. The state is then undefined, and the node must stop.
+///
+/// # Panics
+/// If the debits and credits of a ledger differ after the entry. In that case, the state is wrong, and the node must
+/// not serve reads from it.
+pub fn apply<S: Store>(
     decoded: &DecodedEntry<'_>,
     term: u64,
     last_time_ns: u64,
@@ -168,7 +139,7 @@ pub fn apply_decoded<S: Store>(
         } else {
             Record::Authors
         };
-        store.append_record(&record(AuthorsRecord(&list)))?;
+        store.append(&record(AuthorsRecord(&list)))?;
     }
     touched.assert_balanced(store);
     Ok(Outcome {

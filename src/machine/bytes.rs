@@ -8,7 +8,6 @@ use serde::de::DeserializeOwned;
 use super::id;
 
 /// Bytes are not a valid encoding. Callers treat all causes alike, so there is only a description.
-/// The released public decoders return this description as a `String`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct DecodeError(String);

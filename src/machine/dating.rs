@@ -1,7 +1,7 @@
 //! The one rule for the date of a transfer.
 //!
 //! The date is the day in the metadata, or else the day of the log time. The rules of a time zone can change between
-//! releases, so a close fixes the beginning of each of its days. Only the open days follow the present rules.
+//! programs, so a close fixes the beginning of each of its days. Only the open days follow the present rules.
 
 use crate::day::{Day, DayStart};
 use crate::zone::Zone;
@@ -84,7 +84,7 @@ impl Dating {
 mod tests {
     use super::*;
     use crate::calendar::parse_time;
-    use crate::zone::ZoneRules;
+    use crate::old_data::zones::starts_of_2025b;
 
     #[test]
     fn closed_days_keep_their_transfers_if_midnight_moves_in_either_direction() {
@@ -100,11 +100,8 @@ mod tests {
             assert_ne!(zone.start_ns(before), time(midnight));
             let mut dating = Dating::new(zone);
             let days = dating.days_to_fix(time("2026-11-20"), before);
-            dating.fix(zone.starts(ZoneRules::Of2025b, days).unwrap());
-            dating.fix(
-                zone.starts(ZoneRules::Current, before.previous().through(before))
-                    .unwrap(),
-            );
+            dating.fix(starts_of_2025b(zone, days).unwrap());
+            dating.fix(zone.starts(before.previous().through(before)));
             for (day, start_ns) in [
                 (before, time(midnight)),
                 (before.previous(), time(midnight) - 86_400_000_000_000),

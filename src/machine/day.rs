@@ -13,15 +13,14 @@ pub struct Day(u32);
 
 /// The beginning of a day in a time zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct DayStart {
+    /// The day.
     pub day: Day,
     /// Nanoseconds since 1970.
     pub start_ns: u64,
 }
 
 /// Returns the text that canonical metadata has under the name `date`, with its escape sequences.
-#[doc(hidden)]
 pub fn date_text(metadata: &str) -> Option<&str> {
     metadata::pairs(metadata)
         .find_map(|pair| pair.strip_prefix("\"date\":\""))?

@@ -19,11 +19,10 @@ use super::{authors, since};
 
 /// Version of the layout of an entry.
 pub const FORMAT: u8 = 1;
-/// Version of the rules for applying commands that an ordinary entry names. It is the cluster
-/// version of the first release, so every node can apply such an entry. No release has ever written
-/// version 1.
+/// Version of the rules for applying commands that an ordinary entry names. It is the lowest
+/// cluster version, so such an entry never raises that of the state.
 pub const RULES: u8 = 2;
-/// Highest cluster version to which this release raises a cluster. It is one number for the rules,
+/// Highest cluster version to which this program raises a cluster. It is one number for the rules,
 /// the records, the replies and the format of the state. Each command states the version that it
 /// needs ([`Command::level`], [`crate::since`]). A release that adds commands adds one to this
 /// number. An entry that names a higher version than the state has raises the version of the state
@@ -73,7 +72,7 @@ pub fn write_header(entry: &mut [u8], count: u32, stamp_ns: u64) {
 /// Marks a complete `entry` as proposed while the disk of the leader is nearly full. It then copies
 /// no large values, so that deleting them frees space. `cluster_version` is that of the state.
 pub fn save_space(entry: &mut [u8], cluster_version: u8) {
-    // Earlier versions have neither such copies nor the flag.
+    // The flag would raise a lower cluster version.
     if cluster_version >= since::LARGE_COPIES {
         entry[1] = entry[1].max(since::LARGE_COPIES);
         entry[2..4].copy_from_slice(&SAVES_SPACE.to_le_bytes());

@@ -32,6 +32,7 @@ use super::reply_records::key_len;
 pub use super::reply_records::{ForgottenRecord, ReplyRecord};
 use super::store::{Fault, OldReply, Store};
 use crate::mutants::{self, Mutant};
+use crate::old_data;
 
 /// Minimum lifetime of a key, in nanoseconds of log time (24 hours).
 pub const RETENTION_NS: u64 = 24 * 60 * 60 * 1_000_000_000;
@@ -95,7 +96,7 @@ pub fn fingerprint(route: &str, command: &Command<'_>) -> [u8; FINGERPRINT_LEN] 
     }
     // The leader adds the sender and the effort, and a repeated request may get others.
     if let Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) = command {
-        asked = Some(Command::Keys(command.as_released()));
+        asked = Some(Command::Keys(old_data::fingerprints::as_hashed(command)));
     }
     entry::encode_command(asked.as_ref().unwrap_or(command), &mut bytes);
     *blake3::hash(&bytes).as_bytes()
@@ -128,7 +129,7 @@ pub(super) fn forget<S: Store>(store: &mut S, time_ns: u64, commands: u32) -> Re
     let max = FORGET_MIN.saturating_add(commands);
     for old in store.oldest_answers(until_ns, max)? {
         let OldReply { key, at, .. } = &old;
-        store.append_record(&Record::AnswerForgotten(ForgottenRecord { key, at: *at }))?;
+        store.append(&Record::AnswerForgotten(ForgottenRecord { key, at: *at }))?;
     }
     Ok(())
 }
@@ -172,7 +173,7 @@ pub(super) fn remember<S: Store>(
     time_ns: u64,
     reply: &Reply,
 ) -> Result<(), Fault> {
-    store.append_record(&Record::Answered(ReplyRecord {
+    store.append(&Record::Answered(ReplyRecord {
         key: once.key,
         fingerprint: once.fingerprint,
         time_ns,

@@ -3,10 +3,10 @@
 //! The same entry applied to the same state always gives the same state, replies and digest on every node. The code
 //! here therefore reads no clock, draws no random number, iterates no hash map, does no I/O, does not await and uses no
 //! floats. Every change is written as a [`Record`], and a node derives the whole state from these records (see
-//! [`Store::append_record`]). A node therefore gets the same state whether it applies an entry for the first time, reads the
+//! [`Store::append`]). A node therefore gets the same state whether it applies an entry for the first time, reads the
 //! records again after a restart, or rebuilds the state from all records.
 //!
-//! Data flow: `raft` passes the bytes of one [`entry`] to [`apply()`]. Each of the [`commands`] is executed on a [`Store`],
+//! Data flow: `raft` passes one decoded [`entry`] to [`apply()`]. Each of the [`commands`] is executed on a [`Store`],
 //! unless [`idempotency`] finds that the command was executed before. The records go to the store, and [`apply()`]
 //! returns one [`Reply`] per command.
 //!
@@ -24,7 +24,6 @@ pub mod authors;
 mod bytes;
 pub mod calendar;
 pub mod commands;
-#[doc(hidden)]
 pub mod dating;
 pub mod day;
 pub mod decimal;
@@ -41,9 +40,9 @@ pub mod inline_bytes;
 pub mod memory;
 pub mod metadata;
 pub mod mutants;
+pub mod old_data;
 pub mod position;
 pub mod record;
-pub mod released;
 pub mod reply;
 mod reply_records;
 pub mod row_write;
@@ -56,13 +55,10 @@ pub mod text;
 pub mod units;
 pub mod zone;
 
-pub use apply::{DecodedEntry, Outcome, apply, apply_decoded, apply_in_term, log_time};
+pub use apply::{DecodedEntry, Outcome, apply, log_time};
 pub use commands::*;
 pub use idempotency::{ForgottenRecord, KeyedCommand, ReplyRecord};
 pub use memory::Memory;
 pub use record::{Position, Record};
 pub use reply::{Exceeded, Rejection, Replayed, Reply, TransferResult};
-pub use store::{
-    Account, Archived, AuxiliaryRow, Fault, FaultKind, Ledger, OldReply, RowChange, Store,
-    StoredReply,
-};
+pub use store::{Account, AuxiliaryRow, Fault, Ledger, OldReply, RowChange, Store, StoredReply};

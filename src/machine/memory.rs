@@ -13,18 +13,17 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use super::apply::{Outcome, apply_in_term};
+use super::apply::{DecodedEntry, Outcome, apply};
 use super::commands::{Balance, KeyRange, KeyRecord, KvMeta, StepRecord};
 use super::digest;
 use super::id::{AccountNumber, LedgerNumber};
 use super::record::{Position, Record};
 use super::store::{
-    self, Account, AuxiliaryRow, ByteKeyVisitor, Fault, Ledger, OldReply, RowChange, Side, Store,
+    self, Account, AuxiliaryRow, Fault, KeyVisitor, Ledger, OldReply, RowChange, Side, Store,
     StoredReply,
 };
 use crate::commands::timers::Upcoming;
 use crate::mutants::{self, Mutant};
-use crate::released::ReleasedRecord;
 
 /// A [`Store`] in memory. A clone is an independent copy. If two stores are equal, they have the
 /// same state and the same log.
@@ -101,10 +100,10 @@ impl Memory {
         self.apply_in_term(1, index, bytes)
     }
 
-    /// Applies the log entry `bytes` of `term` at `index`. This method calls [`Memory::begin`], [`apply_in_term`] and [`Memory::finish`].
+    /// Applies the log entry `bytes` of `term` at `index`. This method calls [`Memory::begin`], [`apply`] and [`Memory::finish`].
     ///
     /// # Errors
-    /// Returns an error if `index` is not greater than the index of the last entry, and the errors of [`apply_in_term`]. After an
+    /// Returns an error if `index` is not greater than the index of the last entry, or if the bytes are no valid entry. After an
     /// error, the state is undefined.
     pub fn apply_in_term(&mut self, term: u64, index: u64, bytes: &[u8]) -> Result<Outcome, Fault> {
         if index <= self.applied {
@@ -114,7 +113,7 @@ impl Memory {
             )));
         }
         self.begin(index);
-        let outcome = apply_in_term(bytes, term, index, self.time_ns, self)?;
+        let outcome = apply(&DecodedEntry::new(bytes, index)?, term, self.time_ns, self)?;
         self.finish(outcome.time_ns);
         Ok(outcome)
     }
@@ -171,18 +170,6 @@ impl Memory {
     ///
     /// # Errors
     /// If the entry or one of its records contradicts the entries before it. After an error, the state is undefined.
-    pub fn follow(
-        &mut self,
-        index: u64,
-        time_ns: u64,
-        records: &[ReleasedRecord<'_>],
-    ) -> Result<(), String> {
-        let records = Vec::from_iter(records.iter().copied().map(Record::from));
-        self.follow_records(index, time_ns, &records)
-    }
-
-    /// Does the same as [`Memory::follow`] for the form of a record that the state machine uses.
-    #[doc(hidden)]
     pub fn follow_records(
         &mut self,
         index: u64,
@@ -197,7 +184,7 @@ impl Memory {
             if !self.fits(record) {
                 return Err(format!("the state before it contradicts {record:?}"));
             }
-            self.append_record(record).map_err(|fault| fault.what)?;
+            self.append(record).map_err(|fault| fault.to_string())?;
         }
         self.finish(time_ns);
         Ok(())
@@ -474,20 +461,12 @@ impl Store for Memory {
         Ok(self.value(key).map(|(meta, _)| meta))
     }
 
-    fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
-        self.key_value(key.as_bytes(), len_max)
-    }
-
-    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
-        store::text_keys(self, range, max)
-    }
-
     fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault> {
         let value = self.kv.get(key).map(|(_, value)| value.clone());
         Ok(value.filter(|value| value.len() <= len_max))
     }
 
-    fn scan_keys(&mut self, range: &KeyRange, each: &mut ByteKeyVisitor<'_>) -> Result<(), Fault> {
+    fn scan_keys(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault> {
         for (key, (meta, value)) in range.within(&self.kv) {
             if !each(key, *meta, value.len()) {
                 break;
@@ -541,11 +520,7 @@ impl Store for Memory {
             .collect())
     }
 
-    fn append(&mut self, record: &ReleasedRecord<'_>) -> Result<Position, Fault> {
-        self.append_record(&(*record).into())
-    }
-
-    fn append_record(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
+    fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
         let (index, records) = self.open.as_mut().expect("an entry is open");
         let number =
             u32::try_from(records.len()).expect("records of an entry are counted in a u32");

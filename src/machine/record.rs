@@ -209,7 +209,6 @@ impl<'a> Record<'a> {
     }
 
     /// Returns the same changes as [`Record::rows`], each with the earlier state of its row.
-    #[doc(hidden)]
     pub fn row_writes(&self, at: Position) -> Vec<RowWrite> {
         let of_hold = self.hold_change(at).map(|change| change.row_writes());
         let mut writes = of_hold.unwrap_or_default();
@@ -218,7 +217,6 @@ impl<'a> Record<'a> {
     }
 
     /// Returns the effect of the record at `at` on a hold, if it has one.
-    #[doc(hidden)]
     #[inline]
     pub fn hold_change(&self, at: Position) -> Option<HoldChange> {
         if let Record::Step(step) = self {
@@ -231,7 +229,6 @@ impl<'a> Record<'a> {
     }
 
     /// Returns the part of [`Record::row_writes`] that does not follow from [`Record::hold_change`].
-    #[doc(hidden)]
     pub fn other_row_writes(&self, at: Position) -> Vec<RowWrite> {
         let copied = |changes: &[RowChange]| {
             changes

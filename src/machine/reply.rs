@@ -4,9 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::commands::kinds::Dispute;
-use super::commands::{
-    Balance, Done, Ending, KeyResult, KvMeta, ModIndex, TransferRecord, refusal, text_key,
-};
+use super::commands::{Balance, Done, Ending, KvMeta, ModIndex, TransferRecord, refusal};
 use super::day::Day;
 use super::record::Position;
 
@@ -47,12 +45,12 @@ pub enum Reply {
         /// The results of the executed operations, in order.
         results: Vec<Done>,
     },
-    /// The same as [`Reply::Keys`], if one of the keys in the results is not UTF-8.
+    /// The stored form of a [`Reply::Keys`] with a key that is not UTF-8. No command gets this reply: see [`crate::old_data::text_keys`].
     ByteKeys {
         /// The newest revision after the command.
         revision: u64,
         /// The results of the executed operations, in order.
-        results: Vec<KeyResult>,
+        results: Vec<Done>,
     },
     /// The command was executed before with the same idempotency key, and this reply repeats the first one. Such a reply is never
     /// stored, so it is not decoded either. Otherwise, damaged data could contain any number of replies within each other.
@@ -70,44 +68,25 @@ pub struct Replayed {
 }
 
 impl Reply {
-    /// Returns the reply to a command for keys or leases.
-    pub(crate) fn of_keys(revision: u64, results: Vec<KeyResult>) -> Reply {
-        let is_text = |done: &KeyResult| done.rows().all(|row| str::from_utf8(&row.key).is_ok());
-        if !results.iter().all(is_text) {
-            return Reply::ByteKeys { revision, results };
-        }
-        let results = results
-            .into_iter()
-            .filter_map(|done| done.convert(text_key));
-        let results = results.collect();
-        Reply::Keys { revision, results }
-    }
-
     /// Takes the results out of the reply to a command for keys or leases, and returns them after
     /// the revision. Returns `None` for any other reply.
-    #[doc(hidden)]
-    pub fn take_results(&mut self) -> Option<(u64, Vec<KeyResult>)> {
-        if let Reply::ByteKeys { revision, results } = self {
-            return Some((*revision, std::mem::take(results)));
-        }
+    pub fn take_results(&mut self) -> Option<(u64, Vec<Done>)> {
         let Reply::Keys { revision, results } = self else {
             return None;
         };
-        let results = std::mem::take(results).into_iter();
-        let results = results.filter_map(|done| done.convert(|key| Some(key.into_bytes())));
-        Some((*revision, results.collect()))
+        Some((*revision, std::mem::take(results)))
     }
 
     /// Encodes the reply for storage under an idempotency key, in a compact binary form.
     pub fn to_bytes(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("a reply is plain data")
+        postcard::to_allocvec(&self.stored_form()).expect("a reply is plain data")
     }
 
     /// Decodes a reply that [`Reply::to_bytes`] has encoded. `bytes` must contain the reply and nothing else. An `Err`
     /// describes the problem.
     pub fn from_bytes(bytes: &[u8]) -> Result<Reply, String> {
         match postcard::take_from_bytes(bytes) {
-            Ok((reply, [])) => Ok(reply),
+            Ok((reply, [])) => Ok(Reply::from_stored_form(reply)),
             Ok((_, rest)) => Err(format!("{} bytes after the end of a reply", rest.len())),
             Err(error) => Err(format!("is not a reply: {error}")),
         }
@@ -289,7 +268,6 @@ pub enum Rejection {
 
 /// The reason why the refund of a payment must not return only its parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Obstacle {
     /// The request is no return of a kept fee: a split is left, or the request is a step of a dispute.
     NoKeptFee,

@@ -15,8 +15,7 @@ use crate::commands::hold_state::Referred;
 use crate::commands::timers::{self, Clock, Upcoming};
 use crate::commands::{Left, left_row_key, parse_pending};
 pub use crate::effects::{RowChange, Side, sides};
-pub use crate::fault::{Archived, Fault, FaultKind};
-use crate::released::ReleasedRecord;
+pub use crate::fault::Fault;
 use crate::row_write::RowKey;
 
 /// A ledger, without its id and asset.
@@ -105,7 +104,6 @@ pub fn parse_row<T: serde::de::DeserializeOwned>(row: &[u8]) -> Result<T, Fault>
 
 impl Account {
     /// Returns true if the balance is below zero on the normal side of the account.
-    #[doc(hidden)]
     #[inline]
     pub fn is_below_zero(&self) -> bool {
         if self.limits.has_debit_as_normal_side() {
@@ -153,25 +151,7 @@ pub struct OldReply {
 pub type AuxiliaryRow = (Vec<u8>, Vec<u8>);
 
 /// Receives a key, its metadata and the length of its value. Returns whether it wants the next key.
-pub type KeyVisitor<'a> = dyn FnMut(&str, KvMeta, usize) -> bool + 'a;
-
-/// The same as [`KeyVisitor`] for keys of any bytes.
-pub type ByteKeyVisitor<'a> = dyn FnMut(&[u8], KvMeta, usize) -> bool + 'a;
-
-/// Does the work of [`Store::kv_range`] for a store that implements [`Store::scan_keys`].
-pub fn text_keys<S: Store>(
-    store: &mut S,
-    range: &KeyRange,
-    max: usize,
-) -> Result<Vec<(String, KvMeta)>, Fault> {
-    let mut found = Vec::new();
-    store.scan_keys(range, &mut |key, meta, _| {
-        found.extend(str::from_utf8(key).map(|key| (key.to_owned(), meta)));
-        found.len() < max
-    })?;
-    found.truncate(max);
-    Ok(found)
-}
+pub type KeyVisitor<'a> = dyn FnMut(&[u8], KvMeta, usize) -> bool + 'a;
 
 /// The state as the state machine sees it while it applies a log entry. It includes the changes of all earlier entries,
 /// and the changes that this entry has made so far.
@@ -242,28 +222,9 @@ pub trait Store {
     /// Returns the metadata of a key, or `None` if the key does not exist.
     fn kv(&mut self, key: &str) -> Result<Option<KvMeta>, Fault>;
     /// Returns the value of a key, unless the key does not exist or the value has more than `len_max` bytes.
-    fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault>;
-    /// Returns the first `max` keys in `range` that are UTF-8 with their metadata, in order.
-    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault>;
-    /// Calls `each` with the keys of [`Store::kv_range`], until it returns false.
-    fn kv_scan(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault> {
-        for (key, meta) in self.kv_range(range, usize::MAX)? {
-            let value = self.kv_value(&key, usize::MAX)?.unwrap_or_default();
-            if !each(&key, meta, value.len()) {
-                break;
-            }
-        }
-        Ok(())
-    }
-    /// Does the same as [`Store::kv_value`] for a key of any bytes. A store that takes
-    /// such keys must replace this method and the next one.
-    fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault> {
-        str::from_utf8(key).map_or(Ok(None), |key| self.kv_value(key, len_max))
-    }
-    /// Does the same as [`Store::kv_scan`] for keys of any bytes.
-    fn scan_keys(&mut self, range: &KeyRange, each: &mut ByteKeyVisitor<'_>) -> Result<(), Fault> {
-        self.kv_scan(range, &mut |key, meta, len| each(key.as_bytes(), meta, len))
-    }
+    fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault>;
+    /// Calls `each` with the keys in `range` in order, until it returns false.
+    fn scan_keys(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault>;
 
     /// Returns the stored reply for an idempotency key.
     fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault>;
@@ -285,21 +246,18 @@ pub trait Store {
     /// Returns the transfer at `at` for a step that refers to it. Commands read the remainders of
     /// holds, pending sums and timers only through this method and the next two, so a store may keep
     /// them in a form of its own.
-    #[doc(hidden)]
     fn referred(&mut self, at: Position) -> Result<Referred, Fault> {
         let past = self.past(at)?;
         let left = Left::of(self.row(&left_row_key(at))?.as_deref(), past.amount);
         Ok(Referred::new(&past, left))
     }
     /// Returns the pending sums of an account that has the mark [`HELD`].
-    #[doc(hidden)]
     fn pending(&mut self, account: AccountNumber) -> Result<Balance, Fault> {
         let row = self.row(&mark_row_key(HELD, account))?;
         Ok(parse_pending(row.as_deref()))
     }
     /// Returns the keys of the first `max` timers of `clock` that are due within `due_ns`, in order.
     /// None is due before this range.
-    #[doc(hidden)]
     fn timers(
         &mut self,
         clock: Clock,
@@ -315,17 +273,10 @@ pub trait Store {
 
     /// Journals `record` as the next record of this entry, and makes the changes that it describes. Returns the
     /// position of the record.
-    fn append(&mut self, record: &ReleasedRecord<'_>) -> Result<Position, Fault>;
-    /// Does the same as [`Store::append`] for the form of a record that the state machine uses. A store can replace this
-    /// method to save the conversion.
-    #[doc(hidden)]
-    fn append_record(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
-        self.append(&(*record).into())
-    }
+    fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault>;
     /// Journals a record that only sets or removes this auxiliary row.
     fn set_row(&mut self, (key, value): RowChange) -> Result<(), Fault> {
-        self.append_record(&Record::Row(&key, value.as_deref()))
-            .map(drop)
+        self.append(&Record::Row(&key, value.as_deref())).map(drop)
     }
     /// Returns the number of records that this entry has journaled so far, as a mark for [`Store::undo_to`].
     /// The state machine returns only to its latest mark.

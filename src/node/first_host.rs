@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use super::hosts::Hosts;
 use super::process::notify;
-use crate::config::NodeConfig;
+use crate::config::Config;
 use crate::config::join::HostList;
 
 /// Pause between two looks at the data directory or at the other hosts.
@@ -98,12 +98,12 @@ async fn until_found_empty(backup: &BackupOptions, stage: &watch::Sender<&'stati
 /// # Errors
 /// If the other hosts could not join this node after its restore.
 pub(crate) fn check_others_can_join(
-    config: &NodeConfig,
+    config: &Config,
     data_dir: &Path,
     id: u64,
 ) -> anyhow::Result<()> {
-    match config.base.host_list()? {
-        Some(list) if absolute(data_dir)? == absolute(&config.base.data_dir)? => {
+    match config.host_list()? {
+        Some(list) if absolute(data_dir)? == absolute(&config.data_dir)? => {
             check_is_first(&list, id)
         }
         _ => Ok(()),
@@ -124,13 +124,12 @@ fn check_is_first(list: &HostList, id: u64) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// If the other hosts could not join this node after its restore.
-pub(crate) async fn member_to_restore(mut config: NodeConfig) -> anyhow::Result<NewMember> {
-    config.base = config.base.complete(None)?;
-    let base = &config.base;
-    let me = base.member(base.listen, base.peer_listen)?;
-    if let Some(list) = base.host_list()? {
-        check_is_first(&list, base.node_id)?;
-        let mut hosts = Hosts::new(list, base.node_id, &me, config.load_tls()?.as_ref());
+pub(crate) async fn member_to_restore(config: Config) -> anyhow::Result<NewMember> {
+    let config = config.complete(None)?;
+    let me = config.member(config.listen, config.peer_listen)?;
+    if let Some(list) = config.host_list()? {
+        check_is_first(&list, config.node_id)?;
+        let mut hosts = Hosts::new(list, config.node_id, &me, config.load_tls()?.as_ref());
         hosts.answer_max = SURVIVOR_ANSWER_MAX;
         if let Some(host) = hosts.find_member().await {
             bail!(
@@ -140,7 +139,7 @@ pub(crate) async fn member_to_restore(mut config: NodeConfig) -> anyhow::Result<
         }
     }
     Ok(NewMember {
-        id: base.node_id,
+        id: config.node_id,
         peer_addr: me.peer_addr,
         client_url: me.client_url,
     })
@@ -149,13 +148,12 @@ pub(crate) async fn member_to_restore(mut config: NodeConfig) -> anyhow::Result<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
 
     #[test]
     fn only_the_first_host_is_restored_into_the_directory_of_the_settings() {
         let address = ([127, 0, 0, 1], 1).into();
-        let mut config = NodeConfig::from(Config::new(0, "data".into(), address, address));
-        config.base.join = Some("1=127.0.0.1:1,2=127.0.0.1:2".to_owned());
+        let mut config = Config::new(0, "data".into(), address, address);
+        config.join = Some("1=127.0.0.1:1,2=127.0.0.1:2".to_owned());
         let check = |dir: &str, id| check_others_can_join(&config, Path::new(dir), id);
         let refused = check("./data/", 2).unwrap_err().to_string();
         assert!(refused.contains("run this command on"), "{refused}");

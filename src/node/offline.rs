@@ -1,6 +1,5 @@
 //! Works on the data directory of a stopped node, for `quorate recover`, `quorate node move` and `quorate restore`.
 
-use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
@@ -44,12 +43,7 @@ pub async fn relocate(path: &Path, places: &[NewMember]) -> anyhow::Result<u64> 
 ///
 /// # Errors
 /// If the backup is invalid, the directory is not empty, or the disk fails.
-pub async fn restore(input: File, dir: &Path, me: &NewMember) -> anyhow::Result<Restored> {
-    restore_from(input, dir, me).await
-}
-
-/// Does the same as [`restore`] for any source.
-pub(crate) async fn restore_from(
+pub async fn restore(
     input: impl Read + Send + 'static,
     dir: &Path,
     me: &NewMember,

@@ -136,7 +136,7 @@ impl<A> RaftHandle<State, A> {
         let node = &self.node;
         node.check_runs().map_err(BackupError::NotReady)?;
         if let Some(fault) = &*node.state.fault().borrow() {
-            return Err(BackupError::NotReady(fault.what.clone()));
+            return Err(BackupError::NotReady(fault.to_string()));
         }
         node.compared
             .lock()

@@ -172,7 +172,7 @@ impl BackupSource {
             if is_wanted(name)
                 && view
                     .find_period(&period)
-                    .map_err(ReadFault::released)?
+                    .map_err(ReadFault::into_fault)?
                     .is_none()
             {
                 absent.push(name.to_owned());

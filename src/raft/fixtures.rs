@@ -27,6 +27,7 @@ pub(crate) fn state_options() -> state::StateOptions {
         seal_journal_bytes: 64 << 20,
         cache_bytes: 8 << 20,
         accounts_bytes: 1 << 20,
+        ..state::StateOptions::default()
     }
 }
 

@@ -628,7 +628,7 @@ impl<S: StateStore + Clone> Node<S> {
         };
         match blocking::run(closing).await? {
             Ok(_) => Ok(()),
-            Err(fault) => Err(anyhow::anyhow!(fault.what)),
+            Err(fault) => Err(fault.into()),
         }
     }
 
@@ -766,8 +766,8 @@ impl<S: StateStore + Clone> Node<S> {
     fn encode(&self, author: Option<&str>, command: &Command<'_>) -> Result<Vec<u8>, WriteError> {
         let resolved = command.resolved(|transfers| {
             resolve(&self.state, transfers).map_err(|fault| {
-                self.faults.report(&fault.what);
-                WriteError::NotReady(fault.what)
+                self.faults.report(&fault.to_string());
+                WriteError::NotReady(fault.to_string())
             })
         })?;
         // Most commands fit, so that the buffer need not grow in steps.

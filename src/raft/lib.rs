@@ -72,7 +72,7 @@ pub use backup::{Backup, BackupError};
 pub use backup_source::{BackupSnapshot, BackupSource};
 pub use handle::{Consensus, RaftHandle, WithState, WithoutState};
 pub use recovery::recover::{Remains, Restored, finish_restore, restore};
-pub use start::{start, start_with};
+pub use start::start;
 
 #[cfg(any(test, feature = "testing"))]
 pub use network::{scenarios, testing};

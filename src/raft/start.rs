@@ -21,7 +21,7 @@ use quorate_net::names;
 use quorate_net::tls::NodeTls;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::{Log, LogOptions};
-use quorate_storage::state::{State, StateOptions, StateSettings};
+use quorate_storage::state::{State, StateOptions};
 use quorate_storage::{pulse, watch};
 use tokio::time::Instant;
 
@@ -76,22 +76,6 @@ pub async fn start(
     dir: Arc<DataDir>,
     log: LogOptions,
     state: StateOptions,
-    options: Options,
-    me: Member,
-    tls: Option<NodeTls>,
-    stage: &tokio::sync::watch::Sender<&'static str>,
-) -> anyhow::Result<(RaftHandle, Peer)> {
-    start_with(dir, log, state.into(), options, me, tls, stage).await
-}
-
-/// Does the same as [`start`] with all settings of the state.
-///
-/// # Errors
-/// See [`start`].
-pub async fn start_with(
-    dir: Arc<DataDir>,
-    log: LogOptions,
-    state: StateSettings,
     options: Options,
     me: Member,
     tls: Option<NodeTls>,

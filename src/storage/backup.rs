@@ -174,7 +174,7 @@ impl Backup {
         epoch: u64,
     ) -> io::Result<Backup> {
         let state = state_dir(dir);
-        let summary = State::summarize(&state).map_err(|fault| damaged(fault.what))?;
+        let summary = State::summarize(&state).map_err(|fault| damaged(fault.to_string()))?;
         let text = summary.encode();
         let manifest = BackupManifest {
             cluster,

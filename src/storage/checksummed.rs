@@ -300,9 +300,8 @@ mod tests {
     use crate::identity::DataDir;
     use crate::snapshot::SnapshotManifest;
 
-    /// Files that released versions have written. The next release writes the same bytes.
     #[test]
-    fn files_of_released_versions_are_read_and_written_with_the_same_bytes() {
+    fn stored_files_are_read_and_written_with_the_same_bytes() {
         let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/formats");
         let versions = fs::read_dir(kept).unwrap();
         let versions: Vec<_> = versions.map(|entry| entry.unwrap().path()).collect();

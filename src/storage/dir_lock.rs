@@ -1,7 +1,6 @@
 //! The lock that keeps other nodes and commands away from a data directory.
 
 use std::fs::{File, TryLockError};
-use std::panic::AssertUnwindSafe;
 use std::path::Path;
 
 use tokio::sync::watch;
@@ -16,9 +15,8 @@ pub const LOCK: &str = "lock";
 #[derive(Debug)]
 pub struct DirLock {
     file: File,
-    /// Sends no value. Its channel closes after the release of the lock. The wrapper keeps public
-    /// types unwind-safe with any features of tokio.
-    held: AssertUnwindSafe<watch::Sender<()>>,
+    /// Sends no value. Its channel closes after the release of the lock.
+    held: watch::Sender<()>,
 }
 
 impl DirLock {
@@ -62,7 +60,7 @@ impl DirLock {
         match try_lock(&file) {
             Ok(()) => Ok(DirLock {
                 file,
-                held: AssertUnwindSafe(watch::Sender::new(())),
+                held: watch::Sender::new(()),
             }),
             Err(TryLockError::WouldBlock) => Err(OpenError(format!(
                 "data directory {} is in use by another process: stop that process first, or give \

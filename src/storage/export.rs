@@ -178,7 +178,7 @@ impl Export {
             let records = journaled.records().map_err(in_entry)?;
             line::pair(&there(index)?, journaled.time_ns, &records, name)
         };
-        let lines = lines.map_err(|fault| in_entry(fault.what))?;
+        let lines = lines.map_err(|fault| in_entry(fault.to_string()))?;
         if self.derives_state && replica.digest() != journaled.digest {
             return Err(in_entry(
                 "its commands have other results than those in the journal".to_owned(),
@@ -246,7 +246,7 @@ struct Page {
     entries: Vec<LogEntry>,
 }
 
-/// The bytes after a page, if a part of the journal is archived. Earlier releases do not read them.
+/// The bytes after a page, if a part of the journal is archived.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct ArchivedPart {
     /// The last archived entry.
@@ -416,7 +416,6 @@ impl ExportPages {
     }
 
     /// Processes a page as [`ExportPages::take`] does, but applies its entries to `replica`, which must be the same for all pages.
-    #[doc(hidden)]
     pub fn take_into(
         &mut self,
         replica: &mut dyn Replica,

@@ -145,14 +145,12 @@ impl DataDir {
     }
 
     /// Returns whether a node or a restore is using the directory at `path`.
-    #[doc(hidden)]
     pub fn is_locked(path: &Path) -> bool {
         DirLock::is_held(path)
     }
 
     /// Returns whether `path` is known to have no data of a cluster yet. That includes a directory whose
     /// restore is not complete.
-    #[doc(hidden)]
     pub fn is_unused(path: &Path) -> bool {
         let disk = RealDisk::new(path);
         match disk.list() {
@@ -333,7 +331,6 @@ impl DataDir {
 
     /// Creates the data directory of a simulated node. It uses `identity` and `boot` instead of reading files.
     #[cfg(feature = "simulation")]
-    #[doc(hidden)]
     pub fn simulated(path: PathBuf, identity: Identity, boot: Boot) -> DataDir {
         DataDir {
             audit: Audit::of(&path),

@@ -8,7 +8,6 @@ pub mod audit;
 pub mod backup;
 mod checksummed;
 pub mod clock;
-#[doc(hidden)]
 pub mod clock_offset;
 pub mod crash;
 mod dir_lock;
@@ -56,14 +55,12 @@ impl LogId {
     /// Returns the id, or `None` if its index is the largest number. No entry could follow such an entry, so an id from a file or
     /// from a peer is valid only if this function returns it.
     #[inline]
-    #[doc(hidden)]
     pub fn checked(self) -> Option<LogId> {
         (self.index < u64::MAX).then_some(self)
     }
 
     /// Returns the vote that made the node the leader which proposed the entry.
     #[inline]
-    #[doc(hidden)]
     pub fn vote(self) -> Vote {
         Vote {
             term: self.term,
@@ -135,7 +132,7 @@ pub struct OpenError(pub String);
 
 impl From<Fault> for OpenError {
     fn from(fault: Fault) -> OpenError {
-        OpenError(fault.what)
+        OpenError(fault.to_string())
     }
 }
 

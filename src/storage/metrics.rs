@@ -101,7 +101,6 @@ impl<V: Value> Value for Option<V> {
 
 impl Metrics {
     /// Adds the counters or gauges in `series`, which all belong to one metric.
-    #[doc(hidden)]
     pub fn add<'a, C: Collector + 'a>(&mut self, series: impl IntoIterator<Item = &'a C>) {
         let parts = series.into_iter().flat_map(|series| collect(series));
         let whole = parts.reduce(|mut whole, mut part| {

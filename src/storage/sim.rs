@@ -172,7 +172,7 @@ impl<T> Clone for Receiver<T> {
 pub fn export(entries: &[LogEntry], digest: [u8; 32]) -> Result<String, String> {
     let (mut state, mut text) = (Memory::new(), String::new());
     for entry in entries.iter().filter(|entry| entry.kind == Kind::Commands) {
-        for line in line::apply(&mut state, entry).map_err(|fault| fault.what)? {
+        for line in line::apply(&mut state, entry).map_err(|fault| fault.to_string())? {
             text += &serde_json::to_string(&line).map_err(|error| error.to_string())?;
             text.push('\n');
         }

@@ -72,11 +72,11 @@ pub fn make(
 ) -> io::Result<SnapshotManifest> {
     fs::create_dir(dir)?;
     let at = state_dir(dir);
-    let applied = checkpoint(&at).map_err(|fault| io::Error::other(fault.what))?;
+    let applied = checkpoint(&at).map_err(|fault| io::Error::other(fault.to_string()))?;
     let (names, mut files) = (names(&at)?, Vec::new());
     // Period files are not read here. They can be many and on slow storage, and a damaged one must not get a hash that fits.
     let periods = match names.iter().any(|name| name.ends_with(PERIOD)) {
-        true => State::period_files(&at).map_err(|fault| io::Error::other(fault.what))?,
+        true => State::period_files(&at).map_err(|fault| io::Error::other(fault.to_string()))?,
         false => Default::default(),
     };
     for name in names {

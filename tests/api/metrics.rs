@@ -75,8 +75,8 @@ fn selectors(rules: &str) -> Vec<Selector> {
 
 /// Starts three nodes with certificates, a token, and backups in `dir`. Waits for the first backup.
 async fn with_all_metrics(dir: &std::path::Path) -> Nodes {
-    let nodes = Nodes::formed_with_all(3, |config| {
-        certify(&mut config.base, dir, 99);
+    let nodes = Nodes::formed_with(3, |config| {
+        certify(config, dir, 99);
         config.backup.target = Some(quorate_backup::Location::Directory(dir.into()));
         config.backup.log_every = Duration::from_millis(100);
         config.zone = "a".to_owned();
@@ -135,8 +135,8 @@ fn the_rules_ask_for_nothing_that_a_leader_does_not_show() {
 #[test]
 fn the_leader_names_the_member_whose_memory_limit_is_too_small() {
     run(async {
-        let nodes = Nodes::formed_with_all(3, |config| {
-            let is_small = config.base.node_id == 3;
+        let nodes = Nodes::formed_with(3, |config| {
+            let is_small = config.node_id == 3;
             config.memory_max = Some(if is_small { 256 << 20 } else { 1 << 40 });
         })
         .await;

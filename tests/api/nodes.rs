@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{HeaderMap, Request, Response};
-use quorate::program::{Config, Node, NodeConfig};
+use quorate::program::{Config, Node};
 use quorate_client::{Options, Pool, SendError};
 use quorate_net::tls::TlsFiles;
 use quorate_net::tls::issue::Authority;
@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::runtime::{Builder, Handle};
+use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 use crate::described::assert_described;
@@ -164,10 +164,6 @@ impl Nodes {
 
     /// The same with other settings.
     pub(crate) async fn start_with(count: u64, change: impl Fn(&mut Config)) -> Nodes {
-        Nodes::start_with_all(count, |config| change(&mut config.base)).await
-    }
-
-    async fn start_with_all(count: u64, change: impl Fn(&mut NodeConfig)) -> Nodes {
         let dir = tempfile::tempdir().unwrap();
         let (mut nodes, mut addresses, mut peers) = (Vec::new(), Vec::new(), Vec::new());
         for id in 1..=count {
@@ -192,12 +188,7 @@ impl Nodes {
 
     /// The same with other settings.
     pub(crate) async fn formed_with(count: u64, change: impl Fn(&mut Config)) -> Nodes {
-        Nodes::formed_with_all(count, |config| change(&mut config.base)).await
-    }
-
-    /// The same with any of the settings.
-    pub(crate) async fn formed_with_all(count: u64, change: impl Fn(&mut NodeConfig)) -> Nodes {
-        let nodes = Nodes::start_with_all(count, change).await;
+        let nodes = Nodes::start_with(count, change).await;
         let formed = nodes.post(1, "/v1/cluster/init", &nodes.members()).await;
         assert_eq!(formed.status, 201, "{formed:?}");
         nodes.wait_ready().await;
@@ -263,9 +254,9 @@ impl Nodes {
         let place = usize::try_from(id).unwrap() - 1;
         let dir = self.dir.as_ref().expect("not ended").path();
         let started = start_node(id, dir, |config| {
-            config.base.listen = self.addresses[place].parse().unwrap();
-            config.base.peer_listen = self.peers[place].parse().unwrap();
-            change(&mut config.base);
+            config.listen = self.addresses[place].parse().unwrap();
+            config.peer_listen = self.peers[place].parse().unwrap();
+            change(config);
         });
         self.nodes[place] = Some(started.await);
         self.wait_ready().await;
@@ -435,7 +426,7 @@ pub(crate) fn certify(config: &mut Config, dir: &Path, days: u32) {
 
 /// Starts a node whose timers do not expire during a test, so that load causes neither an election
 /// nor a refusal. The first election of a cluster does not wait for a timer.
-async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut NodeConfig)) -> Node {
+async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut Config)) -> Node {
     let any = "127.0.0.1:0".parse().unwrap();
     let mut config = Config::new(id, dir.join(format!("n{id}")), any, any);
     config.raft.heartbeat = Duration::from_millis(100);
@@ -446,9 +437,6 @@ async fn start_node(id: u64, dir: &Path, change: impl Fn(&mut NodeConfig)) -> No
     config.requests.lag_max = PATIENCE;
     config.requests.timeout_default = config.requests.timeout_max;
     config.log.segment_bytes = 1 << 20;
-    let mut config = config.into();
     change(&mut config);
-    Box::pin(Node::start_with(config, &Handle::current()))
-        .await
-        .expect("a node starts")
+    Box::pin(Node::start(config)).await.expect("a node starts")
 }

@@ -429,7 +429,7 @@ fn check_retries(
     let bytes = encode(store, batches, 0);
     let outcome = store
         .apply(index, &bytes)
-        .map_err(|fault| TestCaseError::fail(fault.what))?;
+        .map_err(|fault| TestCaseError::fail(fault.to_string()))?;
     let plain: Vec<Ask> = batches.iter().map(|(ask, _)| ask.clone()).collect();
     prop_assert_eq!(&outcome.replies, &model.entry(index, 0, &plain));
     for reply in &outcome.replies {
@@ -465,7 +465,7 @@ fn compare(histories: &impl Strategy<Value = History>, names: &[&str]) {
             let held = store.answer_count();
             let outcome = store
                 .apply(index, &bytes)
-                .map_err(|fault| TestCaseError::fail(fault.what))?;
+                .map_err(|fault| TestCaseError::fail(fault.to_string()))?;
             let plain: Vec<Ask> = asks.iter().map(|(ask, _)| ask.clone()).collect();
             prop_assert_eq!(&outcome.replies, &model.entry(index, stamp_ns, &plain));
             seen.add(&outcome.replies);
@@ -623,7 +623,7 @@ fn how_commands_are_gathered_into_entries_does_not_matter() {
                 let bytes = encode(&mut store, asks, 0);
                 let outcome = store
                     .apply(index, &bytes)
-                    .map_err(|fault| TestCaseError::fail(fault.what))?;
+                    .map_err(|fault| TestCaseError::fail(fault.to_string()))?;
                 replies.extend(outcome.replies.iter().map(without_positions));
             }
             let records: Vec<Vec<u8>> = store

@@ -20,7 +20,7 @@ use super::requests::{Attempt, Store, StoreError, Upload};
 
 /// A temporary file of this age belongs to no running upload.
 const LEFTOVER_AGE: Duration = Duration::from_secs(3600);
-/// Only the names of temporary files have this character. Released nodes expect a number after it.
+/// Only the names of temporary files have this character. Nodes of 0.1.7 expect a number after it.
 const TEMPORARY: char = '#';
 const SET_GROUP_ID: u32 = 0o2000;
 const STICKY: u32 = 0o1000;

@@ -450,7 +450,7 @@ impl Books {
             return Ok(number);
         }
         if self.0.find_ledger(ledger).is_none() {
-            self.0.append_record(&Record::LedgerCreated(LedgerRecord {
+            self.0.append(&Record::LedgerCreated(LedgerRecord {
                 number: self.0.ledger_count() + 1,
                 id: ledger,
                 asset: "",
@@ -458,14 +458,13 @@ impl Books {
             }))?;
         }
         let number = self.0.account_count() + 1;
-        self.0
-            .append_record(&Record::AccountCreated(AccountRecord {
-                number,
-                id,
-                ledger: self.0.find_ledger(ledger).expect("created above"),
-                code: 0,
-                limits,
-            }))?;
+        self.0.append(&Record::AccountCreated(AccountRecord {
+            number,
+            id,
+            ledger: self.0.find_ledger(ledger).expect("created above"),
+            code: 0,
+            limits,
+        }))?;
         Ok(number)
     }
 
@@ -487,7 +486,7 @@ impl Books {
         let refusal = refusal::number(name);
         record.refusal = refusal.ok_or_else(|| Fault::new(format!("unknown refusal {name}")))?;
         (record.debit_id, record.credit_id) = (debit, credit);
-        self.0.append_record(&Record::Transfer(record)).map(drop)
+        self.0.append(&Record::Transfer(record)).map(drop)
     }
 
     /// Adds a posted transfer.
@@ -501,7 +500,7 @@ impl Books {
             let added = sum.checked_add(record.amount);
             *sum = added.ok_or_else(|| Fault::new("the balances are too large for a dry run"))?;
         }
-        self.0.append_record(&Record::Transfer(record)).map(drop)
+        self.0.append(&Record::Transfer(record)).map(drop)
     }
 }
 

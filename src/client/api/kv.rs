@@ -6,7 +6,7 @@ use std::str::FromStr;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use quorate_machine::id::is_digits;
-use quorate_machine::{KvRow, ModIndex};
+use quorate_machine::{KeyRow, ModIndex};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa::openapi::{RefOr, Schema};
@@ -90,15 +90,16 @@ enum Encoding {
     Base64,
 }
 
-impl From<KvRow> for Record {
-    fn from(row: KvRow) -> Record {
+impl Record {
+    /// Returns the record of `row`. `key` is its key as the response spells it.
+    pub fn new(key: String, row: &KeyRow) -> Record {
         let (value, encoding) = match std::str::from_utf8(&row.value) {
             Ok(text) => (text.to_owned(), Encoding::Utf8),
             Err(_) => (BASE64_STANDARD.encode(&row.value), Encoding::Base64),
         };
         let revisions = Some(row.revisions).filter(|revisions| revisions.modified > 1);
         Record {
-            key: row.key,
+            key,
             value,
             encoding,
             create_index: row.created.into(),
@@ -109,9 +110,7 @@ impl From<KvRow> for Record {
             lease: Some(Text(row.revisions.lease)).filter(|lease| lease.0 != 0),
         }
     }
-}
 
-impl Record {
     /// Returns the revision of the write that created the key. A key that was created later has a higher one.
     pub fn create_revision(&self) -> u64 {
         self.create_revision
@@ -264,7 +263,10 @@ mod tests {
             revisions: Default::default(),
         };
         for (bytes, text) in [(&b"foo"[..], "foo"), (&[0xff, 0xfe], "//4=")] {
-            let record = Record::from(KvRow::new("key", meta, bytes.into()));
+            let record = Record::new(
+                "key".to_owned(),
+                &KeyRow::new(b"key".to_vec(), meta, bytes.into()),
+            );
             assert_eq!(record.value, text);
             assert_eq!(record.bytes().as_deref(), Some(bytes));
         }

@@ -14,19 +14,18 @@ fn given(text: &str, cgroup_mib: Option<u64>) -> Given {
     given
 }
 
-fn fitted(text: &str, cgroup_mib: Option<u64>) -> NodeConfig {
-    given(text, cgroup_mib).check_all().unwrap()
+fn fitted(text: &str, cgroup_mib: Option<u64>) -> Config {
+    given(text, cgroup_mib).check().unwrap()
 }
 
 #[test]
 fn the_budget_counts_every_part() {
-    let mut config = NodeConfig::from(Config::unset());
+    let mut config = Config::unset();
     let costs = Part::ALL.map(|part| part.cost(&config) / MIB);
     assert_eq!(costs, [512, 704, 1536, 64, 768, 512, 64]);
     assert_eq!(config.memory_budget_bytes(), 4544 * MIB);
-    assert_eq!(config.base.memory_budget_bytes(), (4544 - 768) * MIB);
     assert!(Part::ALL.iter().all(|part| find(part.setting()).is_some()));
-    config.base.state.cache_bytes = u64::MAX;
+    config.state.cache_bytes = u64::MAX;
     assert_eq!(config.memory_budget_bytes(), u64::MAX);
 }
 
@@ -47,7 +46,7 @@ fn the_budget_fits_each_limit_and_leaves_little_unused() {
         let budget = config.memory_budget_bytes() / MIB;
         assert!(budget <= limit * 9 / 10, "{budget} of {limit}");
         assert!(budget >= limit * 8 / 10, "{budget} of {limit}");
-        assert!(config.id_filter_bytes.is_power_of_two());
+        assert!(config.state.id_filter_bytes.is_power_of_two());
         assert!(!config.memory_limit().unwrap().is_too_small());
     }
 }
@@ -57,8 +56,8 @@ fn a_setting_of_the_user_stays_and_the_others_make_room() {
     let free = fitted("", Some(2048));
     // Also a value that equals the default is a choice.
     let bound = fitted("state_cache_bytes = \"512MiB\"", Some(2048));
-    assert_eq!(bound.base.state.cache_bytes, 512 * MIB);
-    assert!(bound.base.state.accounts_bytes < free.base.state.accounts_bytes);
+    assert_eq!(bound.state.cache_bytes, 512 * MIB);
+    assert!(bound.state.accounts_bytes < free.state.accounts_bytes);
     assert!(bound.memory_budget_bytes() <= usable(2048 * MIB));
 }
 
@@ -74,7 +73,7 @@ fn settings_that_cannot_fit_are_valid_and_cause_a_warning() {
         let config = fitted(text, Some(limit));
         let reported = config.profile().memory.unwrap();
         assert!(reported.is_too_small(), "{text} in {limit}");
-        assert_eq!(config.base.state.accounts_bytes, 4 * MIB);
+        assert_eq!(config.state.accounts_bytes, 4 * MIB);
     }
 }
 

@@ -18,7 +18,7 @@ fn the_table_is_in_order() {
 #[test]
 fn every_default_is_within_its_bounds_and_survives_being_written() {
     for setting in SETTINGS {
-        let mut config = Config::unset().into();
+        let mut config = Config::unset();
         if let Some(default) = setting.default() {
             setting.assign(&mut config, &default).unwrap();
             assert_eq!(setting.value(&config), Some(default), "{}", setting.name);
@@ -100,13 +100,4 @@ fn an_address_may_be_a_name() {
         "{unknown}"
     );
     assert!(SocketAddr::read(&Address, "127.0.0.1").is_err());
-}
-
-#[test]
-fn a_config_takes_only_the_settings_that_it_can_hold() {
-    let mut config = Config::unset();
-    let [basic, other] = ["tls_ca", "etcd_tls_ca"].map(|name| &SETTINGS[find(name).unwrap()]);
-    basic.set(&mut config, "ca.pem").unwrap();
-    assert_eq!(basic.get(&config).unwrap(), "ca.pem");
-    assert!(other.set(&mut config, "ca.pem").is_err());
 }

@@ -80,7 +80,7 @@ fn a_file_that_sets_one_election_time_gets_the_others_that_fit() {
 #[test]
 fn every_problem_is_named_with_its_place() {
     let mut given = file(
-        "elction_min = \"1s\"\nheartbeat = 5\nworkers = \"many\"\nlisten = \"nowhere\"\nthreads = \"none\"\nqueue_bytes_max = \"1B\"\n[peers]\n",
+        "elction_min = \"1s\"\nheartbeat = 5\nworkers = \"many\"\nlisten = \"nowhere\"\nlog_format = \"none\"\nqueue_bytes_max = \"1B\"\n[peers]\n",
     );
     env(
         &mut given,
@@ -94,7 +94,7 @@ fn every_problem_is_named_with_its_place() {
         ("q.toml:2: heartbeat: ", "unit"),
         ("q.toml:3: workers: ", "not a whole number"),
         ("q.toml:4: listen: ", "not an address"),
-        ("q.toml:5: threads: ", "shared, separate"),
+        ("q.toml:5: log_format: ", "text, json"),
         ("q.toml:6: queue_bytes_max: ", "from 1MiB to 16GiB"),
         ("q.toml:7: ", "no setting is called \"peers\""),
         ("no setting is called", "QUORATE_CONNECTIONS_MAX"),
@@ -178,10 +178,10 @@ fn the_example_is_read_without_a_complaint_once_uncommented() {
         })
         .collect();
     let given = file(&uncommented);
-    assert_eq!(given.problems(), [""; 0]);
+    assert_eq!(given.problems, [""; 0]);
     let given_all = given.rows().iter().all(|row| *row.2 != Origin::Default);
     assert!(given_all);
-    given.finish_all().unwrap();
+    given.finish().unwrap();
 }
 
 #[test]
@@ -190,9 +190,8 @@ fn certificates_for_etcd_require_tokens_and_encrypted_nodes() {
     let node = "tls_cert = 'a'\ntls_key = 'b'\ntls_ca = 'c'\n";
     let etcd = "etcd_tls_cert = 'd'\netcd_tls_key = 'e'\netcd_tls_ca = 'f'\n";
     let all = [REQUIRED, listen, node, etcd].concat();
-    let config = file(&all).finish_all().unwrap();
+    let config = file(&all).finish().unwrap();
     assert!(config.access_rules().requires_tokens);
-    assert!(file(&all).finish().unwrap_err().contains("NodeConfig"));
     for (text, says) in [
         (all.replace(etcd, "etcd_tls_ca = 'f'"), "together"),
         (all.replace(listen, ""), "need --etcd-listen"),
@@ -206,7 +205,7 @@ fn certificates_for_etcd_require_tokens_and_encrypted_nodes() {
             "--insecure-no-auth",
         ),
     ] {
-        let refused = file(&text).finish_all().unwrap_err();
+        let refused = file(&text).finish().unwrap_err();
         assert!(refused.contains(says), "{refused}");
     }
 }

@@ -47,7 +47,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
 /// Returns the time from which the token `name` is no longer valid. The access list can be long.
 async fn expiry(app: &Shared, name: String) -> Result<Option<u64>> {
     let read = move |view: &View| {
-        let row = view.kv(ACCESS_KEY)?.value;
+        let row = view.key(ACCESS_KEY.as_bytes())?.value;
         let list = row.and_then(|row| AccessList::read(&row.value));
         Ok(list.and_then(|list| list.tokens.get(&name)?.expires_ns))
     };

@@ -353,7 +353,10 @@ pub fn metrics_page(app: &Served) -> Result<String, Fault> {
 
 /// Returns the name and the remaining seconds of each token that expires.
 fn token_validities(app: &Served) -> Result<Vec<([String; 1], u64)>, Fault> {
-    let row = app.state.point(|view| view.kv(ACCESS_KEY))?.value;
+    let row = app
+        .state
+        .point(|view| view.key(ACCESS_KEY.as_bytes()))?
+        .value;
     let list = row.and_then(|row| AccessList::read(&row.value));
     let (tokens, now) = (list.unwrap_or_default().tokens.into_iter(), now_ns());
     let left = |end_ns: u64| Duration::from_nanos(end_ns.saturating_sub(now)).as_secs();

@@ -146,7 +146,7 @@ fn absent(name: &str) -> ApiError {
 async fn all(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.only_read_terms()?;
     let permit = app.permit(call, terms).await?;
-    let (row, state) = permit.point(|view| view.kv(ACCESS_KEY))?;
+    let (row, state) = permit.point(|view| view.key(ACCESS_KEY.as_bytes()))?;
     let list = row.and_then(|row| AccessList::read(&row.value));
     let list = list.unwrap_or_default();
     let tokens = list.tokens.iter().map(|(name, token)| shown(name, token));
@@ -231,7 +231,10 @@ async fn change<T>(
     let _changing = app.access_changes.lock().await;
     for _ in 0..ATTEMPTS {
         app.raft.read(ReadLevel::Leader, deadline).await?;
-        let row = app.state.point(|view| view.kv(ACCESS_KEY))?.value;
+        let row = app
+            .state
+            .point(|view| view.key(ACCESS_KEY.as_bytes()))?
+            .value;
         let (mut list, expect) = match &row {
             Some(row) => {
                 let list = AccessList::read(&row.value).unwrap_or_default();

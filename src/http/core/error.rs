@@ -11,11 +11,11 @@ use quorate_client::api::problem::InvalidPart;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::reply::fields;
 use quorate_machine::{
-    Archived, Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
-    TransferResult, idempotency,
+    Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX, TransferResult,
+    idempotency,
 };
 use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
-use quorate_storage::state::ReadFault;
+use quorate_storage::state::{Archived, ReadFault};
 use serde_json::{Map, Value, json};
 
 use crate::core::budget::Budget;

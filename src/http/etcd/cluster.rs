@@ -239,7 +239,10 @@ impl ReadMethod for AuthenticateRequest {
             ));
         }
         let revision = catch_up(app, call, ReadLevel::Leader).await?.revision;
-        let row = app.state.point(|view| view.kv(ACCESS_KEY))?.value;
+        let row = app
+            .state
+            .point(|view| view.key(ACCESS_KEY.as_bytes()))?
+            .value;
         let list = row
             .and_then(|row| AccessList::read(&row.value))
             .unwrap_or_default();

@@ -5,7 +5,7 @@ use quorate_etcd::{
     LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
     LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
-use quorate_machine::{Done, KeyCommand, KeyResult, LEASES_MAX, TTL_MAX};
+use quorate_machine::{Done, KeyCommand, LEASES_MAX, TTL_MAX};
 use quorate_raft::ReadLevel;
 use tonic::Code;
 
@@ -24,7 +24,7 @@ const TTL_MIN: u64 = 2;
 
 /// Returns the id and the time to live of the lease in `results`. A lease that has ended has only
 /// the id that the client has asked for.
-fn granted(asked: i64, results: &[KeyResult]) -> (i64, i64) {
+fn granted(asked: i64, results: &[Done]) -> (i64, i64) {
     match results {
         [Done::Lease { id, ttl }] => (id.cast_signed(), ttl.cast_signed()),
         _ => (asked, 0),

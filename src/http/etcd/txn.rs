@@ -9,8 +9,8 @@ use quorate_etcd::{
     TxnResponse,
 };
 use quorate_machine::{
-    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyResult, LARGE_VALUE_LEN_MAX, OPS_MAX, Op,
-    Rejection, Relation, Target, since, value_len_max,
+    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection,
+    Relation, Target, since, value_len_max,
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
@@ -315,13 +315,13 @@ fn endless_ranges(txn: &TxnRequest) -> usize {
             .sum::<usize>()
 }
 
-fn is_change(done: &KeyResult) -> bool {
+fn is_change(done: &Done) -> bool {
     matches!(done, Done::Put(..) | Done::Deleted(1.., _))
 }
 
 /// The results of a transaction, while its response is made of them.
 struct Results {
-    rest: std::vec::IntoIter<KeyResult>,
+    rest: std::vec::IntoIter<Done>,
     /// The revision after the results that were taken.
     revision: u64,
     /// The revision after the transaction.
@@ -330,7 +330,7 @@ struct Results {
 }
 
 impl Results {
-    fn next(&mut self) -> Option<KeyResult> {
+    fn next(&mut self) -> Option<Done> {
         let done = self.rest.next()?;
         if is_change(&done) {
             self.revision = self.last_revision;

@@ -10,7 +10,7 @@ use quorate_etcd::{KeyValue, Message, WatchCreateRequest, WatchResponse};
 use quorate_machine::position::end_of;
 use quorate_machine::{Fault, KEY_LEN_MAX, KeyRange, KeyRow};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, ByteKeyChange, View, When};
+use quorate_storage::state::{At, KeyChange, View, When};
 use tokio::sync::watch::Receiver;
 
 use super::error::error;
@@ -399,7 +399,7 @@ fn share_revision(one: &Event, other: &Event) -> bool {
     one.at.index == other.at.index && revision(one) == revision(other)
 }
 
-fn event_of(change: &ByteKeyChange, previous: Option<KeyRow>) -> quorate_etcd::Event {
+fn event_of(change: &KeyChange, previous: Option<KeyRow>) -> quorate_etcd::Event {
     let (kind, kv) = match &change.new {
         Some(row) => (EventType::Put, key_value(row.clone())),
         None => {

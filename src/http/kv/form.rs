@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use quorate_client::api::kv::Record;
 use quorate_client::api::schema;
 use quorate_machine::escaped::{escape_key, unescape_key};
-use quorate_machine::{ACCESS_KEY, KEY_LEN_MAX, KeyRow, text_key};
+use quorate_machine::{ACCESS_KEY, KEY_LEN_MAX, KeyRow};
 
 use crate::core::{ApiError, ClientRequest, Code, Params, Place, Result};
 use crate::openapi::Operation;
@@ -73,14 +73,15 @@ impl KeyForm {
     /// Returns `key` as a response has it, unless it is left out.
     pub fn text(self, key: Vec<u8>) -> Option<String> {
         match self {
-            KeyForm::Text => text_key(key),
+            KeyForm::Text => String::from_utf8(key).ok(),
             KeyForm::Escaped => Some(escape_key(&key)),
         }
     }
 
     /// Does the same as [`KeyForm::text`] for a key with its value.
-    pub fn record(self, row: KeyRow) -> Option<Record> {
-        row.convert(|key| self.text(key)).map(Record::from)
+    pub fn record(self, mut row: KeyRow) -> Option<Record> {
+        let key = self.text(std::mem::take(&mut row.key))?;
+        Some(Record::new(key, &row))
     }
 }
 

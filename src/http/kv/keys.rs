@@ -68,7 +68,8 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
             (page.rows.pop(), shown)
         }
     };
-    let Some(row) = found.and_then(|row| row.convert(|key| form.text(key))) else {
+    let named = found.and_then(|mut row| Some((form.text(std::mem::take(&mut row.key))?, row)));
+    let Some((key, row)) = named else {
         let key = call.path_tail(KV)?;
         return Err(ApiError::absent(Code::KeyNotFound, &key, &shown));
     };
@@ -76,7 +77,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let tag = etag(row.modified, is_json);
     let (version, created) = (row.version, mod_index_value("", row.created, ""));
     let answer = match read_condition(&call.headers, row.modified, &tag) {
-        ReadCondition::Holds if is_json => Response::at(shown.index(), Record::from(row)),
+        ReadCondition::Holds if is_json => Response::at(shown.index(), Record::new(key, &row)),
         ReadCondition::Holds => Response::bytes(BYTES, row.value),
         ReadCondition::NotModified => Response::not_modified(),
         ReadCondition::Fails => {

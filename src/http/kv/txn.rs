@@ -13,8 +13,8 @@ use quorate_client::api::schema;
 use quorate_machine::id::is_digits;
 use quorate_machine::units::parse_duration;
 use quorate_machine::{
-    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, KeyResult, ModIndex, OPS_MAX, Op,
-    Relation, TTL_MAX, Target,
+    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, KeyRange, ModIndex, OPS_MAX, Op, Relation,
+    TTL_MAX, Target,
 };
 use quorate_raft::Written;
 use serde_json::json;
@@ -133,7 +133,7 @@ pub fn parse_lease(text: &str) -> Option<u64> {
 }
 
 /// Takes the revision and the results out of an executed command, or returns its refusal.
-pub fn results(written: &mut Written) -> Result<(u64, Vec<KeyResult>)> {
+pub fn results(written: &mut Written) -> Result<(u64, Vec<Done>)> {
     let results = written.reply.take_results();
     results.ok_or_else(|| ApiError::refused(written))
 }
@@ -161,13 +161,13 @@ async fn txn(app: &Shared, call: &ClientRequest) -> Result {
 }
 
 /// Returns whether the answer with these results needs a turn.
-pub fn is_large(results: &[KeyResult]) -> bool {
+pub fn is_large(results: &[Done]) -> bool {
     let rows = results.iter().flat_map(Done::rows);
     let sizes = rows.map(|row| size_of_val(row) + row.key.len() + row.value.len());
     sizes.sum::<usize>() > SMALL_BYTES_MAX
 }
 
-fn op_result(done: KeyResult, form: KeyForm) -> Option<OpResult> {
+fn op_result(done: Done, form: KeyForm) -> Option<OpResult> {
     match done {
         Done::Put(row, _) => Some(OpResult::ModIndex(row.modified.to_string())),
         Done::Deleted(count, _) => Some(OpResult::Deleted(count)),

@@ -14,8 +14,8 @@ use quorate_machine::closes::{Boundary, Close, CloseCommand};
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
-use quorate_machine::zone::{Zone, ZoneRules};
-use quorate_machine::{Command, Reply, since};
+use quorate_machine::zone::Zone;
+use quorate_machine::{Command, Reply};
 use quorate_raft::{ReadLevel, WriteError};
 use quorate_storage::state::{At, Closes};
 use serde_json::json;
@@ -195,16 +195,8 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     });
     let mut dating = Dating::clone(&closes.dating(zone));
     let zone = dating.zone();
-    // During an upgrade, the old nodes must agree on the closed days. They cannot use a newer zone at all.
-    let is_for_old_nodes = app.raft.cluster_version() < since::FIXED_DAYS
-        && zone.starts(ZoneRules::Of2025b, once(before)).is_some();
-    let rules = if is_for_old_nodes {
-        ZoneRules::Of2025b
-    } else {
-        ZoneRules::Current
-    };
     let days = dating.days_to_fix(closes.created_ns, before);
-    dating.fix(zone.starts(rules, once(before)).into_iter().flatten());
+    dating.fix(zone.starts(once(before)));
 
     // Once an entry lies in the first open day, no later transfer can get a closed day from the clock.
     let (reader, start_ns) = (app.state.reader(), dating.start_ns(before));
@@ -227,20 +219,11 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
         before,
         last_entry: first_entry.saturating_sub(1),
     };
-    let (ledger, time_zone) = (closes.ledger, zone.name().to_owned());
-    let begin = if is_for_old_nodes {
-        CloseCommand::Begin {
-            ledger,
-            boundary,
-            time_zone,
-        }
-    } else {
-        CloseCommand::BeginWithDays {
-            ledger,
-            boundary,
-            time_zone,
-            days: zone.starts(rules, days).unwrap_or_default(),
-        }
+    let begin = CloseCommand::BeginWithDays {
+        ledger: closes.ledger,
+        boundary,
+        time_zone: zone.name().to_owned(),
+        days: zone.starts(days),
     };
     if write(app, call, &Terms::plain(deadline), Command::Close(begin))
         .await?

@@ -166,7 +166,7 @@ fn encryption(dir: &Path) -> Encryption {
         ca: dir.join("ca.pem"),
     };
     Encryption {
-        tls: NodeTls::load(files, 1, false).unwrap(),
+        tls: NodeTls::load(files, None, 1, false).unwrap(),
         side: Side::Clients,
     }
 }

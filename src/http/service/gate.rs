@@ -197,7 +197,10 @@ impl Gate {
                 return Ok(copy.clone());
             }
         }
-        let row = self.state.point(|view| view.kv(ACCESS_KEY))?.value;
+        let row = self
+            .state
+            .point(|view| view.key(ACCESS_KEY.as_bytes()))?
+            .value;
         let version = row.as_ref().map(|row| row.modified);
         let tokens = match row.map(|row| AccessList::read(&row.value)) {
             None => Tokens::default(),

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use quorate_client::api::sums::{CloseEvent, DayTimes, ZoneEvent};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::{KeyRange, Position, since};
-use quorate_storage::state::{At, ByteKeyChange, NewClose, ReadFault, Reading, StateChange};
+use quorate_storage::state::{At, KeyChange, NewClose, ReadFault, Reading, StateChange};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -72,8 +72,6 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
     let (mut posted, mut others) = (Vec::new(), Vec::new());
     for (at, change) in found.value {
         let (data, author) = match &change {
-            // The changes of the ledger have no keys.
-            StateChange::Key(_) => continue,
             StateChange::Ledger(row) => (json(&ledger_body(reading, row.clone())?), None),
             StateChange::Account(row) | StateChange::AccountChanged(row) => {
                 let account = reading.account(&row.id)?;
@@ -130,7 +128,7 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
 }
 
 /// Returns the event for the change of a key.
-pub fn key_event(at: Position, change: ByteKeyChange) -> Event {
+pub fn key_event(at: Position, change: KeyChange) -> Event {
     Event {
         at,
         name: if change.new.is_some() {

@@ -19,7 +19,7 @@ use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{KeyRange, KeyRow, Position, leading_text};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::ByteKeyChange;
+use quorate_storage::state::KeyChange;
 use quorate_storage::state::{At, View};
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
@@ -423,7 +423,7 @@ fn event_body(event: &Event, previous: Option<KeyRow>, form: KeyForm) -> EventBo
 }
 
 /// Returns the object of the event for a change of a key that `form` shows.
-fn key_data(change: &ByteKeyChange, previous: Option<KeyRow>, form: KeyForm) -> Box<RawValue> {
+fn key_data(change: &KeyChange, previous: Option<KeyRow>, form: KeyForm) -> Box<RawValue> {
     let state = match &change.new {
         Some(row) => form.record(row.clone()).map(KeyState::Written),
         None => form

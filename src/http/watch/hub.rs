@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_machine::{KeyRange, Position};
-use quorate_storage::state::ByteKeyChange;
+use quorate_storage::state::KeyChange;
 use serde_json::value::RawValue;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -35,7 +35,7 @@ pub struct Event {
     /// The object of the event. For a key, the first client that wants it as text makes it.
     pub data: OnceLock<Box<RawValue>>,
     /// The change of a key.
-    pub change: Option<Box<ByteKeyChange>>,
+    pub change: Option<Box<KeyChange>>,
     /// The author of the transfer that the event is about.
     pub author: Option<String>,
     /// The part of an event of the ledger that never changes.
@@ -102,7 +102,7 @@ impl Batch {
             size_of::<Event>()
                 + event.subject.len()
                 + event.bytes()
-                + event.change.as_deref().map_or(0, ByteKeyChange::bytes)
+                + event.change.as_deref().map_or(0, KeyChange::bytes)
         };
         self.events.iter().map(size).sum()
     }

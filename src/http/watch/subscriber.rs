@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use quorate_machine::position::end_of;
 use quorate_machine::{Fault, KeyRange, KeyRow, Position};
 use quorate_raft::{ReadLevel, ReadTerms};
-use quorate_storage::state::{ByteKeyChange, View};
+use quorate_storage::state::{KeyChange, View};
 use tokio::time::{sleep_until, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -200,9 +200,8 @@ impl Subscriber {
         let mut bytes = 0;
         events.all(|event| {
             let with_previous = event.change.as_deref().filter(|_| self.wants_previous);
-            bytes += event.bytes() + with_previous.map_or(0, ByteKeyChange::bytes);
-            bytes <= SMALL_BYTES_MAX
-                && with_previous.is_none_or(ByteKeyChange::has_previous_in_memory)
+            bytes += event.bytes() + with_previous.map_or(0, KeyChange::bytes);
+            bytes <= SMALL_BYTES_MAX && with_previous.is_none_or(KeyChange::has_previous_in_memory)
         })
     }
 }

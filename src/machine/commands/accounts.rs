@@ -41,7 +41,6 @@ pub struct Limits {
 
 impl Limits {
     /// Returns true if the balance of an account with these limits is debits minus credits.
-    #[doc(hidden)]
     #[inline]
     pub fn has_debit_as_normal_side(self) -> bool {
         self.credits_must_not_exceed_debits && !self.debits_must_not_exceed_credits
@@ -178,13 +177,13 @@ impl<'a> NewAccount<'a> {
             code,
             limits,
         });
-        store.append_record(&created)?;
+        store.append(&created)?;
         if !metadata.is_empty() {
             let described = ChangeRecord::of_new_account(number, id, metadata);
-            store.append_record(&Record::Changed(described))?;
+            store.append(&Record::Changed(described))?;
         }
         if let Some(credit_limit) = credit_limit {
-            store.append_record(&Record::CreditLimit(CreditLimitRecord {
+            store.append(&Record::CreditLimit(CreditLimitRecord {
                 account: number,
                 credit_limit,
                 is_new: true,

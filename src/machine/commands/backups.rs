@@ -60,7 +60,6 @@ impl fmt::Display for BackupKeyId {
 
 /// The rules for the backups of every leader. A cluster has them from its first backup on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BackupPolicy {
     /// The key for all uploads. Without one, they are plain text.
     pub key: Option<BackupKeyId>,
@@ -98,7 +97,6 @@ fn key_bytes(key: Option<BackupKeyId>) -> [u8; 8] {
 
 /// A change of the [`BackupPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum BackupCommand {
     /// A leader makes backups with this key. A newer key in the policy stays.
     Use(Option<BackupKeyId>),

@@ -87,13 +87,13 @@ pub(super) fn add<S: Store>(
         Changed::Transfer { at, .. } => Subject::Transfer(at),
         Changed::Account { number, id, .. } => {
             for lost in pairs(record.old).filter(|old| pairs(record.new).all(|new| new != *old)) {
-                store.append_record(&Record::LedgerRow(&former_pair_key(lost, id), Some(&[])))?;
+                store.append(&Record::LedgerRow(&former_pair_key(lost, id), Some(&[])))?;
             }
             Subject::Account(number)
         }
     };
     let value: &[u8] = if change.was_closed { &[1] } else { &[] };
-    store.append_record(&Record::LedgerRow(&subject.key(change.at), Some(value)))?;
+    store.append(&Record::LedgerRow(&subject.key(change.at), Some(value)))?;
     Ok(())
 }
 
@@ -104,10 +104,10 @@ pub(super) fn replace<S: Store>(
     record: &Record<'_>,
     old: Option<Vec<u8>>,
 ) -> Result<(), Fault> {
-    let at = store.append_record(record)?;
+    let at = store.append(record)?;
     if cluster_version::of(store)? >= since::FACTS {
         let (key, old) = (subject.replaced_key(at), old.unwrap_or_default());
-        store.append_record(&Record::LedgerRow(&key, Some(&old)))?;
+        store.append(&Record::LedgerRow(&key, Some(&old)))?;
     }
     Ok(())
 }

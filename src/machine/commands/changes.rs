@@ -183,7 +183,6 @@ pub fn parse_changed_pair_key(key: &[u8]) -> Option<Position> {
 
 /// Returns the key of the auxiliary row with the hash of the metadata that the account got when it
 /// was created.
-#[doc(hidden)]
 pub fn original_metadata_key(account: AccountNumber) -> Vec<u8> {
     [b"o", &account.to_be_bytes()[..]].concat()
 }
@@ -377,7 +376,7 @@ impl<'a> Change<'a> {
             } in *alike
             {
                 let record = ChangeRecord { of, old, new };
-                let at = store.append_record(&Record::Changed(record))?;
+                let at = store.append(&Record::Changed(record))?;
                 if is_indexed {
                     let was_closed = matches!(
                         of,

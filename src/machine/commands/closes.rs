@@ -137,7 +137,7 @@ pub enum CloseCommand {
         /// See [`Close::open_from`].
         open_from: Position,
     },
-    /// The same as [`CloseCommand::Begin`], which always has the rules of [`ZoneRules::Of2025b`](crate::zone::ZoneRules).
+    /// The same as [`CloseCommand::Begin`], whose days always follow [fixed rules](crate::old_data::zones).
     BeginWithDays {
         /// Number of the ledger.
         ledger: LedgerNumber,
@@ -225,7 +225,7 @@ pub fn carried_key(account: AccountNumber, before: Day, page: u32) -> Vec<u8> {
 
 fn set<S: Store>(store: &mut S, key: &[u8], value: &impl Serialize) -> Result<(), Fault> {
     store
-        .append_record(&Record::LedgerRow(key, Some(&to_postcard(value))))
+        .append(&Record::LedgerRow(key, Some(&to_postcard(value))))
         .map(drop)
 }
 
@@ -378,7 +378,7 @@ fn store_rows<S: Store>(store: &mut S, rows: &[(AccountNumber, ClosedRow)]) -> R
                 continue;
             }
         }
-        store.append_record(&Record::LedgerRow(&key, Some(&value)))?;
+        store.append(&Record::LedgerRow(&key, Some(&value)))?;
     }
     Ok(())
 }

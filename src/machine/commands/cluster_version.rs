@@ -1,6 +1,6 @@
 //! The cluster version, for the rules that depend on it: see [`crate::entry::CLUSTER_VERSION`].
 //!
-//! Version 3 only added commands. Version 4 also changes the rules of older commands, so from there
+//! Version 3 only added commands. Version 4 also changes the rules of existing commands, so from there
 //! on the state records its version.
 //!
 //! | key | value |

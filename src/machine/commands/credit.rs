@@ -72,7 +72,6 @@ pub(super) fn original_limit<S: Store>(
 }
 
 /// Returns the key of the auxiliary row with the credit limit that the account got when it was created.
-#[doc(hidden)]
 pub fn original_limit_key(account: AccountNumber) -> Vec<u8> {
     [b"O", &account.to_be_bytes()[..]].concat()
 }

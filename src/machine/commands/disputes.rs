@@ -23,7 +23,7 @@ use super::kinds::Dispute;
 use super::notes::{ByPosition, Label, Note, Statement};
 use super::{NewTransfer, Step, cluster_version};
 use crate::bytes::to_postcard;
-use crate::id::UNDO_PREFIX;
+use crate::old_data::disputes::denies_dispute;
 use crate::reply::Obstacle;
 use crate::store::parse_row;
 use crate::{Fault, Position, Record, Rejection, Reply, Store, TransferResult, since};
@@ -100,14 +100,6 @@ pub fn is_chargeback(id: &str, label: &Label) -> bool {
     label.is_forced && label.role.is_none() && !denies_dispute(id, label)
 }
 
-/// Returns whether a refund says that it is no part of a dispute. `quorate undo` says this by its ids.
-fn denies_dispute(id: &str, label: &Label) -> bool {
-    label.statement.map_or_else(
-        || id.starts_with(UNDO_PREFIX),
-        |said| said == Statement::NoChargeback,
-    )
-}
-
 /// Returns the state of a chargeback, or `None` if it is withdrawn. `row` is its row of [`ByPosition::Disputes`], and
 /// `left` its amount that has not come back.
 pub fn state(row: Option<&[u8]>, left: u128) -> Result<Option<Dispute>, Fault> {
@@ -148,7 +140,7 @@ fn set_state<S: Store>(store: &mut S, at: Position, state: Option<Dispute>) -> R
 
 fn list<S: Store>(store: &mut S, claim: Claim) -> Result<(), Fault> {
     store
-        .append_record(&Record::LedgerRow(&claim.key(), Some(&[])))
+        .append(&Record::LedgerRow(&claim.key(), Some(&[])))
         .map(drop)
 }
 

@@ -200,14 +200,14 @@ pub(super) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), F
     let accounts = earlier.accounts;
     let mut pending = [pending(store, accounts[0])?, pending(store, accounts[1])?];
     release(&mut pending, earlier.left.amount)?;
-    store.append_record(&Record::Ended(EndedRecord {
+    store.append(&Record::Ended(EndedRecord {
         hold,
         accounts,
         ends_ns: timer.due_ns,
         pending,
     }))?;
     if cluster_version::of(store)? >= since::CLASS_LISTS {
-        store.append_record(&Record::LedgerRow(
+        store.append(&Record::LedgerRow(
             &ByPosition::Expired.key(hold),
             Some(&[]),
         ))?;
@@ -267,7 +267,6 @@ pub fn left_key(at: Position) -> Vec<u8> {
 }
 
 /// Returns whether `key` is a result of [`left_key`].
-#[doc(hidden)]
 pub fn is_left_key(key: &[u8]) -> bool {
     key.starts_with(b"l")
 }

@@ -20,7 +20,6 @@ pub struct KeyRange {
 impl KeyRange {
     /// The upper bound of a range without an end. Each shorter sequence of bytes can be a key, and
     /// nodes of all cluster versions compare bounds byte by byte.
-    #[doc(hidden)]
     pub const END: &[u8] = &[u8::MAX; KEY_LEN_MAX + 1];
 
     /// Returns the range with only this key.
@@ -32,7 +31,6 @@ impl KeyRange {
     }
 
     /// Returns the range of the keys that start with `prefix`.
-    #[doc(hidden)]
     pub fn starting_with(prefix: &[u8]) -> KeyRange {
         let to = match prefix.iter().rposition(|byte| *byte < u8::MAX) {
             Some(last) => [&prefix[..last], &[prefix[last].saturating_add(1)]].concat(),
@@ -43,7 +41,6 @@ impl KeyRange {
     }
 
     /// Leaves out the keys up to `key`.
-    #[doc(hidden)]
     #[must_use]
     pub fn beyond(self, key: &[u8]) -> KeyRange {
         let from = self.from.max(KeyRange::key(key).to);
@@ -51,20 +48,17 @@ impl KeyRange {
     }
 
     /// Returns true if `key` is in the range.
-    #[doc(hidden)]
     #[inline]
     pub fn includes(&self, key: &[u8]) -> bool {
         (&self.from[..]..&self.to[..]).contains(&key)
     }
 
     /// Returns the key, if the range has room for only one.
-    #[doc(hidden)]
     pub fn single(&self) -> Option<&[u8]> {
         self.to.strip_suffix(&[0]).filter(|key| *key == self.from)
     }
 
     /// Returns a prefix that all keys in the range have.
-    #[doc(hidden)]
     pub fn shared_prefix(&self) -> &[u8] {
         let pairs = self.from.iter().zip(&self.to);
         let common = pairs.take_while(|(from, to)| from == to).count();
@@ -77,7 +71,6 @@ impl KeyRange {
     }
 
     /// Returns the entries of `map` that are in the range.
-    #[doc(hidden)]
     pub fn within<'m, K: Borrow<[u8]> + Ord, V>(
         &self,
         map: &'m BTreeMap<K, V>,
@@ -86,55 +79,14 @@ impl KeyRange {
         map.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to.max(from))))
     }
 
-    /// Gives the range of a prefix the upper bound with which the releases have hashed it for an
-    /// idempotency key.
-    pub(crate) fn bound_as_released(&mut self) {
-        if str::from_utf8(&self.from).is_ok() && *self == KeyRange::starting_with(&self.from) {
-            self.to = [&self.from[..], &[u8::MAX]].concat();
-        }
-    }
-}
-
-/// The same for keys that are text.
-impl KeyRange {
-    /// Returns the range of the keys that start with `prefix`.
+    /// Returns the range of the keys that start with the text `prefix`.
     pub fn prefix(prefix: &str) -> KeyRange {
         KeyRange::starting_with(prefix.as_bytes())
-    }
-
-    /// Leaves out the keys up to `key`, if there is one.
-    #[must_use]
-    pub fn after(self, key: Option<&str>) -> KeyRange {
-        match key {
-            Some(key) => self.beyond(key.as_bytes()),
-            None => self,
-        }
-    }
-
-    /// Returns true if `key` is in the range.
-    #[inline]
-    pub fn contains(&self, key: &str) -> bool {
-        self.includes(key.as_bytes())
-    }
-
-    /// Returns the key, if the range has room for only one.
-    pub fn only(&self) -> Option<&str> {
-        str::from_utf8(self.single()?).ok()
     }
 
     /// Returns the longest text that all keys in the range start with.
     pub fn start(&self) -> &str {
         leading_text(self.shared_prefix())
-    }
-
-    /// Returns the entries of `map` that are in the range.
-    pub fn of<'m, V>(
-        &self,
-        map: &'m BTreeMap<String, V>,
-    ) -> impl Iterator<Item = (&'m String, &'m V)> {
-        map.range::<str, _>((Bound::Included(leading_text(&self.from)), Bound::Unbounded))
-            .skip_while(|(key, _)| key.as_bytes() < &self.from[..])
-            .take_while(|(key, _)| key.as_bytes() < &self.to[..])
     }
 }
 

@@ -26,8 +26,8 @@ const SHORT_KEY_LEN_MAX: usize = 1024;
 pub const VALUE_LEN_MAX: usize = 1 << 20;
 /// The same from cluster version 4 on (1.5 MiB). It is the default limit of a request to etcd.
 pub const LARGE_VALUE_LEN_MAX: usize = 3 << 19;
-/// The key under which the cluster keeps its access list (see `quorate_server`). Clients cannot read or write this key. Because it
-/// is an ordinary key for the state machine, every release can replicate it.
+/// The key under which the cluster keeps its access list (see `quorate_server`). Clients cannot read or write this key. For the
+/// state machine, it is an ordinary key.
 pub const ACCESS_KEY: &str = "\0quorate.access";
 
 /// Returns the maximum length of a value at this cluster version, in bytes.
@@ -156,9 +156,9 @@ impl KvMeta {
 
 /// A key with its value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KvRow<K = String> {
+pub struct KeyRow {
     /// The key.
-    pub key: K,
+    pub key: Vec<u8>,
     /// Value of the key.
     pub value: Bytes,
     /// Modification index of the write that created the key.
@@ -171,23 +171,11 @@ pub struct KvRow<K = String> {
     pub revisions: Revisions,
 }
 
-/// A key of any bytes with its value.
-pub type KeyRow = KvRow<Vec<u8>>;
-
-impl KvRow {
+impl KeyRow {
     /// Joins the parts of a key.
     #[inline]
-    pub fn new(key: &str, meta: KvMeta, value: Bytes) -> KvRow {
-        KvRow::of(key.to_owned(), meta, value)
-    }
-}
-
-impl<K> KvRow<K> {
-    /// Does the same as [`KvRow::new`] for a key of any type.
-    #[doc(hidden)]
-    #[inline]
-    pub fn of(key: K, meta: KvMeta, value: Bytes) -> KvRow<K> {
-        KvRow {
+    pub fn new(key: Vec<u8>, meta: KvMeta, value: Bytes) -> KeyRow {
+        KeyRow {
             key,
             value,
             created: meta.created,
@@ -196,33 +184,13 @@ impl<K> KvRow<K> {
             revisions: meta.revisions,
         }
     }
-
-    /// Returns the row with its key in another type, if `convert` has a result for the key.
-    #[doc(hidden)]
-    #[inline]
-    pub fn convert<T>(self, convert: impl FnOnce(K) -> Option<T>) -> Option<KvRow<T>> {
-        Some(KvRow {
-            key: convert(self.key)?,
-            value: self.value,
-            created: self.created,
-            modified: self.modified,
-            version: self.version,
-            revisions: self.revisions,
-        })
-    }
-}
-
-/// Returns `key` as text, if it is UTF-8.
-#[inline]
-pub fn text_key(key: Vec<u8>) -> Option<String> {
-    String::from_utf8(key).ok()
 }
 
 /// Record of a key that was written, or the copy of an old value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KvPutRecord<'a, K = &'a str> {
+pub struct KvPutRecord<'a> {
     /// The key.
-    pub key: K,
+    pub key: &'a [u8],
     /// New value of the key.
     pub value: &'a [u8],
     /// New metadata of the key.
@@ -231,11 +199,11 @@ pub struct KvPutRecord<'a, K = &'a str> {
     pub was: ModIndex,
 }
 
-/// A record about a key of any bytes.
+/// A record about a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyRecord<'a> {
     /// The key was written.
-    Put(KvPutRecord<'a, &'a [u8]>),
+    Put(KvPutRecord<'a>),
     /// The key was removed.
     Deleted {
         /// The key.
@@ -246,7 +214,7 @@ pub enum KeyRecord<'a> {
         was: ModIndex,
     },
     /// The next change of the key replaces this value.
-    Was(KvPutRecord<'a, &'a [u8]>),
+    Was(KvPutRecord<'a>),
 }
 
 impl<'a> KeyRecord<'a> {
@@ -427,7 +395,6 @@ impl ModIndex {
     pub(super) const RANGE_LEN: u32 = 1 << 16;
 
     /// Returns the position of the command in its entry.
-    #[doc(hidden)]
     pub fn position(self) -> u32 {
         self.command % ModIndex::RANGE_LEN
     }
@@ -457,20 +424,7 @@ impl ModIndex {
     }
 }
 
-impl<'a, K> KvPutRecord<'a, K> {
-    /// Returns the same record with its key in another type.
-    #[inline]
-    pub(crate) fn with_key<T>(self, key: T) -> KvPutRecord<'a, T> {
-        KvPutRecord {
-            key,
-            value: self.value,
-            meta: self.meta,
-            was: self.was,
-        }
-    }
-}
-
-impl<'a> KvPutRecord<'a, &'a [u8]> {
+impl<'a> KvPutRecord<'a> {
     #[inline]
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&key_len(self.key));

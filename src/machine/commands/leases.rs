@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::copies::Cause;
 use super::revisions::{RECORDS_MAX, Reviser};
 use super::timers::{self, Clock, GAP_MAX_NS, Timer};
-use super::{Done, KeyRange, KeyResult, LEASES_MAX, ModIndex, Owner, Sender, work};
+use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, work};
 use crate::mutants::{self, Mutant};
 use crate::{Fault, Rejection, Store, since};
 
@@ -168,7 +168,7 @@ pub(super) fn grant<S: Store>(
     id: u64,
     ttl: u64,
     purpose: Purpose,
-) -> Result<Result<KeyResult, Rejection>, Fault> {
+) -> Result<Result<Done, Rejection>, Fault> {
     if store.row(&lease_key(id))?.is_some() {
         return Ok(Err(Rejection::LeaseExists));
     }
@@ -201,7 +201,7 @@ pub(super) fn renew<S: Store>(
     time_ns: u64,
     id: u64,
     sender: Option<&Sender>,
-) -> Result<Result<KeyResult, Rejection>, Fault> {
+) -> Result<Result<Done, Rejection>, Fault> {
     let Some(mut lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
@@ -216,7 +216,7 @@ pub(super) fn revoke<S: Store>(
     reviser: &mut Reviser,
     id: u64,
     sender: Option<&Sender>,
-) -> Result<Result<Vec<KeyResult>, Rejection>, Fault> {
+) -> Result<Result<Vec<Done>, Rejection>, Fault> {
     let Some(lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };

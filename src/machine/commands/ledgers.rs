@@ -72,7 +72,7 @@ impl<'a> NewLedger<'a> {
     ) -> Result<Reply, Fault> {
         let (record, reply) = self.decide(store)?;
         if let Some(record @ Record::LedgerCreated(new)) = record {
-            store.append_record(&record)?;
+            store.append(&record)?;
             closes::fix_zone(store, new.number, time_zone, index)?;
         } else if let (Reply::Ledger { .. }, Some(number)) = (&reply, store.find_ledger(self.id))
             && closes::time_zone(store, number)?.as_deref() != Some(time_zone)
@@ -120,7 +120,6 @@ impl<'a> NewLedger<'a> {
 }
 
 /// Returns true if `asset` is 1 to [`ASSET_LEN_MAX`] bytes of `[A-Za-z0-9._-]`.
-#[doc(hidden)]
 pub fn is_asset(asset: &[u8]) -> bool {
     (1..=ASSET_LEN_MAX).contains(&asset.len())
         && asset

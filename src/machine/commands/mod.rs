@@ -37,23 +37,18 @@
 
 mod accounts;
 mod backups;
-#[doc(hidden)]
 pub mod change_index;
 mod changes;
 pub mod closes;
-#[doc(hidden)]
 pub mod cluster_version;
 mod copies;
 mod credit;
-#[doc(hidden)]
 pub mod disputes;
 mod freezes;
-#[doc(hidden)]
 pub mod hold_state;
 mod holds;
 mod key_range;
 mod keys;
-#[doc(hidden)]
 pub mod kinds;
 mod leases;
 mod ledgers;
@@ -159,7 +154,7 @@ pub enum Command<'a> {
         /// Name of the time zone, of at most 255 bytes.
         time_zone: &'a str,
     },
-    /// End disputes as lost, or list older chargebacks.
+    /// End disputes as lost, or list chargebacks from before their cluster version.
     Dispute(DisputeCommand),
 }
 
@@ -348,7 +343,7 @@ impl<'a> Command<'a> {
             }
         };
         if let Some(record) = record {
-            store.append_record(&record)?;
+            store.append(&record)?;
         }
         Ok(reply)
     }

@@ -316,9 +316,9 @@ fn post<S: Store>(
         let at = at.ok_or_else(|| Fault::new("a posting was not recorded"))?;
         row.clear();
         push_postcard(note, &mut row);
-        store.append_record(&Record::LedgerRow(&ByPosition::Notes.key(at), Some(&row)))?;
+        store.append(&Record::LedgerRow(&ByPosition::Notes.key(at), Some(&row)))?;
         if note.label.is_forced {
-            store.append_record(&Record::LedgerRow(&ByPosition::Forced.key(at), Some(&[])))?;
+            store.append(&Record::LedgerRow(&ByPosition::Forced.key(at), Some(&[])))?;
         }
         if note.label.is_reversal && cause.is_none() {
             unwritten.write_reversal(store, at)?;

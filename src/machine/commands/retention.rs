@@ -120,7 +120,7 @@ pub(super) fn truncate<S: Store>(
             .rows(&truncation_key(last), &[TRUNCATION + 1], 1)?
             .is_empty();
     if is_next {
-        store.append_record(&Record::Cut { last })?;
+        store.append(&Record::Cut { last })?;
         reviser.truncate(store, last)?;
     }
     Ok(Reply::Changed)

@@ -101,7 +101,6 @@ impl Counter {
 
     /// Returns true if `revision` is known to have removed no key. The keys at this revision then show all its changes, even after these
     /// have left the journal.
-    #[doc(hidden)]
     pub fn only_wrote(&self, revision: u64) -> bool {
         revision <= 1
             || self
@@ -330,7 +329,7 @@ impl Reviser {
                 was,
             },
         };
-        store.append_record(&Record::Key(record))?;
+        store.append(&Record::Key(record))?;
         Ok(())
     }
 
@@ -358,7 +357,7 @@ impl Reviser {
                 meta,
                 was: ModIndex::default(),
             });
-            store.append_record(&Record::Key(copy))?;
+            store.append(&Record::Key(copy))?;
         }
         Ok(())
     }
@@ -440,7 +439,7 @@ mod tests {
         assert_eq!(
             tag_after(&[FIRST], 4).to_string(),
             "9.1",
-            "a released rule has changed"
+            "a frozen rule has changed"
         );
     }
 }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use super::{KvRow, Revisions};
+use super::{KeyRow, Revisions};
 
 /// Selects keys of a range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ impl Selection {
     }
 
     /// Sorts the candidates, and removes those beyond the limit. Returns whether there were any.
-    pub fn finish<K: Ord>(&self, rows: &mut Vec<KvRow<K>>) -> bool {
+    pub fn finish(&self, rows: &mut Vec<KeyRow>) -> bool {
         rows.sort_by(|a, b| match self.order {
             SortOrder::Unspecified | SortOrder::Ascending => self.compare(a, b),
             SortOrder::Descending => self.compare(b, a),
@@ -84,7 +84,7 @@ impl Selection {
         more
     }
 
-    fn compare<K: Ord>(&self, a: &KvRow<K>, b: &KvRow<K>) -> Ordering {
+    fn compare(&self, a: &KeyRow, b: &KeyRow) -> Ordering {
         match self.by {
             SortBy::Key => a.key.cmp(&b.key),
             SortBy::Version => a.version.cmp(&b.version),

@@ -14,7 +14,7 @@
 //! | refund 10 of the capture | 10 | 10, back to Ann | 20 of the capture | 0 |
 //!
 //! Each kind of step has an arm in [`plan`], and a method of [`Planner`] with its rules. The order of the checks in these methods is
-//! the order of the refusals, and is released. `docs/architecture.md` lists what else a new kind needs.
+//! the order of the refusals, which must never change. `docs/architecture.md` lists what else a new kind needs.
 
 use super::hold_state::{Referred, Sequel};
 use super::holds::{Ending, Step, pending_of, release};

@@ -33,14 +33,12 @@ pub const NO_MAXIMUM: u128 = u128::MAX;
 
 impl Step {
     /// Returns true if the state machine takes the amount from the balance of the debit account.
-    #[doc(hidden)]
     #[inline]
     pub fn is_sweep(&self) -> bool {
         matches!(self, Step::Sweep | Step::SweepHold { .. })
     }
 
     /// Turns a transfer or a hold into a sweep. Other steps stay as they are.
-    #[doc(hidden)]
     pub fn sweeping(self) -> Step {
         match self {
             Step::Transfer | Step::Sweep => Step::Sweep,
@@ -50,7 +48,6 @@ impl Step {
     }
 
     /// Returns the step that the record has. This reverses [`Step::sweeping`].
-    #[doc(hidden)]
     #[inline]
     pub fn recorded(self) -> Step {
         match self {

@@ -135,7 +135,6 @@ impl Upcoming {
     }
 
     /// Takes a new timer into account.
-    #[doc(hidden)]
     #[inline]
     pub fn note_due(&mut self, clock: Clock, due_ns: u64) {
         let earliest = &mut self.0[clock as usize];
@@ -144,7 +143,6 @@ impl Upcoming {
 }
 
 /// Does the work of [`Store::timers`] for the timers that are auxiliary rows.
-#[doc(hidden)]
 pub fn in_rows<S: Store + ?Sized>(
     store: &mut S,
     clock: Clock,
@@ -241,7 +239,7 @@ pub(crate) fn fire_due<S: Store>(
     };
     if stood_ns > 0 && first(store, Clock::Lease)?.is_some() {
         let total_ns = standstill(store)?.saturating_add(stood_ns);
-        store.append_record(&Record::StoodStill { total_ns })?;
+        store.append(&Record::StoodStill { total_ns })?;
     }
     for clock in [Clock::Log, Clock::Lease] {
         let earliest_ns = store.upcoming().0[clock as usize];

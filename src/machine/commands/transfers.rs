@@ -330,8 +330,8 @@ pub(super) fn try_post<S: Store>(
     touched: &mut Touched,
 ) -> Result<(TransferResult, Option<u16>), Fault> {
     let (ledger, at) = match decide(store, transfer, circumstances, time_ns)? {
-        Verdict::Post(ledger, record) => (ledger, store.append_record(&Record::Transfer(record))?),
-        Verdict::Step(ledger, record) => (ledger, store.append_record(&Record::Step(*record))?),
+        Verdict::Post(ledger, record) => (ledger, store.append(&Record::Transfer(record))?),
+        Verdict::Step(ledger, record) => (ledger, store.append(&Record::Step(*record))?),
         Verdict::Known(result) => return Ok((result, None)),
         Verdict::Refuse(rejection) => {
             return Ok((
@@ -619,7 +619,7 @@ pub(super) fn remember<S: Store>(
         holds::pending(store, credit)?,
     ];
     let is_plain = transfer.step == Step::Transfer && pending == [Balance::default(); 2];
-    store.append_record(&match is_plain {
+    store.append(&match is_plain {
         true => Record::Transfer(record),
         false => Record::Step(transfer.step_record(record, 0, 0, pending)),
     })?;

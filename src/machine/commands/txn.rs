@@ -20,7 +20,7 @@ use super::leases::{self, Purpose, TTL_MAX};
 use super::revisions::Reviser;
 use super::work::Allowance;
 use super::{
-    ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KvRow, LARGE_VALUE_LEN_MAX, ModIndex, Selection,
+    ACCESS_KEY, Effort, KEY_LEN_MAX, KeyRange, KeyRow, LARGE_VALUE_LEN_MAX, ModIndex, Selection,
     Sender, VALUE_LEN_MAX, is_long_key, revision_of_time,
 };
 use crate::bytes::{DecodeError, Reader, push_postcard};
@@ -176,15 +176,15 @@ pub enum Target {
 
 /// The result of an executed operation, or of a command for a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Done<K = String> {
+pub enum Done {
     /// Whether the conditions hold.
     If(bool),
     /// The key without its value, and the key as it was, if that was asked for.
-    Put(Box<KvRow<K>>, Option<Box<KvRow<K>>>),
+    Put(Box<KeyRow>, Option<Box<KeyRow>>),
     /// The number of removed keys, and these keys if they were asked for.
-    Deleted(u64, Vec<KvRow<K>>),
+    Deleted(u64, Vec<KeyRow>),
     /// The keys that were read.
-    Got(Vec<KvRow<K>>),
+    Got(Vec<KeyRow>),
     /// The lease.
     Lease {
         /// Its id.
@@ -197,7 +197,7 @@ pub enum Done<K = String> {
         /// Number of all keys in the range.
         count: usize,
         /// The selected keys.
-        rows: Vec<KvRow<K>>,
+        rows: Vec<KeyRow>,
         /// Set if the limit has left keys out.
         more: bool,
     },
@@ -205,13 +205,9 @@ pub enum Done<K = String> {
     KeysLeft,
 }
 
-/// A result whose keys can be any bytes.
-pub type KeyResult = Done<Vec<u8>>;
-
-impl<K> Done<K> {
+impl Done {
     /// Returns the rows of the result.
-    #[doc(hidden)]
-    pub fn rows(&self) -> impl Iterator<Item = &KvRow<K>> {
+    pub fn rows(&self) -> impl Iterator<Item = &KeyRow> {
         let (rows, previous) = match self {
             Done::Put(row, previous) => (std::slice::from_ref(&**row), previous.as_deref()),
             Done::Deleted(_, rows) | Done::Got(rows) | Done::Selected { rows, .. } => {
@@ -221,48 +217,10 @@ impl<K> Done<K> {
         };
         rows.iter().chain(previous)
     }
-
-    /// Returns the result with its keys in another type, if `convert` has a result for each of them.
-    pub(crate) fn convert<T>(self, convert: fn(K) -> Option<T>) -> Option<Done<T>> {
-        let one = |row: KvRow<K>| row.convert(convert);
-        let all = |rows: Vec<KvRow<K>>| rows.into_iter().map(one).collect::<Option<_>>();
-        Some(match self {
-            Done::If(holds) => Done::If(holds),
-            Done::Put(row, None) => Done::Put(one(*row)?.into(), None),
-            Done::Put(row, Some(old)) => Done::Put(one(*row)?.into(), Some(one(*old)?.into())),
-            Done::Deleted(count, rows) => Done::Deleted(count, all(rows)?),
-            Done::Got(rows) => Done::Got(all(rows)?),
-            Done::Lease { id, ttl } => Done::Lease { id, ttl },
-            Done::Selected { count, rows, more } => {
-                let rows = all(rows)?;
-                Done::Selected { count, rows, more }
-            }
-            Done::KeysLeft => Done::KeysLeft,
-        })
-    }
 }
 
 impl Op {
-    /// Returns the operation that writes a key of any bytes. The arguments are the fields of [`Op::Put`].
-    pub fn put(key: Vec<u8>, value: Option<Bytes>, lease: Attach, previous: bool) -> Op {
-        match String::from_utf8(key) {
-            Ok(key) => Op::Put {
-                key,
-                value,
-                lease,
-                previous,
-            },
-            Err(error) => Op::PutBytes {
-                key: error.into_bytes(),
-                value,
-                lease,
-                previous,
-            },
-        }
-    }
-
     /// Returns the key, the value and the lease of a write.
-    #[doc(hidden)]
     #[inline]
     pub fn written(&self) -> Option<(&[u8], Option<&Bytes>, Attach)> {
         match self {
@@ -309,7 +267,6 @@ impl Op {
     }
 
     /// Does the same as [`Op::collide`] for two operations, without sorting.
-    #[doc(hidden)]
     pub fn collides_with(&self, other: &Op) -> bool {
         let changes = |op: &Op, key: &[u8]| {
             op.written().is_some_and(|(own, ..)| own == key)
@@ -434,19 +391,6 @@ impl KeyCommand {
         }
     }
 
-    /// Returns the command as the releases have hashed it for an idempotency key.
-    pub(crate) fn as_released(&self) -> KeyCommand {
-        let mut command = self.clone();
-        if let KeyCommand::Txn(ops) = &mut command {
-            for op in ops {
-                if let Op::Get { range, .. } | Op::Delete { range, .. } = op {
-                    range.bound_as_released();
-                }
-            }
-        }
-        command
-    }
-
     /// Returns the cluster version that this command needs.
     pub(super) fn level(&self) -> u8 {
         if let KeyCommand::RaiseRevision(_) = self {
@@ -484,7 +428,7 @@ impl KeyCommand {
     ) -> Result<Reply, Fault> {
         let time_ns = reviser.time_ns;
         let counter = reviser.begin(store)?;
-        let one = |done: Result<KeyResult, Rejection>| done.map(|done| vec![done]);
+        let one = |done: Result<Done, Rejection>| done.map(|done| vec![done]);
         let results = match *self {
             KeyCommand::Txn(ref ops) => {
                 let counter = *counter;
@@ -528,6 +472,6 @@ impl KeyCommand {
             }
         };
         let revision = reviser.begin(store)?.revision;
-        Ok(results.map_or_else(Reply::Rejected, |results| Reply::of_keys(revision, results)))
+        Ok(results.map_or_else(Reply::Rejected, |results| Reply::Keys { revision, results }))
     }
 }

@@ -148,7 +148,7 @@ fn a_stored_reply_contains_no_other_reply() {
 }
 
 #[test]
-fn a_transaction_with_a_prefix_has_the_fingerprint_of_the_releases() {
+fn a_transaction_with_a_prefix_has_the_fingerprint_of_its_stored_replies() {
     use crate::{KeyCommand, KeyRange, Op};
 
     let of = |range| {

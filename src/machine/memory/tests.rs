@@ -38,14 +38,14 @@ fn record(id: &str, debits: u128, credits: u128) -> Record<'_> {
 fn a_record_that_is_taken_back_leaves_no_trace() {
     let mut store = two_accounts();
     store.begin(2);
-    store.append_record(&record("t1", 5, 5)).unwrap();
+    store.append(&record("t1", 5, 5)).unwrap();
     let (mark, kept) = (store.mark(), store.clone());
-    store.append_record(&record("t2", 10, 10)).unwrap();
+    store.append(&record("t2", 10, 10)).unwrap();
     for value in [Some("one"), None, Some("two")] {
         let row = Record::Row(b"n", value.map(str::as_bytes));
-        store.append_record(&row).unwrap();
+        store.append(&row).unwrap();
     }
-    store.append_record(&record("t3", 15, 15)).unwrap();
+    store.append(&record("t3", 15, 15)).unwrap();
     assert_ne!(store, kept);
     store.undo_to(mark).unwrap();
     assert_eq!(store, kept);
@@ -119,7 +119,7 @@ fn captured_money_can_be_refunded_after_the_time_at_which_the_hold_would_have_en
 #[test]
 fn bytes_that_are_no_entry_are_a_fault_that_names_it() {
     let fault = Memory::new().apply(7, b"nonsense").unwrap_err();
-    assert!(fault.what.starts_with("log entry 7: "), "{fault}");
+    assert!(fault.to_string().starts_with("log entry 7: "), "{fault}");
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn an_entry_at_an_old_index_is_a_fault() {
     for index in [0, 1] {
         let fault = store.apply(index, &batch).unwrap_err();
         assert_eq!(
-            fault.what,
+            fault.to_string(),
             format!("entry {index} does not come after entry 1")
         );
     }
@@ -150,5 +150,5 @@ fn an_entry_that_leaves_a_ledger_out_of_balance_stops_the_node() {
 fn a_record_made_for_another_balance_stops_the_node() {
     let mut store = two_accounts();
     store.begin(2);
-    store.append_record(&record("t1", 6, 5)).unwrap();
+    store.append(&record("t1", 6, 5)).unwrap();
 }

@@ -55,7 +55,6 @@ impl Connector {
     ///
     /// # Errors
     /// See [`Connector::new`].
-    #[doc(hidden)]
     pub fn for_http2(
         ca: Option<&Path>,
         cert: Option<&Path>,
@@ -172,8 +171,6 @@ pub(super) fn client(
 
 /// The way in which a certificate has made a connection fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub enum CertificateFault {
     /// The certificate of the other side has expired.
     Expired,

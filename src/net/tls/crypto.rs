@@ -6,7 +6,6 @@ use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 
 /// Gives libraries that make their own connections the same cryptography, unless the program has
 /// already chosen one.
-#[doc(hidden)]
 pub fn install_provider() {
     let _ = Arc::unwrap_or_clone(provider()).install_default();
 }

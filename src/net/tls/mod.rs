@@ -25,7 +25,6 @@ use tokio_rustls::TlsStream;
 use tokio_util::either::Either;
 
 pub use connector::Connector;
-#[doc(hidden)]
 pub use crypto::install_provider;
 pub use files::TlsFiles;
 pub use node::NodeTls;

@@ -182,21 +182,11 @@ impl Certified {
 
 impl NodeTls {
     /// Loads the files of node `node_id`. If `accepts_plain` is set, the node also uses connections without TLS, so that a cluster
-    /// can switch to TLS node by node.
+    /// can switch to TLS node by node. If `etcd` is set, [`Side::Etcd`] uses only these files, and knows users by their common name.
     ///
     /// # Errors
-    /// If a file is missing or invalid, or the certificate is not that of node `node_id`.
-    pub fn load(files: TlsFiles, node_id: u64, accepts_plain: bool) -> Result<NodeTls, String> {
-        NodeTls::load_with_etcd(files, None, node_id, accepts_plain)
-    }
-
-    /// Does the same as [`NodeTls::load`]. If `etcd` is set, [`Side::Etcd`] uses only these files,
-    /// and knows users by their common name.
-    ///
-    /// # Errors
-    /// Also if `node` and `etcd` share an authority.
-    #[doc(hidden)]
-    pub fn load_with_etcd(
+    /// If a file is missing or invalid, the certificate is not that of node `node_id`, or `node` and `etcd` share an authority.
+    pub fn load(
         node: TlsFiles,
         etcd: Option<TlsFiles>,
         node_id: u64,
@@ -220,7 +210,6 @@ impl NodeTls {
     }
 
     /// Returns whether the certificate of the listener `side` is valid for `host`, a name or an IP address.
-    #[doc(hidden)]
     pub fn covers(&self, side: Side, host: &str) -> bool {
         names::covers(&self.current.read().acceptor(side).certificate, host)
     }

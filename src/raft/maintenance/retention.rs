@@ -63,7 +63,7 @@ impl ArchiveTask {
         })
         .await;
         let archived = archived.map_err(|error| error.to_string());
-        match archived.and_then(|archived| archived.map_err(|fault| fault.what)) {
+        match archived.and_then(|archived| archived.map_err(|fault| fault.to_string())) {
             Ok(false) => false,
             Ok(true) => {
                 tracing::info!(

@@ -7,7 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_machine::FaultKind;
+use quorate_machine::Fault;
 use quorate_storage::log::Log;
 use quorate_storage::metrics::{CounterFamily, IntCounter, Metrics, counter};
 use quorate_storage::now;
@@ -128,8 +128,8 @@ impl Scrubber {
         let scrubbed = self.state.scrub(snapshot, &mut pace);
         let problems = match scrubbed {
             Ok(problems) => problems,
-            Err(fault) if fault.kind() == FaultKind::Corrupt => return Err(stops_for(&fault.what)),
-            Err(fault) => return Err(fault.what),
+            Err(Fault::Corrupt(what)) => return Err(stops_for(&what)),
+            Err(Fault::Fatal(what)) => return Err(what),
         };
         for problem in &problems {
             self.counters.findings.inc();

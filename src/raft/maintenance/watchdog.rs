@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use quorate_machine::{Fault, FaultKind};
+use quorate_machine::Fault;
 use quorate_storage::log::Log;
 use quorate_storage::state::State;
 use quorate_storage::watch;
@@ -61,9 +61,9 @@ pub async fn watch_state(mut found: watch::Receiver<Option<Fault>>, faults: Faul
         // memory and never fails.
         return std::future::pending().await;
     };
-    let what = match fault.kind() {
-        FaultKind::Corrupt => stops_for(&fault.what),
-        FaultKind::Fatal | FaultKind::Archived(_) => fault.what,
+    let what = match fault {
+        Fault::Corrupt(what) => stops_for(&what),
+        Fault::Fatal(what) => what,
     };
     report_unless_stopping(&faults, &what).await;
 }

@@ -133,7 +133,7 @@ mod tests {
             key: issued.key,
             ca: dir.join("ca.pem"),
         };
-        NodeTls::load(files, id, accepts_plain).unwrap()
+        NodeTls::load(files, None, id, accepts_plain).unwrap()
     }
 
     #[tokio::test]

@@ -53,7 +53,7 @@ const READ_BYTES: u64 = 8 << 20;
 pub struct Opening {
     pub dir: Arc<DataDir>,
     pub log: Log,
-    pub state: state::StateSettings,
+    pub state: state::StateOptions,
     pub options: Options,
     /// Function that sends requests to other nodes.
     pub call: UnaryCall,
@@ -123,7 +123,7 @@ impl Opening {
     /// Opens the state. The inner error tells whether the state must be set aside.
     async fn try_open(&self) -> io::Result<Result<State, Unusable>> {
         let (path, settings) = (self.dir.state_dir(), self.state);
-        blocking::run(move || State::open_with(&path, settings)).await
+        blocking::run(move || State::open(&path, settings)).await
     }
 
     /// Sets the state aside because of `why`, and creates an empty one.

@@ -94,7 +94,7 @@ impl TestNode {
 
     /// The value of a key in this node's state.
     pub(crate) fn get(&self, key: &str) -> Option<String> {
-        let row = self.handle.view().kv(key).unwrap().value?;
+        let row = self.handle.view().key(key.as_bytes()).unwrap().value?;
         Some(String::from_utf8(row.value.to_vec()).unwrap())
     }
 }

@@ -135,7 +135,7 @@ impl Ticker {
             match due.expect("a read does not panic")? {
                 Ok(due_ns) => *known = Some(NextDue { applied, due_ns }),
                 Err(fault) => {
-                    self.faults.report(&fault.what);
+                    self.faults.report(&fault.to_string());
                     return None;
                 }
             }

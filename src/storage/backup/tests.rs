@@ -92,7 +92,8 @@ fn a_backup_says_what_it_holds_and_is_read_back_and_checked() {
     assert_eq!(checked, [""; 0]);
     let state = State::open(&to, StateOptions::default()).unwrap();
     assert_eq!(state.applied(), manifest.applied);
-    assert!(state.view().transfer("later").unwrap().value.is_none());
+    let later = state.view().read(None, |reading| reading.transfer("later"));
+    assert!(later.unwrap().value.is_none());
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl Replica for Memory {
 
 impl Replica for Scratch {
     fn follow(&mut self, entry: &Journaled) -> Result<(), String> {
-        self.add(entry).map_err(|fault| fault.what)
+        self.add(entry).map_err(|fault| fault.to_string())
     }
 
     fn apply(&mut self, entry: &LogEntry) -> Result<Vec<Line>, Fault> {

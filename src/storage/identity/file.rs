@@ -89,7 +89,7 @@ fn encode(identity: &Identity) -> String {
     } = identity;
     let cluster_id = identity.cluster_id.as_deref().unwrap_or(ABSENT);
     let lines = format!("cluster_id {cluster_id}\nnode_id {node_id}\nnode_uuid {node_uuid}\n");
-    // Format 1 is used whenever it can represent the identity, because older versions of Quorate can read only this format.
+    // Each identity has one encoding, and the format tells whether the lines of a recovery follow.
     let Some(Recovered { from, at }) = &identity.recovered else {
         return TEXT.checksummed(1, &lines);
     };

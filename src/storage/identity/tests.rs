@@ -239,10 +239,7 @@ fn a_recovered_directory_says_from_which_cluster_and_keeps_to_the_new_one() {
     let again = DataDir::open(temp.path(), 1).unwrap().identity();
     assert_eq!(again, identity);
     let text = fs::read_to_string(temp.path().join("identity")).unwrap();
-    assert!(
-        text.contains("format 2"),
-        "an older version must not run it: {text}"
-    );
+    assert!(text.contains("format 2"), "{text}");
 }
 
 #[test]

@@ -80,14 +80,12 @@ impl SnapshotManifest {
     }
 
     /// Returns the file with the index `file`, if it has `offset` bytes or more.
-    #[doc(hidden)]
     pub fn file_from(&self, file: u32, offset: u64) -> Option<&FileEntry> {
         let entry = self.files.get(usize::try_from(file).ok()?)?;
         (offset <= entry.size).then_some(entry)
     }
 
     /// Returns the number of bytes that a node with the missing files `missing` lacks.
-    #[doc(hidden)]
     pub fn lacks(&self, missing: &[Missing]) -> u64 {
         let lacks = |missing: &Missing| self.files[missing.file].size - missing.offset;
         missing.iter().map(lacks).sum()
@@ -144,7 +142,8 @@ fn check_checkpoint(
     if manifest.find(crate::sim::STATE_FILE).is_some() {
         return Ok(());
     }
-    let held = State::inspect_checkpoint(&state_dir(dir)).map_err(|fault| damaged(fault.what))?;
+    let held =
+        State::inspect_checkpoint(&state_dir(dir)).map_err(|fault| damaged(fault.to_string()))?;
     if held != manifest.applied && !mutants::on(Mutant::SnapshotMislabelled) {
         return Err(damaged(format!(
             "snapshot {} ends at {:?}, but its manifest says {:?}",
@@ -153,7 +152,7 @@ fn check_checkpoint(
             manifest.applied.log_id
         )));
     }
-    check_rows(&state_dir(dir)).map_err(|fault| damaged(fault.what))
+    check_rows(&state_dir(dir)).map_err(|fault| damaged(fault.to_string()))
 }
 
 /// Checks that the snapshot in `dir` has exactly the files that `manifest` lists, with the same sizes.

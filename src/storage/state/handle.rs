@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::{Mutex, RwLock};
+use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::{Fault, FaultKind};
 
 use super::archive::archiver::NextArchiving;
 use super::archive::periods::{Folders, Period, PeriodFiles};
@@ -17,12 +17,12 @@ use super::db::layout::REPLIES_END;
 use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_check};
 use super::engine::Engine;
 use super::load::Stamps;
-use super::options::{StateOptions, StateSettings, Tuning};
+use super::options::{StateOptions, Tuning};
 use super::stats::Stats;
 use super::write::filter_file::{self, FilterFile};
 use crate::checksummed::FileEntry;
 use crate::identity::DataDir;
-use crate::{Applied, LogId, OpenError, directory, watch};
+use crate::{Applied, LogId, directory, watch};
 
 /// Handle to the state of a node: its ledgers, accounts, transfers and keys. All clones refer to the same state.
 ///
@@ -38,26 +38,10 @@ impl State {
     /// creates an empty state.
     ///
     /// # Errors
-    /// If the state is damaged, has a newer format or is already open, or if the disk fails. The message says how to proceed.
-    pub fn open(dir: &Path, options: StateOptions) -> Result<State, OpenError> {
-        Ok(State::open_checked(dir, options)?)
-    }
-
-    /// Opens the state as [`State::open`] does, but the error distinguishes a state that must be replaced from one that may be
-    /// intact but cannot be opened.
-    ///
-    /// # Errors
-    /// Returns an error in the same cases as [`State::open`].
-    pub fn open_checked(dir: &Path, options: StateOptions) -> Result<State, Unusable> {
-        State::open_with(dir, options.into())
-    }
-
-    /// Does the same as [`State::open_checked`] with all settings.
-    ///
-    /// # Errors
-    /// Returns an error in the same cases as [`State::open`].
-    pub fn open_with(dir: &Path, settings: StateSettings) -> Result<State, Unusable> {
-        State::open_tuned(dir, Tuning::new(settings), None)
+    /// If the state is damaged, has a newer format or is already open, or if the disk fails. The error tells a state that must be
+    /// replaced from one that may be intact, and its message says how to proceed.
+    pub fn open(dir: &Path, options: StateOptions) -> Result<State, Unusable> {
+        State::open_tuned(dir, Tuning::new(options), None)
     }
 
     /// Moves a damaged state out of the way: renames `dir` within its parent directory, and marks the state as damaged for the
@@ -123,7 +107,6 @@ impl State {
     }
 
     /// Notifies the receivers of [`State::fault`] if the database has failed in the background. This call blocks the thread.
-    #[doc(hidden)]
     pub fn probe(&self) {
         self.core().db.probe();
     }
@@ -137,7 +120,6 @@ impl State {
 
     /// Moves the stored log time forward by an hour, so that this node computes wrong results for all further entries.
     #[cfg(any(test, feature = "testing"))]
-    #[doc(hidden)]
     pub fn falsify(&self) {
         self.core().applied.lock().time_ns += 3600 * 1_000_000_000;
     }
@@ -194,13 +176,11 @@ impl State {
     }
 
     /// Returns the largest value of [`State::id_filter_bytes`] that the settings permit.
-    #[doc(hidden)]
     pub fn id_filter_max_bytes(&self) -> u64 {
         self.core().tuning.filter.bytes_for(u64::MAX) as u64
     }
 
     /// Returns whether the filter of transfer ids would grow if the settings permitted it.
-    #[doc(hidden)]
     pub fn is_id_filter_full(&self) -> Result<bool, Fault> {
         let core = self.core();
         let ids = core.read()?.indexed_ids;
@@ -254,25 +234,21 @@ impl State {
     }
 
     /// Returns whether [`State::start_index_flush`] would now shorten the next start at little cost. This call does not wait.
-    #[doc(hidden)]
     pub fn is_index_flush_cheap(&self) -> bool {
         self.engine().flusher.is_worth_starting_early()
     }
 
     /// Starts an index flush in the background, unless one is running. This call blocks the thread.
-    #[doc(hidden)]
     pub fn start_index_flush(&self) -> Result<(), Fault> {
         self.engine().flusher.start_unless_running()
     }
 
     /// Returns whether an index flush is running.
-    #[doc(hidden)]
     pub fn is_flushing_index(&self) -> bool {
         self.engine().flusher.is_running()
     }
 
     /// Describes the work that [`State::archive_next`] would do now. This call blocks the thread.
-    #[doc(hidden)]
     pub fn next_archiving(&self) -> Result<NextArchiving, Fault> {
         self.engine().archiver.next()
     }
@@ -284,13 +260,6 @@ impl State {
     /// If a file cannot be written, or if the state is damaged. In the first case, a later call can succeed.
     pub fn archive_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
         self.engine().archiver.archive_next(goes_on)
-    }
-
-    /// The released name of [`State::archive_next`].
-    #[deprecated(since = "0.1.5", note = "use `archive_next`")]
-    #[doc(hidden)]
-    pub fn close_next(&self, goes_on: &(dyn Fn() -> bool + Sync)) -> Result<bool, Fault> {
-        self.archive_next(goes_on)
     }
 
     /// Returns whether [`State::archive_next`] is deleting the table files of archived entries.
@@ -340,9 +309,9 @@ impl Drop for Root {
 
 impl From<Fault> for Unusable {
     fn from(fault: Fault) -> Unusable {
-        match fault.kind() {
-            FaultKind::Corrupt => Unusable::Damaged(fault.what),
-            FaultKind::Fatal | FaultKind::Archived(_) => Unusable::Refused(fault.into()),
+        match fault {
+            Fault::Corrupt(what) => Unusable::Damaged(what),
+            Fault::Fatal(_) => Unusable::Refused(fault.into()),
         }
     }
 }
@@ -397,9 +366,9 @@ impl State {
             let meta::IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
             Ok((Stamps::read(&db)?, Period::all(&db)?, ids))
         });
-        let (stamps, periods, ids) = inspected.map_err(|fault| match fault.kind() {
-            FaultKind::Corrupt => core.db.damaged_file(fault.what),
-            FaultKind::Fatal | FaultKind::Archived(_) => fault,
+        let (stamps, periods, ids) = inspected.map_err(|fault| match fault {
+            Fault::Corrupt(what) => core.db.damaged_file(what),
+            Fault::Fatal(_) => fault,
         })?;
         let linked = core.catalog.folders.link(dir, &periods, files);
         linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;
@@ -416,7 +385,6 @@ impl State {
 
     /// Returns the period files that the checkpoint in `dir` has recorded, by the names that they
     /// have there. The files need not exist.
-    #[doc(hidden)]
     pub fn period_files(dir: &Path) -> Result<BTreeMap<String, FileEntry>, Fault> {
         let files = Period::all(&Db::read_only(dir)?)?
             .into_iter()
@@ -464,7 +432,6 @@ impl State {
 
     /// Does the same as [`State::install`], but builds the filter of ids anew. This is for a checkpoint of a node that was found
     /// damaged later, because its filter may have been the damage.
-    #[doc(hidden)]
     pub fn install_without_filter(&self, dir: &Path) -> Result<(), Fault> {
         self.replace_with(dir, WithFilter::No)
     }

@@ -6,10 +6,10 @@ use std::time::Instant;
 use quorate_machine::{Fault, Position};
 
 use super::core::Core;
-use super::db::id_keys::IdKey;
 use super::db::layout::parse_position;
 use super::db::{Table, wait_for_disk};
 use super::memory::filter::Filter;
+use super::old_data::id_keys::IdKey;
 use super::pasts::PastReader;
 
 /// Fewer keys are read one by one, which needs no change of thread while the blocks are cached. More are read together and in

@@ -20,16 +20,17 @@ use super::db::layout::{
 };
 use super::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing,
-    MembershipRow, Origin, Searchable, StepLists,
+    MembershipRow, Origin, StepLists,
 };
 use super::db::table_checksum::Seed;
-use super::db::{Db, Range, Table, anchors, meta, table_check};
+use super::db::{Db, Range, Table, meta, table_check};
 use super::memory::accounts::slot;
 use super::memory::derive::Reach;
 use super::memory::filter::{Bloom, Filter};
 use super::memory::holds::Holds;
 use super::memory::live::{LedgerState, Live};
 use super::memory::old_values::OldValues;
+use super::old_data::partial_indexes::Searchable;
 use super::options::Tuning;
 use super::write::index_flush::{BalancePages, FlushState};
 use crate::Applied;
@@ -74,7 +75,10 @@ impl Stamps {
             indexed: meta::get(db)?.unwrap_or_default(),
             indexing: meta::get(db)?,
             floor: meta::get(db)?.unwrap_or_default(),
-            anchored_after: anchors::complete_after(db, applied.log_id.map_or(0, |id| id.index))?,
+            anchored_after: super::old_data::anchors::complete_after(
+                db,
+                applied.log_id.map_or(0, |id| id.index),
+            )?,
         })
     }
 

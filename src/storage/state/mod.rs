@@ -14,7 +14,7 @@
 //! [`State::apply`] runs the state machine on the data in memory, and writes the results to the tables in batches. [`View`] reads
 //! the state: it looks for recent data in memory first, and then for older data in the tables.
 //!
-//! Each module imports only from those above it in this table, with two exceptions: `core` holds
+//! Each module imports only from those above it in this table, apart from `old_data` and with two exceptions: `core` holds
 //! the catalog of `archive`, and `write` adds [`State::apply`] to the handle.
 //!
 //! | module | content |
@@ -30,6 +30,7 @@
 //! | `handle` | [`State`]: opening, checkpoints, and installing a snapshot |
 //! | `read` | [`View`], [`Reading`] and all their reads |
 //! | `verify` | checks, and access to the journal for tools |
+//! | `old_data` | what only stored data of certain releases needs; each of its files serves one of the other modules |
 //! | `scaled` | a shrunken state for benchmarks |
 
 mod archive;
@@ -44,11 +45,11 @@ mod id_lookup;
 mod load;
 mod lookup;
 mod memory;
+mod old_data;
 mod options;
 mod pasts;
 mod read;
 mod read_fault;
-#[doc(hidden)]
 pub mod scaled;
 mod stats;
 #[cfg(test)]
@@ -56,20 +57,19 @@ mod tests;
 mod verify;
 mod write;
 
-#[doc(hidden)]
 pub use archive::archiver::NextArchiving;
 pub use archive::archiver::Retention;
 pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
 pub use handle::State;
 pub use memory::closes::Closes;
-pub use options::{StateOptions, StateSettings};
+pub use options::StateOptions;
 pub use read::events::changes::{NewClose, StateChange, StateChanges};
 pub use read::events::facts::{Effect, Fact, NewPosting, Object, Release};
 pub use read::events::history::{HistoryPage, HistoryQuery};
 pub use read::journal::provenance::{Known, Provenance};
 pub use read::keys::history::{KeyChanges, KeyLog};
-pub use read::keys::links::{ByteKeyChange, KeyChange, Recalled};
+pub use read::keys::links::{KeyChange, Recalled};
 pub use read::keys::present::{FoundLease, LeaseRow, Revised};
 pub use read::keys::ranges::{CountedKeys, When};
 pub use read::ledger::accounts::ListedAccount;
@@ -82,20 +82,17 @@ pub use read::lists::query::{Dates, Listed, TransferQuery};
 pub use read::lists::scan::{TransferScan, Visibility};
 pub use read::lists::sides::Side;
 pub use read::reading::Reading;
-pub use read::released::keys::KvPage;
-pub use read::released::ledger::Query;
 pub use read::sums::balances::BalanceReader;
 pub use read::sums::closes::ClosedPart;
 pub use read::sums::selection::{CODES_MAX, Span};
 pub use read::{AccountRow, AccountWithCredit, At, Order, ReplyRow, StepRow, TransferRow, View};
-pub use read_fault::ReadFault;
+pub use read_fault::{Archived, ReadFault};
 pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};
 pub use verify::scratch::Scratch;
 
 pub use crate::{Applied, Pace};
-pub use quorate_machine::KvRow;
 pub use quorate_machine::rows::{LedgerRow, TrialBalance};
 
 pub(crate) use db::meta::Floor;

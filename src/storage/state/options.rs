@@ -22,6 +22,8 @@ pub struct StateOptions {
     /// Size of the cache for accounts, in bytes. An account takes 64. The pending sums of accounts
     /// with open holds can take another quarter of this size.
     pub accounts_bytes: u64,
+    /// Maximum memory for the filter of transfer ids, in bytes. The filter always gets 8 MiB.
+    pub id_filter_bytes: u64,
 }
 
 impl Default for StateOptions {
@@ -32,6 +34,7 @@ impl Default for StateOptions {
             seal_journal_bytes: 512 << 20,
             cache_bytes: 512 << 20,
             accounts_bytes: 512 << 20,
+            id_filter_bytes: 512 << 20,
         }
     }
 }
@@ -39,29 +42,8 @@ impl Default for StateOptions {
 impl StateOptions {
     /// Returns the size of the recent transfers and holds in memory that starts an index flush, in bytes. The journal usually
     /// reaches its size first, but a transfer with many short pairs of metadata is larger in memory than in the journal.
-    #[doc(hidden)]
     pub fn recents_bytes(&self) -> u64 {
         (self.seal_journal_bytes / 4 * 3).clamp(12 << 20, 384 << 20)
-    }
-}
-
-/// All settings of the state database. Every new setting belongs here: programs construct
-/// [`StateOptions`], so a new field there would break them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct StateSettings {
-    /// The settings that have no field of their own here.
-    pub base: StateOptions,
-    /// Maximum memory for the filter of transfer ids, in bytes. The filter always gets 8 MiB.
-    pub id_filter_bytes: u64,
-}
-
-impl From<StateOptions> for StateSettings {
-    fn from(base: StateOptions) -> StateSettings {
-        StateSettings {
-            base,
-            id_filter_bytes: 512 << 20,
-        }
     }
 }
 
@@ -132,15 +114,13 @@ pub struct Tuning {
 
 impl Tuning {
     /// Returns the settings for production.
-    pub fn new(settings: impl Into<StateSettings>) -> Tuning {
+    pub fn new(options: StateOptions) -> Tuning {
         /// The first filter of ids has room for a full index flush.
         const FILTER_BYTES_MIN: usize = 8 << 20;
         /// Approximate memory that a cached account id takes, in bytes.
         const NAME_BYTES: u64 = 64;
         /// With less, a single large batch would replace all old values, and no list could be read beside such batches.
         const OLD_VALUES_BYTES_MIN: usize = 32 << 20;
-        let settings: StateSettings = settings.into();
-        let options = settings.base;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
         let lease_cache_bytes = options.cache_bytes / 16;
         let old_values_bytes = options.cache_bytes / 16;
@@ -165,7 +145,7 @@ impl Tuning {
             list_row_max: 1024,
             filter: Sizes {
                 bytes_min: FILTER_BYTES_MIN,
-                bytes_max: as_index(settings.id_filter_bytes).max(FILTER_BYTES_MIN),
+                bytes_max: as_index(options.id_filter_bytes).max(FILTER_BYTES_MIN),
             },
             filter_part_rows: 4 << 20,
             filter_file_ids_min: 100_000,

@@ -1,10 +1,20 @@
 //! The reasons why a read of the ledger has no result.
 
-use quorate_machine::{Archived, Fault};
+use quorate_machine::Fault;
+
+/// A period file that a node cannot reach.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Archived {
+    /// Path of the file below a folder for periods, such as `2026-03/000123.ledger`.
+    pub file: String,
+    /// BLAKE3 hash of the file.
+    pub hash: [u8; 32],
+    /// Log times of the first and of the last record in the file, in nanoseconds since 1970.
+    pub times_ns: [u64; 2],
+}
 
 /// The failure of one read. Only [`ReadFault::Store`] says that something is wrong with the node.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum ReadFault {
     /// The tables cannot be read.
     #[error(transparent)]
@@ -29,17 +39,11 @@ impl ReadFault {
         matches!(self, ReadFault::Archived(_) | ReadFault::Unavailable(..))
     }
 
-    /// Converts the fault for a released function. [`Fault`] is released with its three fields, so it has no room for these
-    /// kinds. There is no `From`, so that no `?` drops a kind unnoticed.
-    pub fn released(self) -> Fault {
-        let fault = Fault::new(self.to_string());
+    /// Converts the fault for a caller that cannot do without the result. There is no `From`, so that no `?` drops a kind unnoticed.
+    pub fn into_fault(self) -> Fault {
         match self {
             ReadFault::Store(own) => own,
-            ReadFault::Archived(file) | ReadFault::Unavailable(file, _) => Fault {
-                archived: Some(file),
-                ..fault
-            },
-            ReadFault::Overtaken | ReadFault::TimedOut => fault,
+            other => Fault::new(other.to_string()),
         }
     }
 }

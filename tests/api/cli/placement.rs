@@ -8,11 +8,11 @@ use crate::nodes::{Nodes, run};
 #[test]
 fn status_names_a_zone_with_a_majority_and_a_setting_that_differs() {
     run(async {
-        let nodes = Nodes::formed_with_all(3, |config| {
+        let nodes = Nodes::formed_with(3, |config| {
             config.zone = "east".to_owned();
-            if config.base.node_id == 3 {
+            if config.node_id == 3 {
                 config.zone = "west".to_owned();
-                config.base.raft.clock_tolerance = Duration::from_secs(9);
+                config.raft.clock_tolerance = Duration::from_secs(9);
             }
         })
         .await;

@@ -52,7 +52,7 @@ pub(super) fn restore<S: Store>(
         set_left(store, at, 0)?;
     }
     let count = to_postcard(&count(store, payment)?.saturating_add(1));
-    store.append_record(&Record::LedgerRow(
+    store.append(&Record::LedgerRow(
         &ByPosition::Reversals.key(payment),
         Some(&count),
     ))?;
@@ -61,6 +61,6 @@ pub(super) fn restore<S: Store>(
 
 fn set_left<S: Store>(store: &mut S, at: Position, amount: u128) -> Result<(), Fault> {
     let row = Left::of(None, amount).row(at);
-    store.append_record(&Record::LedgerRow(&row.key, row.value.as_deref()))?;
+    store.append(&Record::LedgerRow(&row.key, row.value.as_deref()))?;
     Ok(())
 }

@@ -96,15 +96,15 @@ fn by_running_total(paid: u128, parts: impl Iterator<Item = (u128, Share)>) -> O
 
 /// The amounts of a transfer that a refund refers to.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Refundable {
+    /// The amount that it has moved.
     pub whole: u128,
+    /// The part that is not refunded yet.
     pub left: u128,
 }
 
 /// Returns what a refund of `amount` of `payment` returns of each of its `parts`. Without an amount, it returns all that is left.
 /// `reversals` is the number of reversals that have restored the payment.
-#[doc(hidden)]
 pub fn refunds_of_parts(
     amount: Option<u128>,
     payment: Refundable,

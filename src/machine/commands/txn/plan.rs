@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::{Attach, Compare, Done, KeyResult, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
+use super::{Attach, Compare, Done, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
 use crate::commands::copies::Cause;
 use crate::commands::leases::{self, Lease, Purpose};
 use crate::commands::revisions::{Counter, RECORDS_MAX, Reviser};
@@ -89,7 +89,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         }
     }
 
-    pub(super) fn make(&mut self, ops: &[Op]) -> Result<Vec<KeyResult>, Stop> {
+    pub(super) fn make(&mut self, ops: &[Op]) -> Result<Vec<Done>, Stop> {
         // The conditions come first, because they must not see the changes.
         let (mut path, mut skipped, mut recalled) = (Vec::new(), 0u32, Ok(()));
         for op in ops {
@@ -187,7 +187,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
 
     /// Returns a key for the reply.
     fn row(&mut self, key: &[u8], meta: KvMeta, has_value: bool) -> Result<KeyRow, Stop> {
-        Ok(KeyRow::of(
+        Ok(KeyRow::new(
             key.to_vec(),
             meta,
             self.returned(key, has_value)?,
@@ -212,7 +212,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         range: &KeyRange,
         selection: &Selection,
         has_values: bool,
-    ) -> Result<KeyResult, Stop> {
+    ) -> Result<Done, Stop> {
         let keys = self.keys(range)?;
         let (count, mut rows) = (keys.len(), Vec::new());
         for (key, meta) in keys {
@@ -222,7 +222,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
                 } else {
                     Bytes::new()
                 };
-                rows.push(KeyRow::of(key, meta, value));
+                rows.push(KeyRow::new(key, meta, value));
             }
         }
         let more = selection.finish(&mut rows);
@@ -274,7 +274,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         value: Option<Bytes>,
         lease: Attach,
         previous: bool,
-    ) -> Result<KeyResult, Stop> {
+    ) -> Result<Done, Stop> {
         let old = self
             .stored(&KeyRange::key(key), 1)?
             .pop()
@@ -314,12 +314,12 @@ impl<'s, S: Store> TxnPlan<'s, S> {
         self.changed.insert(key.to_owned(), Some((meta, value)));
         self.order.push((key.to_owned(), old));
         Ok(Done::Put(
-            KeyRow::of(key.to_vec(), meta, Bytes::new()).into(),
+            KeyRow::new(key.to_vec(), meta, Bytes::new()).into(),
             previous.map(Box::new),
         ))
     }
 
-    fn delete(&mut self, range: &KeyRange, previous: bool) -> Result<KeyResult, Stop> {
+    fn delete(&mut self, range: &KeyRange, previous: bool) -> Result<Done, Stop> {
         let keys = self.keys(range)?;
         let (count, mut rows) = (keys.len() as u64, Vec::new());
         for (key, meta) in keys {

@@ -22,6 +22,17 @@ struct Keys {
 }
 
 impl Keys {
+    fn count(&mut self, prefix: &str) -> usize {
+        let mut count = 0;
+        let scanned = self
+            .memory
+            .scan_keys(&KeyRange::prefix(prefix), &mut |_, _, _| {
+                count += 1;
+                true
+            });
+        scanned.map(|()| count).unwrap()
+    }
+
     fn new() -> Keys {
         Keys::at_version(entry::CLUSTER_VERSION)
     }
@@ -269,12 +280,7 @@ fn a_lease_with_many_keys_ends_in_steps_without_a_pause() {
         let ops = (0..100).map(|key| write(&format!("k/{part}/{key}"), Attach::To(7)));
         keys.run(KeyCommand::Txn(ops.collect())).unwrap();
     }
-    let count = |keys: &mut Keys| {
-        keys.memory
-            .kv_range(&KeyRange::prefix("k/"), 9999)
-            .unwrap()
-            .len()
-    };
+    let count = |keys: &mut Keys| keys.count("k/");
     keys.run(KeyCommand::Revoke(7)).unwrap();
     assert_eq!(count(&mut keys), 1500);
     let late = KeyCommand::Txn(vec![write("late", Attach::To(7))]);
@@ -292,10 +298,7 @@ fn many_leases_end_at_a_pace() {
     let mut left_after = |pause_ns: u64, commands: &[Command<'_>]| {
         keys.now_ns += pause_ns;
         keys.entry(commands);
-        keys.memory
-            .kv_range(&KeyRange::prefix("k/"), 999)
-            .unwrap()
-            .len()
+        keys.count("k/")
     };
     assert_eq!(left_after(1, &[put("a", b""), put("b", b"")]), 98);
     assert_eq!(left_after(4_500_000, &[put("a", b"")]), 88);
@@ -476,13 +479,7 @@ fn a_lease_with_large_values_ends_in_steps_only_from_version_4_on() {
         });
         keys.run(KeyCommand::Txn(ops.collect())).unwrap();
         keys.run(KeyCommand::Revoke(7)).unwrap();
-        assert_eq!(
-            keys.memory
-                .kv_range(&KeyRange::prefix("k/"), 99)
-                .unwrap()
-                .len(),
-            left
-        );
+        assert_eq!(keys.count("k/"), left);
         keys.idle(1);
         assert_eq!(keys.lease_rows(), 0);
     }
@@ -657,7 +654,11 @@ fn an_entry_that_saves_space_has_the_limits_of_version_3() {
             let unmarked = entry::assemble(&commands, keys.now_ns + 60 * SECOND_NS);
             let mut bytes = unmarked.clone();
             entry::save_space(&mut bytes, version);
-            assert_eq!(bytes == unmarked, version == 3, "old nodes refuse the flag");
+            assert_eq!(
+                bytes == unmarked,
+                version == 3,
+                "the flag needs cluster version 4"
+            );
             keys.memory
                 .apply(keys.memory.applied() + 1, &bytes)
                 .unwrap();

@@ -23,7 +23,7 @@ fn load(dir: &Path, issued: &Issued, id: u64) -> Result<NodeTls, String> {
         key: issued.key.clone(),
         ca: dir.join("ca.pem"),
     };
-    NodeTls::load(files, id, false)
+    NodeTls::load(files, None, id, false)
 }
 
 /// Returns the two ends of a connection: that of the server, and that of the client.
@@ -452,7 +452,7 @@ async fn the_listener_for_etcd_follows_its_own_files() {
         TlsFiles { cert, key, ca }
     };
     let (own, etcd, other) = (issue(&dirs[0], 99), issue(&dirs[1], 9), issue(&dirs[2], 99));
-    let node = NodeTls::load_with_etcd(own.clone(), Some(etcd.clone()), 1, false).unwrap();
+    let node = NodeTls::load(own.clone(), Some(etcd.clone()), 1, false).unwrap();
     assert!(
         node.warning()
             .unwrap()
@@ -496,7 +496,7 @@ fn one_set_of_files_is_renewed_while_the_other_is_invalid_or_missing() {
         };
         let files = [issue(0, 99), issue(1, 99)];
         let [own, etcd] = files.clone();
-        let node = NodeTls::load_with_etcd(own, Some(etcd), 1, false).unwrap();
+        let node = NodeTls::load(own, Some(etcd), 1, false).unwrap();
 
         fs::write(&files[broken].cert, "invalid").unwrap();
         issue(renewed, 9);

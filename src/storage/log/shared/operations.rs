@@ -41,7 +41,6 @@ impl Log {
 
     /// Tests the disk. `done` is called once the writer has written and synced something, and until then the test counts for
     /// [`Log::oldest_unflushed`]. The log does not grow by it.
-    #[doc(hidden)]
     pub fn probe(&self, done: Done) {
         self.shared().submit(done, |inner| {
             inner.queue.is_probe = true;
@@ -99,7 +98,6 @@ impl Log {
     }
 
     /// Frees the memory of the entries before log index `end`, as far as they are on the disk.
-    #[doc(hidden)]
     pub fn uncache(&self, end: u64) {
         let mut inner = self.shared().lock();
         let written = inner.written;
@@ -151,13 +149,11 @@ impl Log {
     }
 
     /// Returns the time since the disk last finished a write.
-    #[doc(hidden)]
     pub fn since_last_write(&self) -> Duration {
         now().saturating_duration_since(self.shared().lock().disk_finished)
     }
 
     /// Returns how long the disk has needed for the last finished write.
-    #[doc(hidden)]
     pub fn last_write_duration(&self) -> Duration {
         self.shared().lock().last_write
     }

@@ -107,7 +107,6 @@ impl Core {
 
 /// The work up to the next truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NextArchiving {
     /// Approximate size of its entries in the journal, or 0 if there is no such truncation.
     pub bytes: u64,

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use postcard::ser_flavors::Flavor;
 use quorate_machine::calendar::Month;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::{Archived, Balance, Fault, Position, Record, TransferRecord};
+use quorate_machine::{Balance, Fault, Position, Record, TransferRecord};
 use serde::{Deserialize, Serialize};
 
 use super::other_folder::OtherFolder;
@@ -27,7 +27,7 @@ use crate::checksummed::FileEntry;
 use crate::file_check::{check_slowly, damaged};
 use crate::state::db::layout::{FIRST, as_index};
 use crate::state::db::{Db, Range, Table, meta};
-use crate::state::read_fault::ReadFault;
+use crate::state::read_fault::{Archived, ReadFault};
 use crate::{Pace, directory};
 
 /// Version of the format. A later version must begin at the same truncation on all nodes, because

@@ -46,8 +46,8 @@ pub enum NewStub<'a> {
 
 impl<'a> NewStub<'a> {
     /// Returns what stays of `record`, whose encoding is `bytes`. A hold keeps its id if
-    /// `keeps_ids` is set. Programs from before
-    /// [`LASTING_DETAILS`](quorate_machine::since::LASTING_DETAILS) cannot read such a stub.
+    /// `keeps_ids` is set, which needs the cluster version
+    /// [`LASTING_DETAILS`](quorate_machine::since::LASTING_DETAILS).
     #[inline]
     pub fn of(record: &Record<'a>, bytes: &'a [u8], keeps_ids: bool) -> NewStub<'a> {
         if let Record::Transfer(new) = record

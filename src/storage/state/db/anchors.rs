@@ -4,14 +4,14 @@
 //! every removal is an anchor. Every [`VERSIONS_APART`]th version is one, too, which limits the
 //! number of links between any change and the next anchor or the present row.
 //!
-//! The rows are in [`Table::Meta`], where older releases ignore them. They are no part of the digest.
+//! The rows are in [`Table::Meta`]. They are no part of the digest.
 //! [`Anchored`] says for which entries they are complete.
 
 use quorate_machine::{ACCESS_KEY, Fault, KeyRecord, Position, Record};
 use serde::{Deserialize, Serialize};
 
 use super::layout::take;
-use super::meta::{self, MetaRow};
+use super::meta::MetaRow;
 use super::table_checksum::{Seed, TableChecksum};
 use super::{Db, Range, Row, Table};
 
@@ -36,15 +36,6 @@ pub struct Anchored {
 
 impl MetaRow for Anchored {
     const KEY: &'static str = "anchored";
-}
-
-/// Returns the log index after which `db` has all anchors. Its last entry is at `applied`.
-pub fn complete_after(db: &Db, applied: u64) -> Result<u64, Fault> {
-    Ok(match meta::get::<Anchored>(db)? {
-        Some(row) if row.last == applied => row.after,
-        // An older release has applied the last entries.
-        _ => applied,
-    })
 }
 
 /// A change of a key that clients can see, without its value.

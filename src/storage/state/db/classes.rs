@@ -9,8 +9,9 @@ use quorate_machine::{Position, Record};
 use serde::{Deserialize, Serialize};
 
 use super::layout::pair_list;
-use super::meta::{MetaRow, Searchable};
+use super::meta::MetaRow;
 use super::table_checksum::Seed;
+use crate::state::old_data::partial_indexes::Searchable;
 
 /// A class of transfers.
 #[derive(Clone, Copy, Debug)]

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::{fs, io};
 
-use quorate_machine::{Fault, FaultKind};
+use quorate_machine::Fault;
 use rocksdb::ErrorKind;
 
 use crate::directory::{found, sync as sync_dir};
@@ -32,26 +32,25 @@ const CREATING: &str = "CREATING";
 const KEPT_MAX: usize = 2;
 
 /// Reason why a state cannot be opened.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unusable {
     /// The state is damaged. The text describes the damage. The node must replace the state.
+    #[error("{0}; {REPLACED}")]
     Damaged(String),
     /// The state differs from the state of the majority. The text describes the difference. The node must replace the state. The
     /// node's own snapshots may be wrong, too.
+    #[error("{0}; {REPLACED}")]
     Outvoted(String),
     /// The state may be intact, but cannot be opened now, or cannot be opened by this version of Quorate.
+    #[error(transparent)]
     Refused(OpenError),
 }
 
+const REPLACED: &str = "a node started with this directory sets this state aside and restores it from its snapshot or its peers";
+
 impl From<Unusable> for OpenError {
     fn from(unusable: Unusable) -> OpenError {
-        match unusable {
-            Unusable::Damaged(what) | Unusable::Outvoted(what) => OpenError(format!(
-                "{what}; a node started with this directory sets this state aside and restores it from its snapshot or its \
-                 peers"
-            )),
-            Unusable::Refused(error) => error,
-        }
+        OpenError(unusable.to_string())
     }
 }
 
@@ -279,7 +278,7 @@ pub fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
 pub const MARK: &str = "DAMAGED";
 
 /// Text at the beginning of the file [`MARK`] if the state differs from the state of the majority. This text must not change,
-/// because the first release uses it to recognize such a state.
+/// because a start recognizes such a state by it.
 pub const OUTVOTED: &str = "this node's state is not that of a majority";
 
 /// Maximum length of the file [`MARK`], in bytes. The text of a longer file is not read.
@@ -384,9 +383,9 @@ impl Alarm {
     /// Sends `fault` to all receivers, unless an earlier fault was sent. If `fault` is the first one that reports damage, also
     /// writes the file [`MARK`].
     pub fn raise(&self, fault: &Fault) {
-        if fault.kind() == FaultKind::Corrupt
+        if let Fault::Corrupt(what) = fault
             && self.marked.set(()).is_ok()
-            && let Err(error) = mark(&self.root, &fault.what)
+            && let Err(error) = mark(&self.root, what)
         {
             // Without this file, the node has to detect the damage again after its next start.
             tracing::error!("cannot mark the state as damaged: {error}");

@@ -7,16 +7,17 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::table_checksum::{Seed, TableChecksum};
-use super::{Db, DbBatch, Table, unreleased_format};
+use super::{Db, DbBatch, Table, obsolete_format};
 use crate::LogId;
+use crate::state::old_data::filters::StoredFilter;
+use crate::state::old_data::partial_indexes::Searchable;
 
 /// Newest version of the format of the tables that this program can read. The version is one more
 /// than the cluster version ([`entry::CLUSTER_VERSION`]), so a program that does not know this
 /// cluster version refuses the database.
 pub const FORMAT: u32 = format(entry::CLUSTER_VERSION);
 
-/// Returns the version of the format at this cluster version. The first release wrote version 3, at
-/// cluster version 2.
+/// Returns the version of the format at this cluster version.
 pub const fn format(cluster_version: u8) -> u32 {
     cluster_version as u32 + 1
 }
@@ -34,7 +35,7 @@ pub fn refusal(format: u32) -> String {
             "it has format {format}, but this program supports formats up to {FORMAT}: run a newer version"
         );
     }
-    unreleased_format(format)
+    obsolete_format(format)
 }
 
 /// A row of the table `meta`. Each type that implements this trait is stored in one row with a fixed key.
@@ -154,27 +155,9 @@ pub struct HoldsStamp {
     pub tally: TableChecksum,
 }
 
-/// Transfers that can be found by their metadata. This row is written in the same batch as the
-/// format version of the cluster version that has this search.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Searchable {
-    /// Log index of the entry that raised the cluster version. The pairs of all later transfers are
-    /// in [`Table::History`].
-    pub after: u64,
-    /// Log time of this entry, or 0 if there was no transfer before it. A search for later times is complete.
-    pub complete_ns: u64,
-}
-
-impl Searchable {
-    /// Returns whether the transfer at this position can be found.
-    pub fn covers(&self, at: Position) -> bool {
-        at.index > self.after
-    }
-}
-
 /// Steps that are in transfer lists of the kind that pairs have. A capture, a void or a refund is in
 /// the list of its earlier transfer, and a hold or a void is in the lists of its pairs. The lists
-/// begin with a cluster version, because an older program would not continue them. This row is
+/// begin with a cluster version, so that all nodes have the same. This row is
 /// written in the same batch as the entry that it names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepLists(pub(crate) Searchable);
@@ -236,12 +219,8 @@ pub struct Indexed {
     pub balances: FlushPoint,
     /// Number of finished index flushes.
     pub index_flushes: u64,
-    /// Number of full segments of the [filter of older releases](super::released_filter).
-    pub segments_full: u32,
-    /// Number of ids in the filter segment that is not full yet.
-    pub segment_ids: u64,
-    /// Above zero if that filter lacks ids of [`Table::Ids`].
-    pub unfiltered: u64,
+    /// The content of [`Table::Filter`].
+    pub filter: StoredFilter,
 }
 
 /// End of the archived part of the journal. Rows of the journal up to this point are ignored, and

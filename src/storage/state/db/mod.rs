@@ -10,14 +10,12 @@
 //! |---|---|
 //! | `anchors.rs` | the index that leads into the past of keys |
 //! | `dirs.rs` | the directories of databases, the pointer to the current one, and marks of damage |
-//! | `id_keys.rs` | the keys of transfer ids |
 //! | `ingest.rs` | files of sorted rows that are added to a table as a whole |
 //! | `hold_rows.rs` | the pages of holds, with their timers and lists |
 //! | `journal.rs` | the chunks in which the journal is stored |
 //! | `layout.rs` | keys and values of the rows |
 //! | `meta.rs` | the rows that describe the database itself |
 //! | `range.rs` | the rows that a cursor reads |
-//! | `released_filter.rs` | the stored filter of ids that older releases load |
 //! | `table_check.rs` | the comparison of a table with its checksum |
 //! | `table_checksum.rs` | checksums over all rows of a table |
 //! | `tables.rs` | the tables, and all settings of RocksDB |
@@ -26,13 +24,11 @@ pub mod anchors;
 pub mod classes;
 pub mod dirs;
 pub mod hold_rows;
-pub mod id_keys;
 pub mod ingest;
 pub mod journal;
 pub mod layout;
 pub mod meta;
 mod range;
-pub mod released_filter;
 pub mod table_check;
 pub mod table_checksum;
 mod tables;
@@ -43,8 +39,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use quorate_machine::Fault;
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::{Fault, FaultKind};
 use rocksdb::{
     Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBPinnableSlice, DBRawIterator, ErrorKind,
     FlushOptions, Options, ReadOptions, ReadTier, Snapshot, WriteBatch, WriteOptions,
@@ -100,7 +96,7 @@ impl Db {
     /// Opens the database in `path` with a block cache of `cache_bytes` bytes.
     ///
     /// # Errors
-    /// If the database cannot be opened. [`Fault::is_damage`] tells whether it is damaged.
+    /// If the database cannot be opened. [`Fault::Corrupt`] says that it is damaged.
     pub fn open(path: &Path, access: Access, cache_bytes: u64) -> Result<Db, Fault> {
         Db::open_scaled(path, access, cache_bytes, Scale::FULL)
     }
@@ -127,9 +123,9 @@ impl Db {
             sst_options.push(options.clone());
             tables.push(ColumnFamilyDescriptor::new(table.name(), options));
         }
-        // A table can be missing only in a database of format 1, which no release has ever written.
+        // A table can be missing only in a database of format 1.
         if access != Access::Create && !all_exist(path).map_err(failed)? {
-            let what = format_args!("open: {}", unreleased_format(1));
+            let what = format_args!("open: {}", obsolete_format(1));
             return Err(Fault::new(about(path, what)));
         }
         let db = match access {
@@ -191,7 +187,7 @@ impl Db {
 
     /// Raises the alarm if `fault` reports damage. Returns `fault` unchanged.
     fn note(&self, fault: Fault) -> Fault {
-        if fault.kind() == FaultKind::Corrupt {
+        if let Fault::Corrupt(_) = fault {
             self.raise(&fault);
         }
         fault
@@ -514,8 +510,8 @@ fn about(path: &Path, what: impl Display) -> String {
     format!("state database {}: {what}", path.display())
 }
 
-/// Returns the reason why a database of a `format` before the first release is refused, and the remedy.
-fn unreleased_format(format: u32) -> String {
+/// Returns the reason why a database of too low a `format` is refused, and the remedy.
+fn obsolete_format(format: u32) -> String {
     format!(
         "it has format {format}, which no release wrote. Set the data directory aside and rejoin with a new node id \
          (quorate node replace)"
@@ -524,7 +520,7 @@ fn unreleased_format(format: u32) -> String {
 
 /// Returns whether `fault` reports a full disk.
 fn lacks_space(fault: &Fault) -> bool {
-    fault.what.contains(dirs::NO_SPACE)
+    fault.to_string().contains(dirs::NO_SPACE)
 }
 
 /// Runs `read`, which may wait for the disk. The thread can be one on which a runtime runs its tasks. The runtime then continues its

@@ -3,9 +3,9 @@
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 
-use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, BlockBasedTablePinningTier, Cache, DB, Options,
-};
+use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DB, Options};
+
+use crate::state::old_data::filters;
 
 /// Mode for opening a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,14 +39,14 @@ pub enum Table {
     /// Journal positions of the transfers of each account, by account number and first position.
     /// The [`hold_rows`](super::hold_rows) and the rows that archiving leaves behind come after these positions.
     History,
-    /// The [filter of ids that older releases load](super::released_filter).
+    /// Unused: see [`filters`].
     Filter,
     /// Value and metadata of each key in the key-value store.
     Kv,
     /// Two rows for each stored reply to a command with an idempotency key: its journal position by
     /// idempotency key, and its idempotency key by journal position. The auxiliary rows of the
-    /// state machine follow after the replies. They have no table of their own, because an older
-    /// release refuses a database with a table that it does not know.
+    /// state machine follow after the replies. They have no table of their own, because the set
+    /// of tables is the same in all formats.
     KeyedCommand,
 }
 
@@ -147,7 +147,7 @@ const INGESTED_FILES_MAX: (i32, i32) = (64, 96);
 
 /// The compaction of [`Table::Ids`]. Each index flush of random ids overlaps the whole table, so compaction by levels would rewrite
 /// an id many times. Universal compaction merges only sorted runs of a similar size. No row is ever replaced, so neither the
-/// size nor the age of the runs is a reason to merge. The table keeps its seven levels, which older releases need.
+/// size nor the age of the runs is a reason to merge. The table keeps its seven levels, because stored files can be in each of them.
 const IDS_COMPACTION: &str = "compaction_style=kCompactionStyleUniversal;level0_file_num_compaction_trigger=12;\
     ttl=0;periodic_compaction_seconds=0;compaction_options_universal={\
     size_ratio=20;min_merge_width=3;allow_trivial_move=true;max_size_amplification_percent=1000000}";
@@ -222,8 +222,7 @@ fn block_options(table: Table, cache: &Cache) -> BlockBasedOptions {
     if table.has_bloom() {
         blocks.set_bloom_filter(10.0, false);
         blocks.set_partition_filters(true);
-        // Files of 0.1.5 can have a filter without partitions, which can exceed a shard of the cache. Each look-up would then read it again.
-        blocks.set_unpartitioned_pinning_tier(BlockBasedTablePinningTier::All);
+        filters::pin_unpartitioned(&mut blocks);
     }
     blocks
 }

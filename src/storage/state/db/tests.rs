@@ -229,8 +229,11 @@ fn a_lasting_background_error_raises_the_alarm_without_a_write() {
     writing_to(dir.path(), &db, || compact_in_vain(&db));
     db.probe();
     let fault = alarm.watch().borrow().clone().expect("an alarm");
-    assert!(fault.what.contains("Is a directory"), "{fault}");
-    assert!(!fault.is_damage, "the next start can use the state");
+    assert!(fault.to_string().contains("Is a directory"), "{fault}");
+    assert!(
+        matches!(fault, Fault::Fatal(_)),
+        "the next start can use the state"
+    );
 }
 
 #[test]

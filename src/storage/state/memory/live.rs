@@ -48,9 +48,10 @@ use crate::state::db::layout::{
     LedgerFixed, account_id_key, as_index, ledger_account_key, old_reply_row, reply_key,
     reply_order_key, reply_row,
 };
-use crate::state::db::meta::{AnswersRow, Progress, Searchable, StepLists};
+use crate::state::db::meta::{AnswersRow, Progress, StepLists};
 use crate::state::db::table_checksum::Seed;
 use crate::state::db::{Db, Table};
+use crate::state::old_data::partial_indexes::Searchable;
 
 /// A ledger in memory.
 #[derive(Clone, Debug)]

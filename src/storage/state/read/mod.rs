@@ -51,7 +51,6 @@
 //! | [`lists`] | filters, their planner, and pages |
 //! | [`keys`] | keys and leases |
 //! | [`events`] | the feed, and histories |
-//! | [`released`] | the reads that earlier releases have promised |
 
 pub mod events;
 pub mod indexes;
@@ -61,7 +60,6 @@ pub mod ledger;
 pub mod lists;
 mod order;
 pub mod reading;
-pub mod released;
 mod rows;
 pub mod sums;
 mod view;

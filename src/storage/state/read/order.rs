@@ -32,7 +32,6 @@ impl Order {
     }
 
     /// Returns the one of `positions` that comes last in this order.
-    #[doc(hidden)]
     pub fn last(self, positions: impl Iterator<Item = Position>) -> Option<Position> {
         match self {
             Order::Ascending => positions.max(),

@@ -36,7 +36,6 @@ pub struct Reading<'a> {
 impl View {
     /// Calls `read` with the ledger after the applied entry at `index`, by default the last one. If `read` needs a value that
     /// this node has forgotten, it is called again with the present state. The result names the state of the last call.
-    #[doc(hidden)]
     pub fn read<T, E: From<ReadFault>>(
         &self,
         mut index: Option<u64>,

@@ -2,7 +2,9 @@
 
 use quorate_machine::id::FINGERPRINT_LEN;
 use quorate_machine::kinds::{Kind, Status};
-use quorate_machine::{Archived, Balance, Freeze, Left, Limits, Position, Reply, Step};
+use quorate_machine::{Balance, Freeze, Left, Limits, Position, Reply, Step};
+
+use crate::state::read_fault::Archived;
 
 /// A value, and the log index of the state when the value was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +17,6 @@ pub struct At<T> {
 
 impl<T> At<T> {
     /// Converts the value, which keeps its log index.
-    #[doc(hidden)]
     pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> At<U> {
         At {
             index: self.index,
@@ -142,7 +143,6 @@ impl TransferRow {
     }
 
     /// Returns the kind of the transfer.
-    #[doc(hidden)]
     pub fn kind(&self) -> Kind {
         self.step
             .as_ref()
@@ -150,7 +150,6 @@ impl TransferRow {
     }
 
     /// Returns the status of the transfer.
-    #[doc(hidden)]
     pub fn status(&self) -> Status {
         match self.step.as_ref().and_then(|step| step.left) {
             _ if self.refusal != 0 => Status::Refused,
@@ -161,7 +160,6 @@ impl TransferRow {
     }
 
     /// Returns whether the transfer has moved money.
-    #[doc(hidden)]
     pub fn is_posted(&self) -> bool {
         self.refusal == 0 && self.step.as_ref().is_none_or(|step| step.step.moves())
     }

@@ -38,7 +38,6 @@ impl View {
     }
 
     /// Makes each read whose work has no other limit fail at `deadline`.
-    #[doc(hidden)]
     #[must_use]
     #[inline]
     pub fn until(self, deadline: Option<Instant>) -> View {

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use quorate_machine::testing::{delete, put};
 use quorate_machine::{Command, Fault, Memory, Record, Store as _, Window, entry};
 
+use super::present;
 use super::workload::Workload;
 use super::{memory, open, reads, tuning, unsynced_dir};
 use crate::export::line;
@@ -140,7 +141,11 @@ fn credit_limits_and_sweeps_survive_archiving_and_a_restart() {
             && !new.is_new
         {
             limits.insert(new.account, new.credit_limit);
-            let feed = view.ledger_changes(at.index - 1).unwrap().value;
+            let feed = present::read(&view, |reading| {
+                reading.changes_of_ledgers(at.index - 1, None)
+            })
+            .0
+            .value;
             let event = feed.iter().find(|(position, _)| *position == at);
             assert!(
                 matches!(event, Some((_, StateChange::AccountChanged(_)))),
@@ -170,7 +175,7 @@ fn no_reply_needs_a_period_file() {
             let Some(wanted) = record.transfer() else {
                 continue;
             };
-            let row = view.transfer(wanted.id).unwrap().value.unwrap();
+            let row = present::transfer(&view, wanted.id).unwrap();
             assert_eq!(
                 (
                     &row.id[..],
@@ -248,25 +253,25 @@ fn a_file_that_cannot_be_opened_is_not_taken_for_a_missing_one() {
     let records = memory.journal();
     let mut records = records.map(|(_, bytes)| Record::decode(bytes).unwrap());
     let id = records.find_map(|record| record.transfer().map(|transfer| transfer.id));
-    let read = || state.view().transfer(id.unwrap());
+    let read = || {
+        state
+            .view()
+            .read(None, |reading| reading.transfer(id.unwrap()))
+    };
     let moved = dir.path().join(period.name().replace('/', "-"));
     fs::rename(&path, &moved).unwrap();
     assert!(read().unwrap().value.unwrap().archived.is_some());
     // A link to itself gives an error that says nothing about the file, even to root.
     std::os::unix::fs::symlink(&path, &path).unwrap();
     for fault in [
-        state
-            .view()
-            .read(None, |reading| reading.transfer(id.unwrap()))
-            .unwrap_err(),
+        read().unwrap_err(),
         state.view().find_period(&period).unwrap_err(),
     ] {
-        assert!(matches!(fault, ReadFault::Unavailable(..)), "{fault}");
+        assert!(
+            matches!(&fault, ReadFault::Unavailable(file, _) if **file == period.archived()),
+            "{fault}"
+        );
     }
-    assert_eq!(
-        read().unwrap_err().archived.as_deref(),
-        Some(&period.archived())
-    );
     assert!(state.fault().borrow().is_none());
     fs::rename(moved, path).unwrap();
     assert!(read().unwrap().value.unwrap().archived.is_none());
@@ -307,7 +312,7 @@ fn a_changed_or_exchanged_file_is_named_and_never_read() {
         fs::write(&path, wrong).unwrap();
         let problems = State::verify(&root).unwrap().problems;
         let state = open(&root, small(true), None);
-        let row = state.view().transfer(id).unwrap().value.unwrap();
+        let row = present::transfer(&state.view(), id).unwrap();
         assert_eq!(
             (&row.id[..], row.archived.as_deref()),
             (id, Some(&period.archived()))
@@ -529,7 +534,10 @@ fn a_journal_that_lacks_an_entry_is_not_archived() {
         batch.delete(Table::Journal, &journal_key(10, 0));
         core.db.write(batch).unwrap();
         let fault = state.archive_next(&|| true).unwrap_err();
-        assert!(fault.is_damage && fault.what.contains("missing"), "{fault}");
+        assert!(
+            matches!(fault, Fault::Corrupt(_)) && fault.to_string().contains("missing"),
+            "{fault}"
+        );
         assert_eq!(core.floor(), 5);
     }
 }

@@ -7,6 +7,7 @@ use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
 
 use super::archiving::{archive_all, small};
+use super::present;
 use super::workload::Workload;
 use super::{open, unsynced_dir};
 use crate::state::ReadFault;
@@ -33,11 +34,15 @@ struct Expected {
 }
 
 fn expected(view: &View) -> Expected {
-    let accounts = view.accounts(Some(LEDGER), "", None, None, 1000).unwrap();
+    let accounts = present::accounts_of(view, Some(LEDGER));
     let (index, mut all, mut selected) = (accounts.index, ById::new(), ById::new());
     for account in accounts.value {
-        let rows = view.transfers_of(&account.id, Order::Ascending, None, 100_000);
-        let rows = rows.unwrap().value.unwrap();
+        let rows = present::transfers(
+            view,
+            &present::of_account(&account.id, Order::Ascending),
+            None,
+            1000,
+        );
         let sum = selected.entry(account.id.clone()).or_default();
         for row in rows.iter().filter(|row| counts(&row.metadata, row.time_ns)) {
             if row.debit_account == account.id {

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use super::present;
 use super::workload::Workload;
 use super::{memory, open, tuning, upto};
 use crate::identity::DataDir;
@@ -71,7 +72,7 @@ fn a_view_goes_on_reading_the_state_it_was_taken_from() {
     other.apply(&entries).unwrap();
     other.checkpoint(&dir.path().join("checkpoint")).unwrap();
     let view = state.view();
-    let accounts = view.accounts(None, "", None, None, 100).unwrap();
+    let accounts = present::accounts_of(&view, None);
     let shown_for = |index| {
         view.read(Some(index), |reading| {
             reading.account(&accounts.value[0].id)
@@ -82,7 +83,7 @@ fn a_view_goes_on_reading_the_state_it_was_taken_from() {
     assert_eq!(shown_for(18), 18);
     state.install(&dir.path().join("checkpoint")).unwrap();
     assert_eq!(shown_for(18), 19, "the view keeps no old values");
-    assert_eq!(view.accounts(None, "", None, None, 100).unwrap(), accounts);
+    assert_eq!(present::accounts_of(&view, None), accounts);
     assert_eq!(databases(&dir.path().join("state")).len(), 2);
     drop(view);
     assert_eq!(databases(&dir.path().join("state")).len(), 1);
@@ -149,7 +150,7 @@ fn an_index_flush_of_the_replaced_state_ends_with_it() {
     };
     begun.recv().unwrap();
     state.install(&dir.path().join("checkpoint")).unwrap();
-    let ended = indexing.join().unwrap().unwrap_err().what;
+    let ended = indexing.join().unwrap().unwrap_err().to_string();
     assert!(ended.contains("stopped at"), "{ended}");
     drop(old);
     assert_eq!(databases(&dir.path().join("state")).len(), 1);

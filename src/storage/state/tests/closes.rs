@@ -6,7 +6,7 @@ use quorate_machine::closes::{Boundary, CloseCommand, ClosedRow};
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
-use quorate_machine::zone::{Zone, ZoneRules};
+use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Command, entry};
 
 use super::archiving::{archive_all, small};
@@ -95,9 +95,7 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted_or_stored_again() {
         apply(
             &state,
             CloseCommand::BeginWithDays {
-                days: Zone::default()
-                    .starts(ZoneRules::Current, day(1).through(before))
-                    .unwrap(),
+                days: Zone::default().starts(day(1).through(before)),
                 ledger: 1,
                 boundary,
                 time_zone: "UTC".to_owned(),
@@ -143,7 +141,7 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted_or_stored_again() {
 }
 
 #[test]
-fn the_boundary_of_an_older_close_overrides_the_rules_of_its_zone() {
+fn the_boundary_of_a_close_without_days_overrides_the_rules_of_its_zone() {
     let entries = Workload::for_reports(3).entries(70);
     let zone = Zone::default();
     for hours in [-20, 20] {

@@ -382,7 +382,7 @@ fn a_page_of_balances_is_never_on_the_disk_before_the_journal_it_reflects() {
     meeting.wait(&["seal:history"]);
     let _ = state.apply(after);
     let crashed = indexing.join().unwrap().expect_err("it crashed");
-    assert!(crashed.what.contains("stopped at"), "{crashed:?}");
+    assert!(crashed.to_string().contains("stopped at"), "{crashed:?}");
     drop(state);
     check_restart(
         &root,

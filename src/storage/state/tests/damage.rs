@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_machine::Fault;
 use quorate_machine::testing::{put, transfer};
 use quorate_machine::{AccountRef, Command, KeyRecord, Position, Record};
 
@@ -43,7 +44,7 @@ fn made(indexed: usize) -> (tempfile::TempDir, PathBuf) {
 fn refusal(root: &Path) -> String {
     State::open(root, super::StateOptions::default())
         .unwrap_err()
-        .0
+        .to_string()
 }
 
 /// Changes one row of a table: which, and what becomes of it.
@@ -78,7 +79,7 @@ fn flip(value: &[u8]) -> Option<Vec<u8>> {
 fn every_damaged_or_missing_row_is_found_by_verify() {
     for table in Table::ALL {
         for (pick, missing) in [(0, false), (0, true), (1, false), (1, true)] {
-            // There is one page of balances; what is wrong with meta is opening's to say. Only older releases read the filter.
+            // There is one page of balances; what is wrong with meta is opening's to say. Nothing reads the filter.
             if matches!(table, Table::Meta | Table::Filter)
                 || (table == Table::Balances && pick == 1)
             {
@@ -186,7 +187,7 @@ fn bytes_that_are_no_entry_stop_the_state_without_an_effect() {
     let mut entry = commands(1, &[put("k", b"v"), put("k", b"v")]);
     entry.body.truncate(entry.body.len() - 1);
     assert!(state.apply(&[entry]).is_err());
-    assert!(state.view().kv("k").unwrap().value.is_none());
+    assert!(state.view().key(b"k").unwrap().value.is_none());
     assert!(state.apply(&[commands(2, &[put("k", b"v")])]).is_err());
 }
 
@@ -197,7 +198,10 @@ fn an_entry_that_fails_midway_stops_the_state_and_nothing_half_applied_is_read()
     let unknown = transfer("t", AccountRef::Number(1), AccountRef::Number(2), 1);
     let entry = commands(1, &[put("k", b"v"), Command::Transfers(vec![unknown])]);
     assert!(state.apply(&[entry]).is_err());
-    assert!(state.view().kv("k").is_err(), "a fault, not half an entry");
+    assert!(
+        state.view().key(b"k").is_err(),
+        "a fault, not half an entry"
+    );
     assert!(
         state.flush().is_ok_and(|durable| durable.is_none()),
         "nothing of it is on the disk"
@@ -209,7 +213,10 @@ fn a_damaged_or_missing_chunk_is_refused_at_open_or_by_its_reader() {
     // Opening does not read a chunk before the flush point.
     let (_dir, root) = made(40);
     change(&root, Table::Journal, 3, flip);
-    let found = open(&root, tuning(false), None).dump().unwrap_err().what;
+    let found = open(&root, tuning(false), None)
+        .dump()
+        .unwrap_err()
+        .to_string();
     assert!(found.contains("fails its checksum"), "{found}");
     // Opening reads the chunks after the last index flush.
     for is_missing in [false, true] {
@@ -251,12 +258,11 @@ fn a_damaged_block_is_found_by_who_reads_it_and_marks_the_state_for_good() {
     let told = state.fault();
     assert!(told.borrow().is_none());
     let fault = state.dump().unwrap_err();
-    assert!(fault.is_damage, "{fault}");
-    let told = told.borrow().clone().unwrap().what;
-    assert_eq!(told, fault.what);
+    assert!(matches!(fault, Fault::Corrupt(_)), "{fault}");
+    let told = told.borrow().clone().unwrap().to_string();
+    assert_eq!(told, fault.to_string());
     drop(state);
-    let Err(Unusable::Damaged(why)) = State::open_checked(&root, super::StateOptions::default())
-    else {
+    let Err(Unusable::Damaged(why)) = State::open(&root, super::StateOptions::default()) else {
         panic!("it was opened again");
     };
     assert!(why.contains(&told), "{why}");
@@ -279,13 +285,13 @@ fn a_write_that_failed_is_reported_at_once_and_the_next_start_finds_the_state_in
     assert!(told.borrow().is_none());
     let fault = state.flush().unwrap_err();
     let told = told.borrow().clone().expect("told at once");
-    assert_eq!((told.what, told.is_damage), (fault.what, false));
+    assert_eq!(told, Fault::Fatal(fault.to_string()));
     drop(state);
     assert!(!root.join(MARK).exists());
     blocked
         .iter()
         .for_each(|table| fs::remove_dir(table).unwrap());
-    State::open_checked(&root, super::StateOptions::default()).unwrap();
+    State::open(&root, super::StateOptions::default()).unwrap();
 }
 
 #[test]
@@ -299,7 +305,7 @@ fn a_state_that_lost_a_file_is_damaged_and_one_that_is_in_use_is_not() {
                 fs::remove_file(path).unwrap();
             }
         }
-        let opened = State::open_checked(&root, super::StateOptions::default());
+        let opened = State::open(&root, super::StateOptions::default());
         assert!(
             matches!(&opened, Err(Unusable::Damaged(_))),
             "{name}: {opened:?}"
@@ -308,7 +314,7 @@ fn a_state_that_lost_a_file_is_damaged_and_one_that_is_in_use_is_not() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().join("state");
     let _used = open(&root, tuning(false), None);
-    let opened = State::open_checked(&root, super::StateOptions::default());
+    let opened = State::open(&root, super::StateOptions::default());
     assert!(matches!(&opened, Err(Unusable::Refused(_))), "{opened:?}");
 }
 
@@ -357,7 +363,7 @@ fn a_type_that_no_record_of_the_manifest_has_is_damage_and_not_an_opening_withou
             let refused = Db::open(&path, Access::Existing, 1 << 20)
                 .map(drop)
                 .unwrap_err();
-            assert!(refused.is_damage, "{}", refused.what);
+            assert!(matches!(refused, Fault::Corrupt(_)), "{refused}");
             let refused = Journal::open(&root).map(drop).unwrap_err();
             assert!(refused.0.contains("the invalid type"), "{refused}");
         }

@@ -8,6 +8,7 @@ use quorate_machine::{
 };
 use tempfile::TempDir;
 
+use super::present;
 use super::{open, unsynced_dir};
 use crate::LogEntry;
 use crate::state::State;
@@ -275,7 +276,7 @@ fn earlier_transfers_come_in_the_order_of_their_ids_and_share_chunks() {
         .value;
     assert!(twins.journal_reads() - before <= twins.state.stats().journal_bytes);
     let singly = wanted.iter().map(|id| {
-        let mut row = view.transfer(id).unwrap().value?;
+        let mut row = present::transfer(&view, id)?;
         (row.index, row.step.as_mut().unwrap().left) = (0, None);
         Some(row)
     });

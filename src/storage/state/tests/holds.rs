@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Barrier, Mutex};
 
+use quorate_machine::Fault;
 use quorate_machine::hold_state::Referred;
 use quorate_machine::store::{HELD, mark_key};
 use quorate_machine::testing::{account, ledger, transfer};
@@ -12,6 +13,7 @@ use quorate_machine::{
     holds_key, left_key, parse_hold_key, parse_pending,
 };
 
+use super::present;
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir};
 use crate::state::core::{Crash, Hook};
@@ -22,8 +24,10 @@ use crate::state::db::{Range, Table, hold_rows, table_check};
 use crate::state::handle::State;
 use crate::state::options::{StateOptions, Tuning};
 use crate::state::write::apply::Applier;
+use crate::state::{Order, TransferQuery};
 use crate::testing::commands;
 use crate::{Kind, LogEntry};
+use quorate_machine::kinds::Status;
 
 fn open_holds(memory: &mut Memory, account: u64) -> Vec<Position> {
     let rows = memory.rows(&holds_key(account), &holds_key(account + 1), usize::MAX);
@@ -37,17 +41,13 @@ fn compare(state: &State, memory: &mut Memory, seen: &mut BTreeSet<Position>) {
     let (view, core) = (state.view(), state.core());
     for number in 1..=memory.account_count() {
         let id = memory.account_id(number).unwrap();
-        let pending = view.account(&id).unwrap().value.unwrap().pending;
+        let pending = present::account(&view, &id).unwrap().pending;
         assert_eq!(pending, memory.pending(number).unwrap(), "{id}");
-        let mut found: Vec<Position> = Vec::new();
-        loop {
-            let page = view.holds_of(&id, found.last().copied(), 17).unwrap();
-            let page = page.value.unwrap();
-            found.extend(page.iter().map(|row| row.position));
-            if page.len() < 17 {
-                break;
-            }
-        }
+        let query = TransferQuery {
+            status: Some(Status::Held),
+            ..present::of_account(&id, Order::Ascending)
+        };
+        let found = present::positions(&present::transfers(&view, &query, None, 17));
         assert_eq!(found, open_holds(memory, number), "{id}");
         seen.extend(found);
     }
@@ -238,7 +238,10 @@ fn a_lost_row_of_holds_is_found_by_the_checksum_and_without_it() {
         batch.delete(Table::History, &key);
         core.db.write(batch).unwrap();
         core.db.set_alarm(None);
-        assert!(table_check::check_all(&core.db).unwrap_err().is_damage);
+        assert!(matches!(
+            table_check::check_all(&core.db).unwrap_err(),
+            Fault::Corrupt(_)
+        ));
         // A bug of the index flush would leave a checksum that fits the wrong rows.
         let mut stamp: HoldsStamp = hold_rows::stamp(&core.db, None).unwrap();
         stamp

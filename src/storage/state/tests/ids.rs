@@ -6,20 +6,22 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_machine::Fault;
 use quorate_machine::testing::{account, ledger, transfer};
 use quorate_machine::{AccountRef, Command, Limits, Memory, entry};
 use tempfile::TempDir;
 
 use super::archiving::archive_all;
+use super::present;
 use super::{open, tuning, unsynced_dir};
 use crate::LogEntry;
 use crate::state::core::Hook;
-use crate::state::db::id_keys::is_digest;
 use crate::state::db::meta::{self, Indexed};
 use crate::state::db::{ROWS_READ, Range, Row, Table};
+use crate::state::old_data::id_keys::is_digest;
 use crate::state::options::Tuning;
 use crate::state::write::filter_file;
-use crate::state::{State, StateOptions, StateSettings, scaled};
+use crate::state::{State, StateOptions, scaled};
 use crate::testing::commands;
 
 mod file;
@@ -203,8 +205,11 @@ fn a_scrub_finds_an_id_that_the_filter_lacks() {
     let filter = state.core().read().unwrap().filter.in_use().unwrap();
     filter.lose_bit(ids[0].as_bytes());
     let fault = state.scrub(None, &mut |_| true).unwrap_err();
-    assert!(fault.is_damage, "{fault}");
-    assert!(fault.what.contains("the filter in memory lacks"), "{fault}");
+    assert!(matches!(fault, Fault::Corrupt(_)), "{fault}");
+    assert!(
+        fault.to_string().contains("the filter in memory lacks"),
+        "{fault}"
+    );
     assert!(state.fault().borrow().is_some(), "the node goes on");
 }
 
@@ -232,7 +237,7 @@ fn the_filter_doubles_up_to_its_limit_and_follows_a_new_limit() {
 
 #[test]
 fn the_limit_of_the_filter_is_a_setting() {
-    let mut settings = StateSettings::from(StateOptions::default());
+    let mut settings = StateOptions::default();
     assert_eq!(Tuning::new(settings).filter.bytes_max, 512 << 20);
     for (bytes, limit) in [(0, 8 << 20), (1 << 30, 1 << 30)] {
         settings.id_filter_bytes = bytes;
@@ -350,7 +355,7 @@ fn an_index_flush_that_ends_between_a_look_up_and_its_entry_hides_no_id() {
         scope.spawn(|| model.post(&state, &[&recent, &old[..1]].concat()));
         let _apply = apply();
         assert!(
-            state.view().transfer(&old[0]).unwrap().value.is_some(),
+            present::transfer(&state.view(), &old[0]).is_some(),
             "readers go on"
         );
         drop(flush);
@@ -396,7 +401,7 @@ fn a_stop_while_the_filter_is_built_is_no_fault() {
 }
 
 #[test]
-fn long_ids_keep_their_order_from_cluster_version_6_on_and_older_ones_stay_known() {
+fn long_ids_keep_their_order_from_cluster_version_6_on_and_hashed_ones_stay_known() {
     let (mut model, state) = Model::new(by_hand());
     let ids = counted(&"long-".repeat(24), 0..200);
     model.post(&state, &ids[..50]);
@@ -423,26 +428,21 @@ fn long_ids_keep_their_order_from_cluster_version_6_on_and_older_ones_stay_known
 }
 
 #[test]
-fn older_releases_find_a_segment_and_never_trust_a_filter_that_lacks_ids() {
+fn an_index_flush_empties_the_table_filter() {
     let (mut model, state) = Model::new(by_hand());
-    let flush = |model: &mut Model, count| {
-        flush_scattered(model, &state, "a", count);
-        let db = &state.core().db;
-        let stamp: Indexed = meta::get(db).unwrap().unwrap();
-        let rows = db.first_rows(Table::Filter, Range::default(), 9, |(_, row)| {
-            Some(row.len())
-        });
-        (
-            stamp.segments_full,
-            stamp.segment_ids,
-            stamp.unfiltered,
-            rows.unwrap(),
-        )
-    };
-    assert_eq!(flush(&mut model, 3), (0, 3, 0, vec![24]));
-    assert_eq!(flush(&mut model, 4), (0, 7, 0, vec![56]));
-    assert_eq!(flush(&mut model, 10), (1, 0, 1, vec![32]));
-    assert_eq!(flush(&mut model, 10), (1, 0, 11, vec![32]));
-    model.upgrade(&state);
-    assert_eq!(flush(&mut model, 1), (0, 0, 12, vec![]));
+    flush_scattered(&mut model, &state, "a", 3);
+    let core = state.core();
+    let mut stamp: Indexed = meta::get(&core.db).unwrap().unwrap();
+    stamp.filter.segments_full = 1;
+    let mut batch = core.db.batch();
+    batch.put(Table::Filter, b"s\0\0\0\0\0\0\0\0", &[0xff; 32]);
+    meta::put(&mut batch, &stamp);
+    core.db.write(batch).unwrap();
+    drop(core);
+    model.close(state);
+    let state = open(&model.root(), by_hand(), None);
+    let is_empty = || state.core().db.all(Table::Filter).next().unwrap().is_none();
+    assert!(!is_empty());
+    flush_scattered(&mut model, &state, "a", 3);
+    assert!(is_empty());
 }

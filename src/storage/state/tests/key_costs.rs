@@ -5,6 +5,7 @@ use quorate_machine::{Command, KeyCommand, KeyRange, Memory, entry};
 
 use super::key_history::all_changes;
 use super::keys::apply;
+use super::present;
 use super::{Tuning, commands, open, unsynced_dir};
 use crate::state::db::Table;
 use crate::state::{State, StateOptions, View, When};
@@ -76,8 +77,7 @@ impl Measured {
     /// Returns the cost of a page, which must have `rows` rows.
     fn page_cost(&self, range: &KeyRange, when: When, rows: usize) -> u64 {
         self.cost(|view| {
-            let page = view.kv_list(range, when, rows, usize::MAX).unwrap();
-            assert_eq!(page.unwrap().value.rows.len(), rows);
+            assert_eq!(present::keys(view, range, when, rows).unwrap().len(), rows);
         })
     }
 
@@ -111,7 +111,9 @@ fn the_past_of_a_range_costs_the_same_after_more_writes_to_other_keys() {
             store.page_cost(&range, When::Index(index), 3),
             store.page_cost(&range, When::Revision(revision), 3),
             store.watch_cost(&range, index),
-            store.cost(|view| assert_eq!(view.kv_log("a/again", 9, 999).unwrap().value.0.len(), 3)),
+            store.cost(|view| {
+                assert_eq!(view.key_log(b"a/again", 9, 999).unwrap().value.0.len(), 3)
+            }),
         ]
     });
     assert_eq!(few, many);
@@ -224,7 +226,7 @@ fn a_scan_that_shares_the_overlay_sees_no_later_write() {
     let scanned = store
         .state
         .view()
-        .kv_scan(&KeyRange::prefix("a/"), When::Now, &mut |_| {
+        .scan_keys(&KeyRange::prefix("a/"), When::Now, &mut |_| {
             rows += 1;
             store.write(&[delete(&format!("a/{rows:06}"))]);
             true
@@ -261,12 +263,7 @@ fn a_list_before_many_rewrites_costs_about_one_scan_of_the_journal() {
         let value = [round; 4096];
         store.write(&Vec::from_iter(keys.iter().map(|key| put(key, &value))))
     };
-    let list = |view: &View, when| {
-        view.kv_list(&range, when, 99, usize::MAX)
-            .unwrap()
-            .unwrap()
-            .value
-    };
+    let list = |view: &View, when| present::keys(view, &range, when, 99).unwrap();
     let points = [When::Index(rewrite(0)), When::Revision(store.revision())];
     let wanted = list(&store.state.view(), When::Now);
     for round in 1..=32 {
@@ -288,10 +285,8 @@ fn a_page_of_the_recent_past_skips_the_keys_that_were_removed_before() {
             store.write(&Vec::from_iter(some.iter().map(|key| delete(key))));
         }
         store.write(&["a/changed", "a/gone", "a/same"].map(|key| put(key, b"1")));
-        let list = |view: &View, when| {
-            let page = view.kv_list(&KeyRange::prefix("a/"), when, 9, usize::MAX);
-            page.unwrap().unwrap().value
-        };
+        let list =
+            |view: &View, when| present::keys(view, &KeyRange::prefix("a/"), when, 9).unwrap();
         let (wanted, revision) = (list(&store.state.view(), When::Now), store.revision());
         store.write(&[put("a/changed", b"2"), delete("a/gone"), put("a/new", b"")]);
         store.cost(|view| assert_eq!(list(view, When::Revision(revision)), wanted))

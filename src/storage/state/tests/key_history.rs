@@ -1,9 +1,7 @@
 //! Reads through anchors, links and remembered counts, against a replay of all records.
 
 use quorate_machine::testing::{delete, put};
-use quorate_machine::{
-    ACCESS_KEY, Command, KeyCommand, KeyRange, Memory, Op, Position, entry, text_key,
-};
+use quorate_machine::{ACCESS_KEY, Command, KeyCommand, KeyRange, Memory, Op, Position, entry};
 
 use super::archiving::{archive_all, small};
 use super::keys::{apply, replayed};
@@ -12,7 +10,7 @@ use super::{Tuning, commands, open, unsynced_dir};
 use crate::state::db::anchors::{self, Anchored};
 use crate::state::db::layout::as_index;
 use crate::state::db::meta;
-use crate::state::{ByteKeyChange, KeyChanges, State, View, When};
+use crate::state::{KeyChange, KeyChanges, State, View, When};
 
 /// The first key is written most often. Some keys begin with others.
 const KEYS: [&str; 8] = [
@@ -62,7 +60,7 @@ pub(super) fn all_changes(
     view: &View,
     mut after: u64,
     next: impl Fn(u64) -> Option<KeyChanges>,
-) -> Vec<(Position, ByteKeyChange)> {
+) -> Vec<(Position, KeyChange)> {
     let mut all = Vec::new();
     while after < view.index() {
         let part = next(after).unwrap();
@@ -79,10 +77,10 @@ pub(super) fn all_changes(
 fn check_pages(view: &View, memory: &Memory, mut range: KeyRange, when: When) {
     let mut wanted = replayed(memory, when);
     loop {
-        wanted.retain(|row| range.contains(&row.key) && row.key != ACCESS_KEY);
+        wanted.retain(|row| range.includes(&row.key) && row.key != ACCESS_KEY.as_bytes());
         let mut rows = Vec::new();
         let counted = view.kv_scan_counted(&range, when, u64::MAX, &mut |row| {
-            rows.extend(row.convert(text_key));
+            rows.push(row);
             rows.len() <= 2
         });
         let count = counted.unwrap().unwrap().value.count;
@@ -91,7 +89,7 @@ fn check_pages(view: &View, memory: &Memory, mut range: KeyRange, when: When) {
         if rows.len() <= 2 {
             return;
         }
-        range = range.after(Some(&rows[1].key));
+        range = range.beyond(&rows[1].key);
     }
 }
 
@@ -153,7 +151,7 @@ fn check_changes(view: &View, random: &mut Workload) {
     }
 }
 
-/// Leaves the tables as if a release without anchors had applied all entries after the first one.
+/// Leaves the tables without anchors for all entries after the first one.
 fn remove_anchors(state: &State) {
     let db = &state.core().db;
     anchors::trim(db, u64::MAX).unwrap();
@@ -164,7 +162,7 @@ fn remove_anchors(state: &State) {
 }
 
 #[test]
-fn the_past_equals_a_replay_through_truncations_snapshots_and_older_releases() {
+fn the_past_equals_a_replay_through_truncations_snapshots_and_entries_without_anchors() {
     for (seed, overlay_bytes_max) in [(1, 1 << 10), (2, 128 << 10)] {
         let tuning = Tuning {
             overlay_bytes_max,

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_machine::released::ReleasedRecord;
 use quorate_machine::testing::{delete, put};
 use quorate_machine::{
-    Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KvRow, Memory, Op, Record,
-    Rejection, Relation, Target, entry,
+    Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KeyRecord, KeyRow, Memory, Op,
+    Record, Rejection, Relation, Target, entry,
 };
 
 use super::archiving::{archive_all, open_part, small};
+use super::present;
 use super::workload::Workload;
 use super::{Tuning, commands, open, unsynced_dir};
 use crate::state::memory::overlay::OVERLAY_ROWS_MAX;
-use crate::state::{State, StateChange, StateOptions, When};
+use crate::state::{State, StateOptions, When};
 use crate::{Kind, LogEntry, LogId};
 
 const KEYS: [&str; 6] = ["a", "a/1", "a/2", "a/\u{e9}", "b", "c"];
@@ -101,15 +101,19 @@ pub(super) fn apply(state: &State, memory: &mut Memory, body: Vec<u8>) {
 }
 
 /// Returns the keys at `when`, from all records since the beginning.
-pub(super) fn replayed(memory: &Memory, when: When) -> Vec<KvRow> {
+pub(super) fn replayed(memory: &Memory, when: When) -> Vec<KeyRow> {
     let mut keys = BTreeMap::new();
     for (at, bytes) in memory.journal() {
-        let (key, revision, row) = match Record::decode(bytes).unwrap().into() {
-            ReleasedRecord::KvPut(put) => {
-                let row = KvRow::new(put.key, put.meta, Bytes::copy_from_slice(put.value));
+        let (key, revision, row) = match Record::decode(bytes).unwrap() {
+            Record::Key(KeyRecord::Put(put)) => {
+                let row = KeyRow::new(
+                    put.key.to_vec(),
+                    put.meta,
+                    Bytes::copy_from_slice(put.value),
+                );
                 (put.key, row.revisions.modified, Some(row))
             }
-            ReleasedRecord::KvDeleted { key, revision, .. } => (key, revision, None),
+            Record::Key(KeyRecord::Deleted { key, revision, .. }) => (key, revision, None),
             _ => continue,
         };
         match when {
@@ -121,9 +125,8 @@ pub(super) fn replayed(memory: &Memory, when: When) -> Vec<KvRow> {
     keys.into_values().flatten().collect()
 }
 
-fn read(state: &State, range: &KeyRange, when: When) -> Result<Vec<KvRow>, Rejection> {
-    let page = state.view().kv_list(range, when, 99, 1 << 30).unwrap();
-    page.map(|page| page.value.rows)
+fn read(state: &State, range: &KeyRange, when: When) -> Result<Vec<KeyRow>, Rejection> {
+    present::keys(&state.view(), range, when, 99)
 }
 
 #[test]
@@ -205,7 +208,7 @@ fn every_state_since_the_oldest_mark_can_be_read_through_truncations_and_restart
             for revision in counter.compacted.max(1)..=counter.revision {
                 let (range, when) = (range(&mut random), When::Revision(revision));
                 let mut wanted = replayed(&memory, when);
-                wanted.retain(|row| range.contains(&row.key));
+                wanted.retain(|row| range.includes(&row.key));
                 assert_eq!(read(&state, &range, when), Ok(wanted), "{when:?}");
                 reads += 1;
             }
@@ -291,29 +294,4 @@ fn read_replaced_values(cluster_version: u8, large: &Result<Vec<u8>, Rejection>)
         assert_eq!(&old("large").map(|rows| rows[0].value.to_vec()), large);
         archive_all(&state).unwrap();
     }
-}
-
-#[test]
-fn the_released_reads_leave_out_the_keys_that_are_not_text() {
-    let (dir, mut memory) = (unsynced_dir(), Memory::new());
-    let state = open(&dir.path().join("state"), small(false), None);
-    apply(&state, &mut memory, entry::switch(entry::CLUSTER_VERSION));
-    let grant = Command::Keys(KeyCommand::Grant { id: 1, ttl: 600 });
-    let put = |key: &[u8]| Op::put(key.to_vec(), Some("v".into()), Attach::To(1), false);
-    let txn = KeyCommand::Txn(vec![put(b"a\xff"), put(b"b"), put(b"\xff")]);
-    apply(
-        &state,
-        &mut memory,
-        entry::assemble(&[grant, Command::Keys(txn)], 0),
-    );
-    let view = state.view();
-    let page = view.kv_list(&KeyRange::prefix(""), When::Now, 9, usize::MAX);
-    let rows = page.unwrap().unwrap().value.rows;
-    assert!(rows.iter().map(|row| &row.key).eq(["b"]));
-    assert_eq!(view.lease(1).unwrap().value.unwrap().keys, ["b"]);
-    let changes = view.key_changes(0).unwrap().unwrap().value;
-    assert!(matches!(&changes[..], [(_, StateChange::Key(only))] if only.key == "b"));
-    let log = view.kv_log("b", 9, usize::MAX).unwrap().value.0;
-    assert_eq!(log[0].1.new.as_ref(), rows.first());
-    assert_eq!(view.previous(&log[0].1, 0).unwrap(), Ok(None));
 }

@@ -18,6 +18,7 @@ use quorate_machine::{
 use tempfile::TempDir;
 
 use self::Activity::*;
+use super::present;
 use super::{open, unsynced_dir};
 use crate::LogEntry;
 use crate::state::db::ROWS_READ;
@@ -273,13 +274,7 @@ impl Books {
     }
 
     fn position(&self, id: &str) -> Position {
-        self.state
-            .view()
-            .transfer(id)
-            .unwrap()
-            .value
-            .unwrap()
-            .position
+        present::transfer(&self.state.view(), id).unwrap().position
     }
 
     fn add_round(&mut self, without: &[Activity]) {

@@ -34,6 +34,7 @@ mod keys;
 mod list_costs;
 mod pacing;
 mod pages;
+mod present;
 mod readings;
 mod reads;
 mod sources;
@@ -202,7 +203,7 @@ fn a_reader_that_was_overtaken_by_a_write_caches_no_old_row() {
     let (cell, written) = (KvCell::decode(&row).unwrap(), *core.written.lock());
     put(2, b"new");
     core.cache(b"k", &cell, &row, written);
-    let found = state.view().kv("k").unwrap().value.unwrap();
+    let found = state.view().key(b"k").unwrap().value.unwrap();
     assert_eq!(&found.value[..], b"new");
 }
 
@@ -253,13 +254,17 @@ fn an_empty_state_is_made_once_and_never_out_of_a_damaged_one() {
     // Without `CREATING`, a lost `CURRENT` is damage. This is true of our own file and of RocksDB's.
     let pointer = std::fs::read(root.join("CURRENT")).unwrap();
     std::fs::remove_file(root.join("CURRENT")).unwrap();
-    let refused = State::open(&root, StateOptions::default()).unwrap_err().0;
+    let refused = State::open(&root, StateOptions::default())
+        .unwrap_err()
+        .to_string();
     assert!(refused.contains("lost its file CURRENT"), "{refused}");
     std::fs::write(root.join("CURRENT"), &pointer).unwrap();
     std::fs::remove_file(root.join("state-0").join("CURRENT")).unwrap();
     assert!(State::open(&root, StateOptions::default()).is_err());
     std::fs::remove_dir_all(root.join("state-0")).unwrap();
-    let refused = State::open(&root, StateOptions::default()).unwrap_err().0;
+    let refused = State::open(&root, StateOptions::default())
+        .unwrap_err()
+        .to_string();
     assert!(refused.contains("is missing"), "{refused}");
     assert!(State::verify(&root).is_err());
 }
@@ -309,7 +314,7 @@ fn a_state_of_another_format_is_refused_by_name_and_not_changed() {
             let mut db = rocksdb::DB::open_cf(&options, &path, tables).unwrap();
             db.drop_cf(Table::KeyedCommand.name()).unwrap();
         }
-        let refused = State::open_checked(&root, StateOptions::default()).unwrap_err();
+        let refused = State::open(&root, StateOptions::default()).unwrap_err();
         let dirs::Unusable::Refused(refused) = refused else {
             panic!("the state would be set aside: {refused:?}");
         };
@@ -330,7 +335,9 @@ fn a_newer_format_of_the_state_directory_is_refused_by_name() {
         format!("{line} {:08x}\n", crc32c::crc32c(line.as_bytes())),
     )
     .unwrap();
-    let refused = State::open(&root, StateOptions::default()).unwrap_err().0;
+    let refused = State::open(&root, StateOptions::default())
+        .unwrap_err()
+        .to_string();
     assert!(refused.contains("has format 2"), "{refused}");
 }
 

@@ -2,24 +2,25 @@
 //! index flushes go on.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use quorate_machine::kinds::Status;
 use quorate_machine::store::{CLOSED, HAS_METADATA, HELD, mark_key};
 use quorate_machine::{
-    AccountRef, Balance, Command, Expect, KeyedCommand, KvPut, Memory, NewTransfer, Position,
-    Record, Store as _, entry, holds_key, metadata, metadata_key, parse_hold_key, parse_metadata,
-    parse_pending, testing,
+    AccountRef, Balance, Command, Expect, KeyRange, KeyedCommand, KvPut, Memory, NewTransfer,
+    Position, Record, Store as _, entry, holds_key, metadata, metadata_key, parse_hold_key,
+    parse_metadata, parse_pending, testing,
 };
 
+use super::present::{self, of_account, positions};
 use super::workload::Workload;
 use super::{memory, open, steps, tuning, upto};
 use crate::LogEntry;
 use crate::state::db::Table;
 use crate::state::db::layout::position;
 use crate::state::handle::State;
-use crate::state::{KvRow, Order, Query, StepRow, TransferRow, View, When};
+use crate::state::{AccountQuery, Order, TransferQuery, View, When};
 use crate::testing::commands;
 
 /// Everything the reads of `view` should give, from the records of `memory`.
@@ -56,9 +57,12 @@ fn check_transfers(view: &View, memory: &Memory, expected: &Expected) {
     let records: BTreeMap<Position, &[u8]> = memory.journal().collect();
     let mut rows = memory.clone();
     for (id, at) in &expected.transfers {
-        let row = view.transfer(id).unwrap().value.expect("it exists");
+        let row = present::transfer(view, id).expect("it exists");
         assert_eq!((&row.id, row.position), (id, *at));
-        assert_eq!(view.transfer_at(*at, id).unwrap().value, row);
+        assert_eq!(
+            present::read(view, |reading| reading.transfer_at(*at, id)),
+            row
+        );
         let record = Record::decode(records[at]).unwrap();
         let record = record.transfer().expect("it is one");
         let changed = rows.row(&metadata_key(*at)).unwrap();
@@ -86,7 +90,7 @@ fn check_transfers(view: &View, memory: &Memory, expected: &Expected) {
             record.debit != 0 && record.credit != 0
         );
     }
-    assert_eq!(view.transfer("never-posted").unwrap().value, None);
+    assert_eq!(present::transfer(view, "never-posted"), None);
 }
 
 fn check_transfer_list(view: &View, expected: &Expected) {
@@ -97,20 +101,9 @@ fn check_transfer_list(view: &View, expected: &Expected) {
             if order == Order::Descending {
                 wanted.reverse();
             }
+            let query = of_account(id, order);
             for limit in [5, 1000] {
-                let (mut found, mut after) = (Vec::new(), None);
-                loop {
-                    let page = view
-                        .transfers_of(id, order, after, limit)
-                        .unwrap()
-                        .value
-                        .expect("it exists");
-                    after = page.last().map(|row| row.position);
-                    found.extend(page.iter().map(|row| row.position));
-                    if page.len() < limit {
-                        break;
-                    }
-                }
+                let found = positions(&present::transfers(view, &query, None, limit));
                 assert_eq!(found, wanted, "account {id}, {order:?}, pages of {limit}");
             }
             check_searches(view, id);
@@ -119,56 +112,47 @@ fn check_transfer_list(view: &View, expected: &Expected) {
                 index: at.index,
                 record: at.record.saturating_sub(1),
             });
-            let found = view
-                .transfers_of(id, order, after, 1000)
-                .unwrap()
-                .value
-                .unwrap();
+            let found = positions(&present::transfers(view, &query, after, 1000));
             let beyond = |at: &&Position| match order {
                 Order::Ascending => after.is_none_or(|after| after < **at),
                 Order::Descending => after.is_none_or(|after| **at < after),
             };
-            let found: Vec<Position> = found.iter().map(|row| row.position).collect();
             assert_eq!(
                 found,
                 wanted.iter().filter(beyond).copied().collect::<Vec<_>>()
             );
         }
     }
-    assert_eq!(
-        view.transfers_of("nobody", Order::Ascending, None, 10)
-            .unwrap()
-            .value,
-        None
-    );
 }
 
 /// Checks the searches for a log time and for a balance against the complete list of an account.
 fn check_searches(view: &View, id: &str) {
-    let list = view.transfers_of(id, Order::Ascending, None, 1000);
-    let rows = list.unwrap().value.expect("it exists");
+    let rows = present::transfers(view, &of_account(id, Order::Ascending), None, 1000);
+    let first_with = |reached: &dyn Fn(Balance) -> bool| {
+        present::read(view, |reading| {
+            let (number, _) = reading.find_account(id)?.expect("it exists");
+            reading.first_transfer(number, reached)
+        })
+    };
     for row in rows.iter().step_by(5) {
         let since = |time_ns| view.entry_since(time_ns).unwrap().value;
         let index = row.position.index;
         assert_eq!(since(row.time_ns), Some(index));
         assert!(since(row.time_ns + 1).is_none_or(|later| later > index));
         let debits = row.balance_of(id).debits;
-        let reached = |balance: &Balance| balance.debits >= debits;
-        let first = rows.iter().find(|row| reached(row.balance_of(id)));
-        assert_eq!(
-            view.entry_reaching(id, reached).unwrap(),
-            first.map(|row| row.position.index)
-        );
+        let reached = |balance: Balance| balance.debits >= debits;
+        let first = rows.iter().find(|row| reached(*row.balance_of(id)));
+        assert_eq!(first_with(&reached), first.map(|row| row.position));
         for index in [index - 1, index, index + 1] {
             let last = rows.iter().rfind(|row| row.position.index <= index);
             assert_eq!(
-                view.balance_at(id, index).unwrap(),
+                present::read(view, |reading| reading.balance_at(id, index)),
                 last.map(|row| *row.balance_of(id))
             );
         }
     }
     assert_eq!(view.entry_since(u64::MAX).unwrap().value, None);
-    assert_eq!(view.entry_reaching(id, |_| false).unwrap(), None);
+    assert_eq!(first_with(&|_| false), None);
 }
 
 /// Checks searches by metadata and account, and the list of all transfers, against all records.
@@ -206,18 +190,14 @@ fn check_found_by_metadata(view: &View, memory: &Memory, expected: &Expected) {
             let id =
                 account.map(|number| &expected.accounts[usize::try_from(number).unwrap() - 1][..]);
             for order in [Order::Ascending, Order::Descending] {
+                let query = TransferQuery {
+                    account: id.map(str::to_owned),
+                    metadata: wanted.to_owned(),
+                    order,
+                    ..TransferQuery::default()
+                };
                 for limit in [4, 1000] {
-                    let pages = search(view, id, wanted, order, 0..=u64::MAX, limit);
-                    let pages = pages.iter().filter(|row| {
-                        let is_posted = |step: &StepRow| step.step.moves();
-                        row.refusal == 0
-                            && row.step.as_ref().is_none_or(is_posted)
-                            && has_all(&row.metadata)
-                            && id.is_none_or(|id| {
-                                id == row.debit_account || id == row.credit_account
-                            })
-                    });
-                    let pages: Vec<Position> = pages.map(|row| row.position).collect();
+                    let pages = positions(&present::transfers(view, &query, None, limit));
                     assert_eq!(
                         pages, found,
                         "{wanted:?} of {id:?}, {order:?}, pages of {limit}"
@@ -234,41 +214,23 @@ fn check_ranges(view: &View, memory: &Memory) {
     let posts = |bytes| Record::decode(bytes).unwrap().sides().is_some();
     let posted = memory.journal().filter(|(_, bytes)| posts(bytes));
     let posted: Vec<Position> = posted.map(|(at, _)| at).collect();
-    for entries in [0..=5, 5..=20, 12..=12, 15..=u64::MAX, u64::MAX..=u64::MAX] {
+    let since = |index: u64| {
+        let first = posted.iter().find(|at| at.index >= index)?;
+        Some(present::read(view, |reading| reading.transfers_at(&[*first]))[0].time_ns)
+    };
+    for entries in [0..6, 5..21, 12..13, 15..u64::MAX, u64::MAX..u64::MAX] {
         let within = posted.iter().filter(|at| entries.contains(&at.index));
         let mut wanted: Vec<Position> = within.copied().collect();
         for order in [Order::Ascending, Order::Descending] {
-            let found = search(view, None, "", order, entries.clone(), 7);
-            let found: Vec<Position> = found.iter().map(|row| row.position).collect();
+            let query = TransferQuery {
+                from_ns: since(entries.start).or(Some(u64::MAX)),
+                to_ns: since(entries.end),
+                order,
+                ..TransferQuery::default()
+            };
+            let found = positions(&present::transfers(view, &query, None, 7));
             assert_eq!(found, wanted, "{entries:?}, {order:?}");
             wanted.reverse();
-        }
-    }
-}
-
-/// Returns all transfers that a search must compare, read in parts of `limit`.
-fn search(
-    view: &View,
-    account: Option<&str>,
-    metadata: &str,
-    order: Order,
-    entries: RangeInclusive<u64>,
-    limit: usize,
-) -> Vec<TransferRow> {
-    let (mut rows, mut after) = (Vec::new(), None);
-    let query = Query {
-        account,
-        metadata,
-        order,
-        entries,
-    };
-    loop {
-        let part = view.search(&query, after, limit).unwrap();
-        let part = part.value.expect("the account exists");
-        rows.extend(part.rows);
-        after = part.more;
-        if after.is_none() {
-            return rows;
         }
     }
 }
@@ -278,32 +240,26 @@ fn check_holds(view: &View, memory: &Memory, expected: &Expected) {
     let mut memory = memory.clone();
     for (number, id) in (1..).zip(&expected.accounts) {
         let row = memory.row(&mark_key(HELD, number)).unwrap();
-        let found = view.account(id).unwrap().value.expect("it exists");
+        let found = present::account(view, id).expect("it exists");
         assert_eq!(found.pending, parse_pending(row.as_deref()));
         let (from, to) = (holds_key(number), holds_key(number + 1));
         let holds = memory.rows(&from, &to, usize::MAX).unwrap();
         let holds: Vec<_> = holds.iter().map(|(key, _)| parse_hold_key(key)).collect();
-        let (mut found, mut after, mut sums) = (Vec::new(), None, Balance::default());
-        loop {
-            let page = view
-                .holds_of(id, after, 3)
-                .unwrap()
-                .value
-                .expect("it exists");
-            for hold in &page {
-                let step = hold.step.as_ref().expect("it is a hold");
-                let left = step.left.expect("it is a hold");
-                assert_eq!(left.ended, None);
-                match hold.debit_account == *id {
-                    true => sums.debits += left.amount,
-                    false => sums.credits += left.amount,
-                }
-                after = Some(hold.position);
-                found.push(after);
+        let (mut found, mut sums) = (Vec::new(), Balance::default());
+        let query = TransferQuery {
+            status: Some(Status::Held),
+            ..of_account(id, Order::Ascending)
+        };
+        for hold in present::transfers(view, &query, None, 3) {
+            let step = hold.step.as_ref().expect("it is a hold");
+            let left = step.left.expect("it is a hold");
+            assert_eq!(left.ended, None);
+            if hold.debit_account == *id {
+                sums.debits += left.amount;
+            } else {
+                sums.credits += left.amount;
             }
-            if page.len() < 3 {
-                break;
-            }
+            found.push(Some(hold.position));
         }
         assert_eq!(found, holds, "holds of {id}");
         assert_eq!(
@@ -320,7 +276,7 @@ fn check_metadata(view: &View, memory: &Memory, expected: &Expected) {
     let pair = r#""n":"1""#;
     let mut wanted = BTreeSet::new();
     for (number, id) in (1..).zip(&expected.accounts) {
-        let found = view.account(id).unwrap().value.expect("it exists");
+        let found = present::account(view, id).expect("it exists");
         let row = memory.row(&mark_key(HAS_METADATA, number)).unwrap();
         assert_eq!(
             found.metadata,
@@ -333,7 +289,9 @@ fn check_metadata(view: &View, memory: &Memory, expected: &Expected) {
         }
     }
     let with = |prefix: &str, after: Option<&str>, limit| {
-        view.accounts_with(pair, prefix, after, limit).unwrap()
+        present::read(view, |reading| {
+            reading.accounts_with(pair, prefix, after, limit)
+        })
     };
     assert_eq!(with("", None, 1000), wanted);
     assert_eq!(with("account:", None, 1000), wanted);
@@ -347,14 +305,15 @@ fn check_metadata(view: &View, memory: &Memory, expected: &Expected) {
 fn check_lists(view: &View, memory: &Memory, expected: &Expected) {
     let mut ids: Vec<&String> = expected.accounts.iter().collect();
     ids.sort();
-    let found = view.accounts(None, "", None, None, 1000).unwrap().value;
+    let found = present::accounts_of(view, None).value;
     assert_eq!(found.iter().map(|row| &row.id).collect::<Vec<_>>(), ids);
     let (mut paged, mut after) = (Vec::new(), None);
     loop {
-        let page = view
-            .accounts(None, "account:", None, after.as_deref(), 3)
-            .unwrap()
-            .value;
+        let query = AccountQuery {
+            prefix: "account:".to_owned(),
+            ..AccountQuery::default()
+        };
+        let page = present::accounts(view, &query, after.as_deref(), 3).value;
         let Some(last) = page.last() else { break };
         after = Some(last.id.clone());
         paged.extend(page);
@@ -362,14 +321,15 @@ fn check_lists(view: &View, memory: &Memory, expected: &Expected) {
     assert_eq!(paged, found);
     let named = found.iter().step_by(2).map(|row| row.id.clone());
     let named = named.chain(["unknown".to_owned()]).collect();
-    let some = view.accounts(None, "", Some(&named), None, 1000).unwrap();
+    let query = AccountQuery {
+        ids: Some(named),
+        ..AccountQuery::default()
+    };
+    let some = present::accounts(view, &query, None, 1000);
     let every_second: Vec<_> = found.iter().step_by(2).cloned().collect();
     assert_eq!(some.value, every_second);
     for ledger in view.ledgers(None, 100).unwrap().value {
-        let of_ledger = view
-            .accounts(Some(&ledger.id), "", None, None, 1000)
-            .unwrap()
-            .value;
+        let of_ledger = present::accounts_of(view, Some(&ledger.id)).value;
         assert!(of_ledger.iter().all(|row| row.ledger == ledger.id));
         assert_eq!(
             of_ledger.len(),
@@ -384,42 +344,25 @@ fn check_lists(view: &View, memory: &Memory, expected: &Expected) {
         assert_eq!(view.ledger(&ledger.id).unwrap().value, Some(ledger));
     }
     for row in &found {
-        assert_eq!(view.account(&row.id).unwrap().value.as_ref(), Some(row));
+        assert_eq!(present::account(view, &row.id).as_ref(), Some(row));
     }
-    assert_eq!(view.account("nobody").unwrap().value, None);
-    let list = |prefix, after, limit, bytes_max| {
-        let range = quorate_machine::KeyRange::prefix(prefix).after(after);
-        let page = view.kv_list(&range, When::Now, limit, bytes_max);
-        page.unwrap().unwrap().value
-    };
-    let keys = list("", None, 1000, 1 << 30).rows;
-    let small = list("key/", Some("key/1"), 3, 100).rows;
-    let wanted = keys.iter().filter(|row| &row.key[..] > "key/1").take(3);
-    let fits = |found: &[KvRow]| {
-        found.len() <= 1
-            || found
-                .iter()
-                .map(|row| row.key.len() + row.value.len())
-                .sum::<usize>()
-                <= 100
-    };
-    assert!(fits(&small) && small.is_empty() == (wanted.clone().count() == 0));
-    assert!(wanted.zip(&small).all(|(a, b)| a == b), "{small:?}");
-    for limit in 1..=keys.len() + 1 {
-        let page = list("", None, limit, 1 << 30);
-        assert_eq!(page.more, limit < keys.len(), "{limit} of {}", keys.len());
-        assert_eq!(page.rows, keys[..limit.min(keys.len())]);
-    }
+    assert_eq!(present::account(view, "nobody"), None);
+    let list = |range, limit| present::keys(view, &range, When::Now, limit).unwrap();
+    let keys = list(KeyRange::prefix(""), 1000);
+    let later = keys.iter().filter(|row| row.key[..] > b"key/1"[..]);
+    let found = list(KeyRange::prefix("key/").beyond(b"key/1"), 3);
+    assert!(later.take(3).eq(&found), "{found:?}");
     for row in keys {
-        let (meta, value) = memory.value(&row.key).expect("it exists");
+        let key = str::from_utf8(&row.key).unwrap();
+        let (meta, value) = memory.value(key).expect("it exists");
         assert_eq!(
             (row.created, row.modified, row.version),
             (meta.created, meta.modified, meta.version)
         );
         assert_eq!(&row.value[..], value);
-        assert_eq!(view.kv(&row.key).unwrap().value, Some(row));
+        assert_eq!(view.key(&row.key).unwrap().value, Some(row));
     }
-    assert_eq!(view.kv("no such key").unwrap().value, None);
+    assert_eq!(view.key(b"no such key").unwrap().value, None);
 }
 
 /// That every read of `state` gives what `memory` holds.
@@ -475,7 +418,7 @@ fn an_id_that_was_indexed_after_the_index_that_is_read_at_is_not_found() {
     let short = expected.transfers.keys().find(|id| id.len() < 20);
     let id = short.expect("one stands under itself");
     let view = state.view();
-    assert!(view.transfer(id).unwrap().value.is_some());
+    assert!(present::transfer(&view, id).is_some());
     // As if an index flush wrote the row between the look at the index and the look at the table.
     let later = Position {
         index: view.index() + 1,
@@ -485,7 +428,7 @@ fn an_id_that_was_indexed_after_the_index_that_is_read_at_is_not_found() {
     let mut batch = core.db.batch();
     batch.put(Table::Ids, id.as_bytes(), &position(later));
     core.db.write(batch).unwrap();
-    assert_eq!(view.transfer(id).unwrap().value, None);
+    assert_eq!(present::transfer(&view, id), None);
 }
 
 /// Returns an entry at `index` with `count` transfers that debit account 1.
@@ -559,22 +502,23 @@ fn readers_never_see_part_of_an_entry_while_entries_and_index_flushes_go_on() {
                 );
                 assert!(trial.index >= last, "the index of reads never falls");
                 last = trial.index;
-                let accounts = view
-                    .accounts(Some("ledger-1"), "", None, None, 1000)
-                    .unwrap();
+                let accounts = present::accounts_of(&view, Some("ledger-1"));
                 let sum: u128 = accounts.value.iter().map(|row| row.balance.debits).sum();
                 assert_eq!(
                     sum,
                     accounts.value.iter().map(|row| row.balance.credits).sum()
                 );
-                let positions = |order| {
+                let listed = |order| {
                     let id = &accounts.value[0].id;
-                    let rows = view.transfers_of(id, order, None, 10_000).unwrap();
-                    let rows = rows.value.unwrap().into_iter();
-                    rows.map(|row| row.position).collect::<Vec<_>>()
+                    positions(&present::transfers(
+                        &view,
+                        &of_account(id, order),
+                        None,
+                        10_000,
+                    ))
                 };
-                let all = positions(Order::Ascending);
-                let mut reversed = positions(Order::Descending);
+                let all = listed(Order::Ascending);
+                let mut reversed = listed(Order::Descending);
                 reversed.reverse();
                 let count = all.len();
                 assert_eq!(all, reversed[..count], "none missing, none twice");

@@ -8,6 +8,7 @@ use quorate_machine::{
 };
 
 use super::archiving::archive_all;
+use super::present;
 use super::{open, tuning, unsynced_dir};
 use crate::state::{PaymentSteps, ReadFault, State, View};
 use crate::testing::commands;
@@ -42,7 +43,7 @@ pub(super) fn check(view: &View, memory: &Memory) {
                 assert_eq!(&found.positions, payment, "from {known}");
             }
         }
-        let rows = view.transfers_at(payment).unwrap();
+        let rows = present::read(view, |reading| reading.transfers_at(payment));
         for last in [middle, view.index()] {
             let found = view
                 .read(Some(last), |reading| reading.refunded(&rows))
@@ -97,7 +98,7 @@ fn new(id: &str, step: Step, amount: u128) -> NewTransfer<'_> {
 fn post(state: &State, id: &str, step: Step, amount: u128) -> Position {
     let at = apply(state, &[Command::Transfers(vec![new(id, step, amount)])]);
     // An entry can begin with other records.
-    let row = state.view().transfer(id).unwrap().value.unwrap();
+    let row = present::transfer(&state.view(), id).unwrap();
     assert_eq!((row.position.index, row.refusal), (at.index, 0));
     row.position
 }

@@ -1,5 +1,6 @@
 //! Tables against their tallies: alike after whatever is applied, and not after a change beneath the state.
 
+use quorate_machine::Fault;
 use quorate_machine::testing::delete;
 use quorate_machine::{Command, testing};
 
@@ -130,13 +131,13 @@ fn a_scrub_finds_a_row_that_was_changed_removed_or_added_beneath_the_state() {
             assert_eq!(state.scrub(None, &mut |_| true).unwrap(), [""; 0]);
             harm(&state, table, how);
             let fault = state.scrub(None, &mut |_| true).unwrap_err();
-            let what = format!("{table:?} {how:?}: {}", fault.what);
-            assert!(fault.is_damage, "{what}");
-            assert!(fault.what.contains("that were written"), "{what}");
-            assert!(fault.what.contains(table.name()), "{what}");
+            let what = format!("{table:?} {how:?}: {fault}");
+            assert!(matches!(fault, Fault::Corrupt(_)), "{what}");
+            assert!(fault.to_string().contains("that were written"), "{what}");
+            assert!(fault.to_string().contains(table.name()), "{what}");
             assert!(told.borrow().is_some(), "{what}");
             drop(state);
-            let opened = State::open_checked(&root, super::StateOptions::default());
+            let opened = State::open(&root, super::StateOptions::default());
             assert!(matches!(opened, Err(Unusable::Damaged(_))), "{what}");
         }
     }
@@ -192,7 +193,7 @@ fn a_page_of_balances_that_is_an_older_one_is_refused_at_open_though_debits_equa
     drop(core);
     state.close().unwrap();
     drop(state);
-    let opened = State::open_checked(&root, super::StateOptions::default());
+    let opened = State::open(&root, super::StateOptions::default());
     let Err(Unusable::Damaged(why)) = opened else {
         panic!("it was opened");
     };

@@ -195,7 +195,7 @@ fn transfers(core: &Core) -> Result<BTreeMap<String, Position>, Fault> {
             }
             Found::Archived(_, period) => Err(period.archived().into()),
         })
-        .map_err(ReadFault::released)?;
+        .map_err(ReadFault::into_fault)?;
         let id = core.db.intact(Table::Ids, key.escape_ascii(), id)?;
         // If an index flush was interrupted, a transfer may be in the table and in memory. Both
         // places must then contain the same position.

@@ -44,15 +44,14 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use quorate_machine::{
-    Account, AccountRecord, Fault, FaultKind, LedgerRecord, OldReply, Past, Position, Record,
-    TransferRecord, metadata,
+    Account, AccountRecord, Fault, LedgerRecord, OldReply, Past, Position, Record, TransferRecord,
+    metadata,
 };
 
 use self::holds::{LastSteps, OpenHolds, each_hold, each_keyed_row};
 use super::archive::periods::{Folders, Period};
 use super::archive::rows::{StubRows, after, kept_reply};
 use super::core::Loaded;
-use super::db::id_keys::IdKeyRule;
 use super::db::journal::{Chunk, Trail};
 use super::db::layout::{
     AccountFixed, FIRST, LedgerFixed, as_index, auxiliary_row_key, is_pair_list, journal_key,
@@ -67,6 +66,7 @@ use super::memory::accounts::slot;
 use super::memory::derive::Reach;
 use super::memory::live::{LedgerState, Live};
 use super::memory::overlay::Overlay;
+use super::old_data::id_keys::IdKeyRule;
 use super::options::{StateOptions, Tuning};
 use super::verify::journal_reader::{LedgerSummary, Summary};
 use crate::{LogId, OpenError};
@@ -185,7 +185,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let loaded = load(db, &tuning).map(|(loaded, _)| loaded);
     let mut rebuilt = Rebuilt::new(db, &stamps, loaded.as_ref().ok(), IdKeyRule::read(db)?);
     if let Err(fault) = &loaded {
-        let what = format!("the state cannot be opened: {}", fault.what);
+        let what = format!("the state cannot be opened: {fault}");
         rebuilt.report.problem(what);
     }
     rebuilt.follow(folders)?;
@@ -194,7 +194,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let is_sum_wrong = rebuilt.report.problem_count > found;
     rebuilt.report.keys = rebuilt.compare_rows(Table::Kv, |each| each_row(db, Table::Kv, each))?;
     match rebuilt.compare_auxiliary_rows() {
-        Err(fault) if fault.kind() == FaultKind::Corrupt => rebuilt.report.problem(fault.what),
+        Err(Fault::Corrupt(what)) => rebuilt.report.problem(what),
         compared => compared?,
     }
     if let Some(problem) = filter::check(db, &stamps)? {
@@ -206,7 +206,7 @@ fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     // Wrong rows were already reported above. This check, which a scrub makes too, also finds a stored table checksum that is
     // wrong.
     match table_check::check_all(db) {
-        Err(fault) if fault.kind() == FaultKind::Corrupt => rebuilt.report.problem(fault.what),
+        Err(Fault::Corrupt(what)) => rebuilt.report.problem(what),
         counted => counted?,
     }
     rebuilt.compare_memory();
@@ -270,7 +270,7 @@ impl Expected<'_> {
             let row = format_args!("row {} of table {}", key.escape_ascii(), table.name());
             match self.db.get(table, key) {
                 Ok(found) => report.compare(row, found.as_deref(), value),
-                Err(fault) => report.problem(fault.what),
+                Err(fault) => report.problem(fault.to_string()),
             }
         }
     }
@@ -363,7 +363,9 @@ impl<'a> Rebuilt<'a> {
         let mut previous = None;
         for period in &periods {
             let file = self.open(period, previous.replace(period), folders);
-            if let Err(Fault { what, .. }) = self.follow_period(period, file.as_ref()) {
+            if let Err(Fault::Fatal(what) | Fault::Corrupt(what)) =
+                self.follow_period(period, file.as_ref())
+            {
                 let name = period.name();
                 let what = format!("period {name}: {what}; the rest was not checked");
                 self.report.problem(what);
@@ -534,7 +536,7 @@ impl<'a> Rebuilt<'a> {
                     self.chunk(&chunk)
                 }),
                 Ok(None) => break,
-                Err(fault) => Err(fault.what),
+                Err(fault) => Err(fault.to_string()),
             };
             if let Err(what) = followed {
                 self.report.problem(format!(
@@ -575,7 +577,7 @@ impl<'a> Rebuilt<'a> {
             ..Reach::ALL
         };
         let derived = self.live.derive(self.db, record, at, reach);
-        derived.map_err(|fault| wrong(fault.what))?;
+        derived.map_err(|fault| wrong(fault.to_string()))?;
         self.report.records += 1;
         if let Some(transfer) = record.transfer() {
             self.transfer(transfer, record.sides().is_some(), at);

@@ -24,6 +24,7 @@ impl Scratch {
             seal_journal_bytes: 4 << 20,
             cache_bytes: 16 << 20,
             accounts_bytes: 16 << 20,
+            ..StateOptions::default()
         };
         let tuning = Tuning {
             // An index flush that writes files also flushes the memtables.
@@ -70,7 +71,7 @@ impl Scratch {
                         "the state before it contradicts {record:?}"
                     )));
                 }
-                store.append_record(&record)?;
+                store.append(&record)?;
             }
             let mut rows = store.into_rows();
             rows.time_ns = entry.time_ns;

@@ -19,9 +19,8 @@ use bytes::Bytes;
 use quorate_machine::hold_state::{Hold, HoldChange, Referred, Sequel, pending_row, timer_key};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::released::ReleasedRecord;
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
-use quorate_machine::store::{ByteKeyVisitor, parse_mark, text_keys};
+use quorate_machine::store::{KeyVisitor, parse_mark};
 use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
     Account, AuxiliaryRow, Balance, COUNTER_KEY, DecodedEntry, Fault, KeyRange, KeyRecord, KvMeta,
@@ -124,7 +123,6 @@ impl State {
     }
 
     /// Does the same as [`State::next_due`], but returns no result if the state is in use now.
-    #[doc(hidden)]
     pub fn try_next_due(&self) -> Option<Result<Option<u64>, Fault>> {
         let core = self.core();
         let time_ns = core.applied.lock().time_ns;
@@ -263,8 +261,7 @@ impl Core {
         let slots_before = live.transfer_index.next_slot();
         let mut applier = Applier::new(self, &mut live, rows);
         applier.old_ids = old_ids;
-        let decided =
-            quorate_machine::apply_decoded(&decoded, entry.id.term, last_time_ns, &mut applier);
+        let decided = quorate_machine::apply(&decoded, entry.id.term, last_time_ns, &mut applier);
         let is_of_ledger = applier.first_of_ledger.is_some();
         let (refused, mut rows) = (applier.refused, applier.into_rows());
         match decided {
@@ -797,10 +794,6 @@ impl Store for Applier<'_> {
         self.cached_key(key.as_bytes(), |cached| cached.meta)
     }
 
-    fn kv_value(&mut self, key: &str, len_max: usize) -> Result<Option<Bytes>, Fault> {
-        self.key_value(key.as_bytes(), len_max)
-    }
-
     fn key_value(&mut self, key: &[u8], len_max: usize) -> Result<Option<Bytes>, Fault> {
         if let Some(cell) = self.live.overlay.kv.get(key) {
             let value = cell.as_ref().map(|cell| cell.value.clone());
@@ -821,11 +814,7 @@ impl Store for Applier<'_> {
         Ok(Some(KvCell::read(&self.core.db, key, row)?.value))
     }
 
-    fn kv_range(&mut self, range: &KeyRange, max: usize) -> Result<Vec<(String, KvMeta)>, Fault> {
-        text_keys(self, range, max)
-    }
-
-    fn scan_keys(&mut self, range: &KeyRange, each: &mut ByteKeyVisitor<'_>) -> Result<(), Fault> {
+    fn scan_keys(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault> {
         let Some(key) = range.single() else {
             let (db, newer) = (&self.core.db, &self.live.overlay.kv);
             return wait_for_disk(|| self.scanner.scan(db, newer, range, each));
@@ -921,12 +910,8 @@ impl Store for Applier<'_> {
         Ok(rows)
     }
 
-    fn append(&mut self, record: &ReleasedRecord<'_>) -> Result<Position, Fault> {
-        self.append_record(&(*record).into())
-    }
-
     #[inline]
-    fn append_record(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
+    fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault> {
         let at = self.rows.push(record);
         if self.first_of_ledger.is_none() && record.is_of_ledger() {
             self.first_of_ledger = Some(at.record);

@@ -1,6 +1,6 @@
 //! Keeps a copy of the [filter of ids](crate::state::memory::filter) in a file, so that a node has it right after its start.
 //!
-//! The file is only a cache. Snapshots have a copy, backups lack it, and older releases leave it as it is or replace it. Each of its
+//! The file is only a cache. Snapshots have a copy, backups lack it, and a crash can leave it behind its table. Each of its
 //! [sections](super::filter_sections) therefore names the checksum of a table of ids, all of whose keys are in the file up to there.
 //! The node uses the file only if an intact section names the checksum of its own table. Otherwise it scans that table.
 //!

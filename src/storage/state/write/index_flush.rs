@@ -48,21 +48,21 @@ use super::lists::write_transfer_lists;
 use super::pacing::Backlog;
 use super::sort_space::SortSpace;
 use crate::state::core::{ApplierState, Core};
-use crate::state::db::id_keys::IdKeyRule;
 use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, push_page_row};
 use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
 use crate::state::db::table_checksum::TableChecksum;
-use crate::state::db::{DbBatch, Table, meta, released_filter};
+use crate::state::db::{Table, meta};
 use crate::state::memory::live::Live;
 use crate::state::memory::recent_holds::RecentHolds;
 use crate::state::memory::transfer_index::TransferIndex;
+use crate::state::old_data::id_keys::IdKeyRule;
 
 /// After an index flush, no early one begins for this many times its duration. Early ones then take at most a twentieth of the time.
 /// They become larger as the load grows or as they get dearer, for example with millions of accounts, and end under full load.
 const REST_FACTOR: u32 = 19;
 
 /// Runs the index flushes of one database, one at a time. Its thread, its crash points and its
-/// messages have the released name "seal".
+/// messages have the name "seal".
 pub struct Flusher {
     core: Arc<Core>,
     /// Held during a whole index flush.
@@ -307,7 +307,8 @@ impl Flusher {
         }
         let mut batch = self.core.db.batch();
         let file = &self.filter_builder.file;
-        add_to_filter(&self.core, keys, file, ids, &mut indexed, &mut batch)?;
+        add_to_filter(&self.core, keys, file, ids)?;
+        indexed.filter = indexed.filter.discard(&mut batch);
         self.core.point("seal:filters")?;
         meta::put(&mut batch, &indexed);
         meta::put(&mut batch, &IdsTally(ids));
@@ -454,15 +455,12 @@ impl BalancePages {
     }
 }
 
-/// Adds `keys` to the filter in memory and to its `file`, and tells older releases that their stored filter lacks them. With these keys,
-/// the table has the checksum `ids`.
+/// Adds `keys` to the filter in memory and to its `file`. With these keys, the table has the checksum `ids`.
 fn add_to_filter(
     core: &Core,
     keys: RecentKeys<'_>,
     file: &FilterFile,
     ids: TableChecksum,
-    indexed: &mut Indexed,
-    stamp: &mut DbBatch<'_>,
 ) -> Result<(), Fault> {
     let (seed, receivers) = {
         let live = core.read()?;
@@ -474,9 +472,7 @@ fn add_to_filter(
         (0..count).for_each(|slot| adder.add(keys.key(slot).as_bytes()));
     }
     let of_keys = (0..count).map(|slot| seed.hash(keys.key(slot).as_bytes()));
-    file.extend(core, of_keys, ids)?;
-    let hashes = (0..count).map(|slot| seed.hash(keys.transfers.id(slot)));
-    released_filter::leave_out(&core.db, hashes, indexed, stamp)
+    file.extend(core, of_keys, ids)
 }
 
 // Step of an index flush that writes the changed balances to their table, in pages of 32 accounts.

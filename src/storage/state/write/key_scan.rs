@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::time::{Duration, Instant};
 
-use quorate_machine::store::ByteKeyVisitor;
+use quorate_machine::store::KeyVisitor;
 use quorate_machine::{Fault, KeyRange};
 
 use crate::state::db::layout::KvCell;
@@ -34,7 +34,7 @@ impl KeyScanner {
         db: &Db,
         newer: &Newer,
         range: &KeyRange,
-        each: &mut ByteKeyVisitor<'_>,
+        each: &mut KeyVisitor<'_>,
     ) -> Result<(), Fault> {
         let mut from = range.from.clone();
         while from < range.to {
@@ -87,7 +87,7 @@ impl KeyScanner {
         db: &Db,
         newer: &Newer,
         range: &KeyRange,
-        each: &mut ByteKeyVisitor<'_>,
+        each: &mut KeyVisitor<'_>,
     ) -> Result<bool, Fault> {
         let (mut empty_from, mut since) = (range.from.clone(), Instant::now());
         let wants_more = merge(db, newer, range, &mut |key, meta, value_len| {
@@ -110,7 +110,7 @@ fn merge(
     db: &Db,
     newer: &Newer,
     range: &KeyRange,
-    each: &mut ByteKeyVisitor<'_>,
+    each: &mut KeyVisitor<'_>,
 ) -> Result<bool, Fault> {
     let mut visit = |key: &[u8], cell: Option<&KvCell>| {
         cell.is_none_or(|cell| each(key, cell.meta, cell.value.len()))

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_machine::Fault;
 use quorate_machine::{
     AccountRef, Command, Expect, KvPut, Limits, NewAccount, NewLedger, NewTransfer, Step, entry,
 };
@@ -52,7 +53,7 @@ impl Closed {
     }
 
     /// Brings `state` to the last entry, and reads all of it in every way. Returns whether it is correct.
-    fn read(&self, state: &State) -> Result<bool, quorate_machine::Fault> {
+    fn read(&self, state: &State) -> Result<bool, Fault> {
         let applied = state.applied().log_id.map_or(0, |id| id.index);
         let rest = self.entries.iter().filter(|entry| entry.id.index > applied);
         let rest: Vec<LogEntry> = rest.cloned().collect();
@@ -80,6 +81,7 @@ fn options() -> StateOptions {
         seal_journal_bytes: 64 << 20,
         cache_bytes: 1 << 20,
         accounts_bytes: 1 << 20,
+        ..StateOptions::default()
     }
 }
 
@@ -160,7 +162,7 @@ impl Subject for Closed {
         let dir = dir.join("state");
         fs::create_dir_all(&dir)?;
         lay_out(&dir, &self.dir, &self.tree, changed)?;
-        let state = match State::open_checked(&dir, options()) {
+        let state = match State::open(&dir, options()) {
             Ok(state) => state,
             Err(Unusable::Damaged(why) | Unusable::Outvoted(why)) => {
                 return self.repair(&dir, &why);
@@ -172,14 +174,14 @@ impl Subject for Closed {
         match read {
             Ok(true) => Ok(Verdict::Unaffected),
             Ok(false) => Ok(Verdict::Silent("other rows are read".to_owned())),
-            Err(fault) if fault.is_damage => {
-                let again = State::open_checked(&dir, options());
+            Err(Fault::Corrupt(what)) => {
+                let again = State::open(&dir, options());
                 if !matches!(again, Err(Unusable::Damaged(_))) {
                     return Ok(Verdict::Silent("found, and opened again".to_owned()));
                 }
-                self.repair(&dir, &fault.what)
+                self.repair(&dir, &what)
             }
-            Err(fault) => Ok(Verdict::Refused(fault.what)),
+            Err(fault) => Ok(Verdict::Refused(fault.to_string())),
         }
     }
 }

@@ -17,16 +17,13 @@ use quorate_machine::zone::Zone;
 use quorate_machine::{Changed, Position, Record};
 
 use crate::state::memory::closes::Closes;
-use crate::state::read::keys::links::KeyChange;
 use crate::state::read::reading::Reading;
 use crate::state::read::{AccountRow, At, TransferRow};
 use crate::state::read_fault::ReadFault;
 
-/// A change of the state. Ledgers, accounts and transfers are as they are when the change is read.
+/// A change of the ledger. Ledgers, accounts and transfers are as they are when the change is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StateChange {
-    /// A key was written or removed.
-    Key(KeyChange),
     /// A ledger was created.
     Ledger(LedgerRow),
     /// An account was created.
@@ -61,7 +58,7 @@ pub struct NewClose {
 
 impl Reading<'_> {
     /// Returns the next changes after the entry at `index`, without refusals. If `only` names ledgers, it leaves out the new accounts and transfers of the others.
-    /// The closes come apart from the other changes, whose type is released.
+    /// The closes come apart from the other changes.
     pub fn changes_of_ledgers(
         &self,
         index: u64,

@@ -11,8 +11,8 @@ use quorate_machine::kinds::Dispute;
 use quorate_machine::notes::{ByPosition, Note};
 use quorate_machine::store::{FROZEN, parse_amount, parse_mark, parse_row};
 use quorate_machine::{
-    AccountRecord, Archived, ChangeRecord, Changed, Ending, Freeze, Left, Limits, Position, Record,
-    Step, StepRecord, original_limit_key, original_metadata_key, since,
+    AccountRecord, ChangeRecord, Changed, Ending, Freeze, Left, Limits, Position, Record, Step,
+    StepRecord, original_limit_key, original_metadata_key, since,
 };
 
 use crate::state::archive::rows::Found;
@@ -21,11 +21,10 @@ use crate::state::db::layout::next_position;
 use crate::state::read::journal::provenance::Known;
 use crate::state::read::reading::Reading;
 use crate::state::read::{Order, TransferRow};
-use crate::state::read_fault::ReadFault;
+use crate::state::read_fault::{Archived, ReadFault};
 
 /// The ledger, the account or the transfer that a record creates or changes.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Object {
     /// It is empty for a transfer whose id is only in a missing period file.
     pub id: String,
@@ -37,27 +36,34 @@ pub struct Object {
 
 /// One record of the ledger.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Fact {
+    /// Its position in the journal.
     pub at: Position,
     /// Log time of its entry, in nanoseconds since 1970.
     pub time_ns: u64,
     /// Expiries and requests without a credential have none.
     pub author: Known<Option<String>>,
+    /// What it creates or changes.
     pub object: Object,
+    /// The change.
     pub effect: Effect,
 }
 
 /// The change that one record of the journal makes to a ledger, an account or a transfer.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub enum Effect {
+    /// A ledger was created.
     NewLedger {
+        /// Code of its asset.
         asset: String,
+        /// Number of decimal places in its amounts.
         scale: u8,
+        /// Name of its time zone, if it has one from the start.
         time_zone: Option<String>,
     },
+    /// An existing ledger has got this time zone.
     TimeZone(String),
+    /// Days of a ledger were closed.
     Close {
         /// The first open day until this close.
         earlier: Option<Day>,
@@ -66,36 +72,54 @@ pub enum Effect {
         /// Set if the close has fixed the time zone.
         time_zone: Option<String>,
     },
+    /// An account was created.
     NewAccount {
+        /// Its kind, chosen by the client.
         code: u32,
+        /// The limits on its balance.
         limits: Limits,
+        /// Its first credit limit.
         credit_limit: Option<u128>,
+        /// Its first metadata.
         metadata: String,
     },
+    /// An account was closed or opened again, or has got other metadata.
     AccountChanged {
         /// The metadata before and after.
         metadata: [String; 2],
+        /// Whether it was closed before.
         was_closed: Known<bool>,
+        /// Whether it is closed afterwards.
         is_closed: bool,
     },
+    /// An account has got another credit limit.
     CreditLimit {
+        /// The replaced limit.
         before: Known<Option<u128>>,
+        /// The new limit.
         after: u128,
     },
+    /// An account was frozen or thawed.
     Freeze {
+        /// The replaced freeze.
         before: Known<Option<Freeze>>,
+        /// The new freeze.
         after: Option<Freeze>,
     },
     /// The record of an account is in a period file that this node cannot reach.
     Archived(Archived),
+    /// A transfer was posted.
     NewTransfer(Box<NewPosting>),
     /// The metadata of a transfer before and after.
     Metadata([String; 2]),
     /// `None` stands for a chargeback that is withdrawn.
     Dispute {
+        /// The replaced state of the dispute.
         before: Known<Option<Dispute>>,
+        /// Its new state.
         after: Option<Dispute>,
     },
+    /// A hold has expired.
     Expiry(Release),
     /// The record repeats the state of a dispute, or is about a refund that has none.
     Nothing,
@@ -103,10 +127,12 @@ pub enum Effect {
 
 /// A transfer as it was posted.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct NewPosting {
+    /// The transfer.
     pub row: TransferRow,
+    /// Its name, role and other terms.
     pub note: Note,
+    /// Whether it has opened a dispute.
     pub is_chargeback: bool,
     /// The hold of a capture or a void, and what becomes of it.
     pub hold: Option<(Object, Release)>,
@@ -114,10 +140,10 @@ pub struct NewPosting {
 
 /// The effect of a capture, a void or an expiry on its hold.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Release {
     /// The amount that was held until then.
     pub held: Known<u128>,
+    /// What is held afterwards, or how the hold has ended.
     pub left: Left,
 }
 
@@ -143,7 +169,6 @@ impl Object {
 impl Reading<'_> {
     /// Returns the facts of the accepted `transfers` and of the records at `others`, in the order of the log. Each of these
     /// records must be an event of the feed.
-    #[doc(hidden)]
     pub fn facts(
         &self,
         transfers: Vec<TransferRow>,
@@ -448,7 +473,7 @@ impl Reading<'_> {
             Known::Is(None) if refund.position.index >= eras.complete => {
                 Known::Is(Some(Dispute::Open))
             }
-            // The dispute of an older chargeback can have been won without a row.
+            // The dispute of a chargeback from before that cluster version can have been won without a row.
             Known::Is(None) | Known::Unknown => Known::Unknown,
         };
         if before == Known::Is(after) {

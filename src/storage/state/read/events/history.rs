@@ -7,7 +7,7 @@ use std::ops::Range;
 use quorate_machine::change_index::{IndexedChange, Subject};
 use quorate_machine::hold_state::HoldStatus;
 use quorate_machine::kinds::Kind;
-use quorate_machine::{Archived, Ending, Position};
+use quorate_machine::{Ending, Position};
 
 use super::facts::{Effect, Fact, Object};
 use crate::state::archive::rows::after;
@@ -16,24 +16,25 @@ use crate::state::db::layout::{FIRST, next_position};
 use crate::state::read::journal::provenance::Known;
 use crate::state::read::reading::Reading;
 use crate::state::read::{Order, TransferRow};
-use crate::state::read_fault::ReadFault;
+use crate::state::read_fault::{Archived, ReadFault};
 
 /// The wanted part of a history.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct HistoryQuery {
+    /// Order of the facts.
     pub order: Order,
     /// The position at which the previous page has ended.
     pub after: Option<Position>,
     /// Log index of the last entry that counts.
     pub last: u64,
+    /// Maximum number of facts.
     pub limit: usize,
 }
 
 /// A part of a history. It can be short although more follows.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct HistoryPage {
+    /// The facts, in the order of the query.
     pub facts: Vec<Fact>,
     /// The position after which the next page begins, unless this is the last one.
     pub more: Option<Position>,
@@ -92,7 +93,6 @@ impl Candidates {
 
 impl Reading<'_> {
     /// Returns the creation and the changes of the account `id`, if it exists.
-    #[doc(hidden)]
     pub fn account_history(
         &self,
         id: &str,
@@ -126,7 +126,6 @@ impl Reading<'_> {
 
     /// Returns the history of the transfers at `steps`, as far as `is_seen` accepts them: their creations, their changes
     /// and the expiries of holds.
-    #[doc(hidden)]
     pub fn payment_history(
         &self,
         steps: &[Position],

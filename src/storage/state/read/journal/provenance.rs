@@ -53,9 +53,10 @@ impl Reading<'_> {
 
 /// A value that an earlier cluster version may not have recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Known<T> {
+    /// The recorded value.
     Is(T),
+    /// No value was recorded.
     Unknown,
 }
 

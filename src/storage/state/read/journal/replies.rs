@@ -15,7 +15,6 @@ impl View {
     }
 
     /// Returns the stored reply for the first of `keys` that has one. All keys are looked up as of the same log index.
-    #[doc(hidden)]
     pub fn first_answer(&self, keys: &[&str]) -> Result<At<Option<ReplyRow>>, Fault> {
         let core = &self.core;
         let (index, in_overlay, snapshot) = {

@@ -23,7 +23,7 @@ const LOW_DISK_TRUNCATION_BYTES: u64 = 16 << 20;
 /// A truncation for size covers at least this many bytes or entries, so that a tiny limit does not
 /// give a file each second.
 const TRUNCATION_MIN: (u64, u64) = (64 << 10, 10_000);
-/// Maximum size of the entries of one truncation, in bytes. The journal of an earlier release is
+/// Maximum size of the entries of one truncation, in bytes. A journal far beyond its limits is
 /// archived in such pieces, so that little free space is needed.
 const PIECE_BYTES: u64 = 1 << 30;
 /// The same, while a disk is nearly full.
@@ -65,7 +65,6 @@ impl View {
     ///
     /// # Errors
     /// If the file may be at a place that cannot be read now.
-    #[doc(hidden)]
     pub fn find_period(&self, period: &Period) -> Result<Option<PathBuf>, ReadFault> {
         self.core.catalog.folders.find(period)
     }
@@ -74,7 +73,6 @@ impl View {
     ///
     /// # Errors
     /// If the file is missing, or cannot be opened now.
-    #[doc(hidden)]
     pub fn open_period(&self, period: &Period) -> Result<std::fs::File, ReadFault> {
         let file = self.core.catalog.folders.open(period)?;
         file.ok_or_else(|| period.archived().into())

@@ -7,8 +7,7 @@ use quorate_machine::{
 };
 
 use super::links::{
-    ByteKeyChange, ChangeDecoder, KeyChange, LinkReader, PastError, PlacedChange, Recalled,
-    recalled,
+    ChangeDecoder, KeyChange, LinkReader, PastError, PlacedChange, Recalled, recalled,
 };
 use super::snapshot::{KeySnapshot, STEP_COST, Visited, VisitedKey};
 use crate::state::archive::rows;
@@ -28,7 +27,7 @@ const PROBED_BYTES: usize = 16 << 10;
 const TURN_BYTES_MAX: usize = 8 << 20;
 
 /// Changes of a key, the newest first, and the log index after which they are complete.
-pub type KeyLog<K = String> = (Vec<(Position, KeyChange<K>)>, u64);
+pub type KeyLog = (Vec<PlacedChange>, u64);
 
 /// The changes of keys in consecutive entries. The log index is that of the last of these entries.
 pub type KeyChanges = At<Vec<PlacedChange>>;
@@ -36,14 +35,14 @@ pub type KeyChanges = At<Vec<PlacedChange>>;
 /// The earliest of the changes that were added in any order: whole entries of at most
 /// [`PART_BYTES`] together, or a single larger one.
 struct EarliestChanges {
-    changes: BTreeMap<Position, ByteKeyChange>,
+    changes: BTreeMap<Position, KeyChange>,
     bytes: usize,
     /// Log index up to which no change was dropped.
     last: u64,
 }
 
 impl EarliestChanges {
-    fn add(&mut self, at: Position, change: ByteKeyChange) {
+    fn add(&mut self, at: Position, change: KeyChange) {
         if at.index > self.last {
             return;
         }
@@ -56,10 +55,7 @@ impl EarliestChanges {
         {
             self.last = last.index - 1;
             let dropped = self.changes.split_off(&rows::after(self.last));
-            self.bytes -= dropped
-                .values()
-                .map(ByteKeyChange::memory_bytes)
-                .sum::<usize>();
+            self.bytes -= dropped.values().map(KeyChange::memory_bytes).sum::<usize>();
         }
     }
 
@@ -107,7 +103,7 @@ struct NewestChanges {
 }
 
 impl NewestChanges {
-    fn insert(&mut self, place: usize, at: Position, change: ByteKeyChange) {
+    fn insert(&mut self, place: usize, at: Position, change: KeyChange) {
         self.bytes += change.bytes();
         self.changes.insert(place, (at, change));
         while (self.changes.len() > self.limit
@@ -122,8 +118,7 @@ impl NewestChanges {
 
 impl View {
     /// Returns the key as it was before `change`. Writes before the log index `oldest` count as gone.
-    #[doc(hidden)]
-    pub fn previous_row(&self, change: &ByteKeyChange, oldest: u64) -> Recalled<Option<KeyRow>> {
+    pub fn previous_row(&self, change: &KeyChange, oldest: u64) -> Recalled<Option<KeyRow>> {
         let (Some(was), None) = (change.was, &change.copy) else {
             return Ok(Ok(change.copy.clone()));
         };
@@ -155,13 +150,7 @@ impl View {
 
     /// Returns the last changes of `key` that the journal has, the newest first. They are at most `limit`, and have at most `bytes_max`
     /// bytes.
-    #[doc(hidden)]
-    pub fn key_log(
-        &self,
-        key: &[u8],
-        limit: usize,
-        bytes_max: usize,
-    ) -> Result<At<KeyLog<Vec<u8>>>, Fault> {
+    pub fn key_log(&self, key: &[u8], limit: usize, bytes_max: usize) -> Result<At<KeyLog>, Fault> {
         loop {
             // Otherwise, the floor has risen meanwhile.
             if let Ok(log) = recalled(self.read_log(key, limit, bytes_max))? {
@@ -175,7 +164,7 @@ impl View {
         key: &[u8],
         limit: usize,
         bytes_max: usize,
-    ) -> Result<At<KeyLog<Vec<u8>>>, PastError> {
+    ) -> Result<At<KeyLog>, PastError> {
         let (core, range) = (&*self.core, KeyRange::key(key));
         let keys = KeySnapshot::new(core, &*core.read()?, &range);
         // The floor is read last, because it rises before the anchors below it are deleted.
@@ -221,7 +210,6 @@ impl View {
 
     /// Returns the next changes of keys after the entry at `index`, or `None` if this node has
     /// archived the next entry. This call may wait for the disk.
-    #[doc(hidden)]
     pub fn all_key_changes(&self, index: u64) -> Result<Option<KeyChanges>, Fault> {
         let mut value = Vec::new();
         let each = |at, change| value.push((at, change));
@@ -230,7 +218,6 @@ impl View {
     }
 
     /// Does the same as [`View::all_key_changes`] for the keys in `range`.
-    #[doc(hidden)]
     pub fn key_changes_in(
         &self,
         range: &KeyRange,
@@ -327,7 +314,7 @@ impl View {
         range: &KeyRange,
         entries: [u64; 2],
         bytes_max: usize,
-        mut each: impl FnMut(Position, ByteKeyChange),
+        mut each: impl FnMut(Position, KeyChange),
     ) -> Result<u64, PastError> {
         let mut decoder = ChangeDecoder::default();
         self.core

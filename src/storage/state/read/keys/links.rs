@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use quorate_machine::{
-    ACCESS_KEY, Fault, KeyRange, KeyRecord, KeyRow, KvPutRecord, KvRow, ModIndex, Position, Record,
+    ACCESS_KEY, Fault, KeyRange, KeyRecord, KeyRow, KvPutRecord, ModIndex, Position, Record,
     Rejection,
 };
 
@@ -21,41 +21,34 @@ const LOOKUP_COST: usize = 1 << 10;
 
 /// A change of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyChange<K = String> {
+pub struct KeyChange {
     /// The key.
-    pub key: K,
+    pub key: Vec<u8>,
     /// Revision of the change. It is at most 1 if revisions had not begun.
     pub revision: u64,
     /// The key after the change, unless it was removed.
-    pub new: Option<KvRow<K>>,
+    pub new: Option<KeyRow>,
     /// The write that the change has replaced, if there is one.
     pub(crate) was: Option<ModIndex>,
     /// The key before the change, if the journal has a copy.
-    pub(crate) copy: Option<KvRow<K>>,
+    pub(crate) copy: Option<KeyRow>,
 }
 
-/// A change of a key of any bytes.
-pub type ByteKeyChange = KeyChange<Vec<u8>>;
-
-impl<K: AsRef<[u8]>> KeyChange<K> {
+impl KeyChange {
     /// Returns the size of the values, in bytes.
     pub fn bytes(&self) -> usize {
         let rows = self.new.iter().chain(&self.copy);
-        rows.map(|row| row.key.as_ref().len() + row.value.len())
-            .sum()
+        rows.map(|row| row.key.len() + row.value.len()).sum()
     }
-}
 
-impl ByteKeyChange {
-    /// Returns true if [`View::previous`](crate::state::View::previous) needs no read for this change.
-    #[doc(hidden)]
+    /// Returns true if [`View::previous_row`](crate::state::View::previous_row) needs no read for this change.
     pub fn has_previous_in_memory(&self) -> bool {
         self.was.is_none() || self.copy.is_some()
     }
 
     /// Returns the approximate memory that the change takes, in bytes.
     pub(crate) fn memory_bytes(&self) -> usize {
-        size_of::<ByteKeyChange>() + self.key.len() + self.bytes()
+        size_of::<KeyChange>() + self.key.len() + self.bytes()
     }
 }
 
@@ -94,10 +87,10 @@ pub struct ChangeDecoder {
 
 impl ChangeDecoder {
     /// Returns the change in the next record, if it changes a key in `range`.
-    pub fn decode(&mut self, range: &KeyRange, record: &Record<'_>) -> Option<ByteKeyChange> {
+    pub fn decode(&mut self, range: &KeyRange, record: &Record<'_>) -> Option<KeyChange> {
         let is_wanted = |key: &[u8]| range.includes(key) && key != ACCESS_KEY.as_bytes();
-        let row = |put: KvPutRecord<'_, &[u8]>| {
-            KeyRow::of(
+        let row = |put: KvPutRecord<'_>| {
+            KeyRow::new(
                 put.key.to_vec(),
                 put.meta,
                 Bytes::copy_from_slice(put.value),
@@ -117,7 +110,7 @@ impl ChangeDecoder {
             ),
             KeyRecord::Deleted { key, revision, was } => (key, revision, None, was),
         };
-        Some(ByteKeyChange {
+        Some(KeyChange {
             key: key.to_owned(),
             revision,
             new,
@@ -128,7 +121,7 @@ impl ChangeDecoder {
 }
 
 /// A change with the position of its record.
-pub type PlacedChange = (Position, ByteKeyChange);
+pub type PlacedChange = (Position, KeyChange);
 
 /// The changes that one chunk of the journal makes in a range.
 #[derive(Debug, Default)]
@@ -208,7 +201,7 @@ impl<'a> LinkReader<'a> {
     /// Returns the write that `change` has replaced, if it is in an entry after `after`.
     pub fn replaced(
         &mut self,
-        change: &ByteKeyChange,
+        change: &KeyChange,
         after: u64,
     ) -> Result<Option<PlacedChange>, PastError> {
         let was = change.was.filter(|was| was.index > after);

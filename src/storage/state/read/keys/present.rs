@@ -16,13 +16,13 @@ use crate::state::read::{At, View};
 
 /// A lease with its keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeaseRow<K = String> {
+pub struct LeaseRow {
     /// Time to live, in seconds.
     pub ttl: u64,
     /// Whole seconds that were left of it at the last entry.
     pub left: u64,
     /// Its keys.
-    pub keys: Vec<K>,
+    pub keys: Vec<Vec<u8>>,
 }
 
 /// A value with the revision of its state. That is 1 if revisions have not begun.
@@ -35,7 +35,7 @@ pub struct Revised<T> {
 }
 
 /// A lease, unless it has ended.
-pub type FoundLease = Revised<Option<LeaseRow<Vec<u8>>>>;
+pub type FoundLease = Revised<Option<LeaseRow>>;
 
 fn revision(live: &Live) -> Result<u64, Fault> {
     Ok(live.counter()?.map_or(1, |counter| counter.revision))
@@ -43,14 +43,12 @@ fn revision(live: &Live) -> Result<u64, Fault> {
 
 impl View {
     /// Returns the value and the metadata of a key.
-    #[doc(hidden)]
     pub fn key(&self, key: &[u8]) -> Result<At<Option<KeyRow>>, Fault> {
         self.kv_in(self.core.read()?, key)
     }
 
     /// Returns a key that clients can see, and the revision of the same state. The revision is 1 if
     /// revisions have not begun.
-    #[doc(hidden)]
     pub fn kv_with_revision(&self, key: &[u8]) -> Result<(Option<KeyRow>, u64), Fault> {
         let live = self.core.read()?;
         let revision = revision(&live)?;
@@ -68,7 +66,7 @@ impl View {
         key: &[u8],
     ) -> Result<At<Option<KeyRow>>, Fault> {
         let db = &self.core.db;
-        let row = |cell: KvCell| KeyRow::of(key.to_vec(), cell.meta, cell.value);
+        let row = |cell: KvCell| KeyRow::new(key.to_vec(), cell.meta, cell.value);
         let cached = || live.keys.peek(key).and_then(CachedKey::cell).map(Some);
         if let Some(cell) = live.overlay.kv.get(key).cloned().or_else(cached) {
             return Ok(live.at(cell.map(row)));
@@ -94,7 +92,6 @@ impl View {
     }
 
     /// Returns the number of keys without reading them, or `None` while a long entry is applied.
-    #[doc(hidden)]
     pub fn key_count(&self) -> Result<Option<u64>, Fault> {
         let Some(writer) = self.core.writer.try_lock_for(Duration::from_millis(200)) else {
             return Ok(None);
@@ -110,7 +107,6 @@ impl View {
     }
 
     /// Returns the number of leases that have an owner.
-    #[doc(hidden)]
     pub fn lease_count(&self) -> Result<u64, Fault> {
         let mut count = 0;
         self.scan_auxiliary_rows(self.core.read()?, LEASE_COUNT_ROWS, |_, row| {
@@ -127,21 +123,18 @@ impl View {
     }
 
     /// Returns the backup policy, if the cluster has had continuous backups.
-    #[doc(hidden)]
     pub fn backup_policy(&self) -> Result<Option<BackupPolicy>, Fault> {
         let live = self.core.read()?;
         BackupPolicy::of(self.core.auxiliary_row(&live, BackupPolicy::ROW)?)
     }
 
     /// Returns the lease `id` without its keys. A lease that has ended is found until its last key is removed.
-    #[doc(hidden)]
     pub fn stored_lease(&self, id: u64) -> Result<At<Option<Lease>>, Fault> {
         let live = self.core.read()?;
         Ok(live.at(Lease::of(self.core.auxiliary_row(&live, &lease_key(id))?)?))
     }
 
     /// Returns the lease `id`, unless it has ended. Instead of returning its keys, calls `each` with them until it returns false.
-    #[doc(hidden)]
     pub fn scan_lease(
         &self,
         id: u64,
@@ -170,13 +163,7 @@ impl View {
         Ok(found)
     }
 
-    /// Returns the ids of all leases that have not ended.
-    pub fn leases(&self) -> Result<Vec<u64>, Fault> {
-        Ok(self.first_leases(u64::MAX)?.value.value)
-    }
-
     /// Returns the ids of the first `limit` leases that have not ended.
-    #[doc(hidden)]
     pub fn first_leases(&self, limit: u64) -> Result<At<Revised<Vec<u64>>>, Fault> {
         let (live, mut value) = (self.core.read()?, Vec::new());
         let revision = live.at(revision(&live)?);

@@ -189,7 +189,7 @@ impl<'a> RangeRead<'a> {
         recalled(read.add_missing_anchors().map(|()| read))
     }
 
-    /// Scans the later entries that an older release has applied, because they have no anchors.
+    /// Scans the later entries that [have no anchors](crate::state::old_data::anchors).
     fn add_missing_anchors(&mut self) -> Result<(), PastError> {
         let entries = [self.point.after, self.keys.anchored_after];
         self.core
@@ -328,7 +328,6 @@ impl<'a> RangeRead<'a> {
 
 impl View {
     /// Calls `each` with the keys in `range` in byte order, until it returns false. Returns the present log index and revision.
-    #[doc(hidden)]
     pub fn scan_keys(
         &self,
         range: &KeyRange,
@@ -347,7 +346,6 @@ impl View {
     /// Except for [`When::Index`], the node remembers the count of the range, and that of its part
     /// after the last row for which `each` has returned true. A repeated read and the next page
     /// then need no such steps.
-    #[doc(hidden)]
     pub fn kv_scan_counted(
         &self,
         range: &KeyRange,

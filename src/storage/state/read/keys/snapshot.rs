@@ -31,7 +31,7 @@ pub struct PresentRow<'a> {
 
 impl PresentRow<'_> {
     pub fn to_row(self, key: &[u8]) -> KeyRow {
-        KeyRow::of(key.to_vec(), self.meta, Bytes::copy_from_slice(self.value))
+        KeyRow::new(key.to_vec(), self.meta, Bytes::copy_from_slice(self.value))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::slice;
 
 use quorate_machine::Position;
-use quorate_machine::disputes::{self, Claim};
+use quorate_machine::disputes;
 use quorate_machine::kinds::{Dispute, Kind};
 use quorate_machine::notes::{ByPosition, Note};
 
@@ -42,29 +42,7 @@ impl Reading<'_> {
         )?)
     }
 
-    /// Returns the claims of `payment` that the state machine does not know, because they are older than its lists.
-    pub fn unlisted_claims(&self, payment: Position) -> Result<Vec<Claim>, ReadFault> {
-        let mut found = Vec::new();
-        let refunds = self.refunds_of(payment)?;
-        for (note, refund) in self.notes(&refunds)?.iter().zip(&refunds) {
-            if self.is_chargeback(refund, note)? {
-                found.push(refund.position);
-            }
-            let later = self.refunds_of(refund.position)?;
-            for (note, row) in self.notes(&later)?.iter().zip(&later) {
-                found.extend((!note.label.is_reversal).then_some(row.position));
-            }
-        }
-        let mut unlisted = Vec::new();
-        for claim in found.into_iter().map(|at| Claim { payment, at }) {
-            if self.lock()?.lasting_row(&claim.key())?.is_none() {
-                unlisted.push(claim);
-            }
-        }
-        Ok(unlisted)
-    }
-
-    fn refunds_of(&self, transfer: Position) -> Result<Vec<TransferRow>, ReadFault> {
+    pub(crate) fn refunds_of(&self, transfer: Position) -> Result<Vec<TransferRow>, ReadFault> {
         if !self.core.has_steps(transfer)? {
             return Ok(Vec::new());
         }

@@ -14,7 +14,6 @@ use crate::state::read_fault::ReadFault;
 
 /// A hold that is no part of a chain and has no note, so that a step needs nothing but these fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SimpleHold {
     /// Position of its record.
     pub position: Position,
@@ -29,7 +28,6 @@ pub struct SimpleHold {
 impl View {
     /// Returns for each of `ids` its hold, if that is simple and a page or the memory still has its
     /// accounts and its amount. The fields never change, so the result belongs to no log index.
-    #[doc(hidden)]
     pub fn simple_holds(&self, ids: &[&str]) -> Result<Vec<Option<SimpleHold>>, ReadFault> {
         let core = &self.core;
         let positions = core.transfer_positions(ids)?;

@@ -93,7 +93,7 @@ impl TransferQuery {
         }
     }
 
-    /// Returns whether this is the list of the open holds of an account that the first releases had: the oldest first.
+    /// Returns whether this is the list of the open holds of an account, the oldest first.
     pub fn is_of_open_holds(&self) -> bool {
         self.status == Some(Status::Held)
             && self.account.is_some()

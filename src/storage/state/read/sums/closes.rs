@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use quorate_machine::closes::{
     Boundary, Close, ClosedRow, DaySum, LedgerZone, Opening, boundary_key, carried_key, close_key,
-    days_key, opening_key, replaced_boundary_key, zone_key,
+    days_key, opening_key, zone_key,
 };
 use quorate_machine::dating::Dating;
 use quorate_machine::day::{Day, DayStart};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::store::parse_row;
-use quorate_machine::zone::{Zone, ZoneRules};
+use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Fault, Position};
 use serde::de::DeserializeOwned;
 
@@ -95,7 +95,6 @@ impl Tally {
 
 impl View {
     /// Returns the closes of the ledger `id`, if it exists.
-    #[doc(hidden)]
     pub fn closes(&self, id: &str) -> Result<Option<Closes>, Fault> {
         let number = self.core.read()?.ledger_numbers.get(id).copied();
         number.map(|number| self.core.closes(number)).transpose()
@@ -103,7 +102,6 @@ impl View {
 
     /// Adds up the next accounts after the id `after` for `close`, one of `closes`. All earlier
     /// closes must be complete.
-    #[doc(hidden)]
     pub fn add_up_close<E: From<ReadFault> + From<Fault>>(
         &self,
         closes: &Closes,
@@ -165,7 +163,6 @@ impl View {
     }
 
     /// Fails if a new close of the days before `before` would need a period file that is missing.
-    #[doc(hidden)]
     pub fn check_close(&self, closes: &Closes, before: Day) -> Result<(), ReadFault> {
         let proceed = &|| self.check_deadline();
         let open_from = closes.all.iter().rev().find_map(|close| close.open_from);
@@ -288,30 +285,13 @@ impl Core {
     }
 
     fn closed_days(&self, closes: &Closes, last: Boundary) -> Result<Dating, Fault> {
-        let zone = closes.days.zone();
-        let mut days = Dating::new(zone);
+        let mut days = Dating::new(closes.days.zone());
         for &Close { before, .. } in &*closes.all {
-            let row = |key: Vec<u8>| self.auxiliary_row(&*self.read()?, &key);
-            if let Some(stored) = row(days_key(closes.ledger, before))? {
-                days.fix(parse_row::<Vec<DayStart>>(&stored)?);
-                continue;
-            }
-            // A close of cluster version 5 has stored only its boundary. Where that is still known, it overrides the rules.
-            let mut starts = zone
-                .starts(
-                    ZoneRules::Of2025b,
-                    days.days_to_fix(closes.created_ns, before),
-                )
-                .ok_or_else(|| unknown_zone(zone.name()))?;
-            let replaced = row(replaced_boundary_key(closes.ledger, before))?;
-            let boundary = replaced.as_deref().map_or(Ok(last), parse_row)?;
-            if let Some(open) = starts.last_mut().filter(|open| open.day == boundary.before)
-                && let Some((first_open, time_ns)) =
-                    self.next_entry(boundary.last_entry + 1, closes.index)?
-                && self.entry_since(open.start_ns, closes.index)? != Some(first_open)
-            {
-                open.start_ns = time_ns;
-            }
+            let stored = self.auxiliary_row(&*self.read()?, &days_key(closes.ledger, before))?;
+            let starts: Vec<DayStart> = match stored {
+                Some(stored) => parse_row(&stored)?,
+                None => self.unstored_days(closes, &days, before, last)?,
+            };
             days.fix(starts);
         }
         Ok(days)

@@ -85,7 +85,6 @@ fn a_crash_within_an_index_flush_leaves_a_file_that_fits() {
 #[test]
 fn a_damaged_or_outdated_file_is_replaced() {
     let (mut model, state, mut ids) = filled(None);
-    // An older release adds ids to the table, and leaves the file as it is.
     let outdated = fs::read(model.filter_file()).unwrap();
     ids.extend(flush_scattered(&mut model, &state, "a", 100));
     model.close(state);
@@ -163,16 +162,16 @@ fn a_file_with_a_missing_moved_or_foreign_section_is_replaced() {
     assert!(!has_scanned, "the sections are intact in their order");
 }
 
-/// The checksums of that release do not show whether a section is missing.
+/// The checksums of this format do not show whether a section is missing.
 #[test]
-fn a_file_of_release_0_1_6_is_replaced() {
+fn a_file_of_another_format_is_replaced() {
     let (mut model, ids, [_, sections @ ..]) = with_sections();
     let mut bytes = b"QUORIDS1".to_vec();
     for section in sections {
         bytes.extend(&section[..section.len() - size_of::<u64>()]);
         bytes.extend(u64::from(crc32c::crc32c(&bytes)).to_le_bytes());
     }
-    assert_replaced(&mut model, &bytes, &ids, "the earlier format");
+    assert_replaced(&mut model, &bytes, &ids, "another format");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The keys of [`Table::Ids`].
+//! The keys of [`Table::Ids`]. 0.1.1 to 0.1.5 hashed long transfer ids, as in `tests/formats/0.1.5`.
 //!
 //! An id is its own key, so ids that were generated in order are also stored in that order. Only a long id from before
 //! [`since::WHOLE_ID_KEYS`] has a *digest key*: its first 8 bytes, a zero byte, and its BLAKE3 hash. No id contains a zero byte,
@@ -8,8 +8,8 @@ use quorate_machine::cluster_version::start_key;
 use quorate_machine::store::parse_row;
 use quorate_machine::{Fault, Position, since};
 
-use super::layout::auxiliary_row_key;
-use super::{Db, Table};
+use crate::state::db::layout::auxiliary_row_key;
+use crate::state::db::{Db, Table};
 
 /// Maximum length of an id that never has a digest key.
 const SHORT_MAX: usize = 40;

@@ -1,0 +1,9 @@
+//! Code that exists only because of stored data. Each file names the releases that wrote such data, and the folder of `tests/formats`
+//! that has it.
+
+pub mod anchors;
+mod claims;
+mod closes;
+pub mod filters;
+pub mod id_keys;
+pub mod partial_indexes;
