@@ -489,7 +489,7 @@ fn stopped(
     // `inspect` locks the directory, so that no node can start during the export.
     let dir = DataDir::inspect(dir).map_err(|error| refused(&error))?;
     let (log, state) = (dir.log_dir(), dir.state_dir());
-    export::export_of(&log, &state, replica, until, |line| lines.write(line))
+    export::export(&log, &state, replica, until, |line| lines.write(line))
         .map_err(|error| refused(&error))
 }
 

@@ -56,11 +56,6 @@ fn has_form_of_rfc3339(text: &str) -> bool {
     has_offset && &text[17..19] != "60"
 }
 
-/// Returns true if `text` is a date such as `2026-02-01`.
-pub fn is_date(text: &str) -> bool {
-    text.len() == 10 && parse_time(text).is_some()
-}
-
 /// A month of the calendar, in UTC.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Month {

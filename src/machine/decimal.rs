@@ -43,15 +43,6 @@ pub fn parse(text: &str, scale: u8) -> Result<u128, DecimalError> {
     }
 }
 
-/// Does the same as [`parse`] for a number that may begin with `-`.
-pub fn parse_signed(text: &str, scale: u8) -> Result<i128, DecimalError> {
-    let minor = match text.strip_prefix('-') {
-        Some(size) => 0i128.checked_sub_unsigned(parse(size, scale)?),
-        None => 0i128.checked_add_unsigned(parse(text, scale)?),
-    };
-    minor.ok_or(DecimalError::TooLarge)
-}
-
 /// Returns the number that consists of the digits before and after a decimal mark.
 pub fn join(whole: &str, fraction: &str) -> Result<u128, DecimalError> {
     let digits = [whole, fraction].concat();
@@ -133,9 +124,7 @@ mod tests {
     #[test]
     fn a_signed_amount_has_the_range_of_its_type() {
         assert_eq!(format_signed(-5, 2), "-0.05");
-        for minor in [i128::MIN, -5, 0, i128::MAX] {
-            assert_eq!(parse_signed(&format_signed(minor, 2), 2), Ok(minor));
-        }
-        assert_eq!(parse_signed(&format(1 << 127, 2), 2), Err(TooLarge));
+        assert_eq!(format_signed(i128::MIN, 0), i128::MIN.to_string());
+        assert_eq!(format_signed(i128::MAX, 0), i128::MAX.to_string());
     }
 }

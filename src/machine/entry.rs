@@ -24,7 +24,7 @@ pub const FORMAT: u8 = 1;
 pub const RULES: u8 = 2;
 /// Highest cluster version to which this program raises a cluster. It is one number for the rules,
 /// the records, the replies and the format of the state. Each command states the version that it
-/// needs ([`Command::level`], [`crate::since`]). A release that adds commands adds one to this
+/// needs ([`Command::level`], [`crate::since`]). New commands add one to this
 /// number. An entry that names a higher version than the state has raises the version of the state
 /// ([`switch`]). A node that does not know this version must be upgraded to apply the entry.
 pub const CLUSTER_VERSION: u8 = 7;

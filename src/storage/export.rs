@@ -13,7 +13,7 @@
 //! [`page`]). The client that receives the pages uses [`ExportPages`] to apply the entries, so the node needs no memory for this.
 //! A page can be requested at any time, because applied entries never change.
 //!
-//! [`export`] and [`ExportPages::take`] keep the derived state in memory. The command line keeps it on the disk instead: see [`Replica`].
+//! [`ExportPages::take`] keeps the derived state in memory. The command line keeps it on the disk instead: see [`Replica`].
 
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
@@ -30,7 +30,6 @@ use std::path::Path;
 use quorate_machine::{Fault, Memory};
 use serde::{Deserialize, Serialize};
 
-use super::identity::DataDir;
 use super::log::{Entries, Log, LogState};
 use super::state::{Floor, Journal, JournalReader, JournalRow, Journaled, State, journal_index};
 use super::{Applied, Kind, LogEntry, LogId, OpenError};
@@ -45,24 +44,14 @@ pub struct Exported {
     pub digest: [u8; 32],
 }
 
-/// Exports the commands that a stopped node has applied: calls `each` for every command, in order. `dir` is the data directory of
-/// the node. If `until` is given, the export ends with that log index. This call blocks the thread.
+/// Exports the commands that a stopped node has applied: calls `each` for every command, in order. `log` and `state` are the directories
+/// of its log and of its state. The entries are applied to `replica`. If `until` is given, the export ends with that log index.
+/// This call blocks the thread.
 ///
 /// # Errors
 /// If the log or the state cannot be read, if they do not match each other or the stored digest, if the node has not applied
 /// entry `until`, or if `each` fails. After an error, the caller must discard the commands that `each` has received.
 pub fn export(
-    dir: &DataDir,
-    until: Option<u64>,
-    each: impl FnMut(&Line) -> io::Result<()>,
-) -> Result<Exported, OpenError> {
-    let replica = &mut Memory::without_old_values();
-    export_of(&dir.log_dir(), &dir.state_dir(), replica, until, each)
-}
-
-/// Exports as [`export`] does. `log` and `state` are the directories of the log and of the state. The entries are applied to
-/// `replica`.
-pub fn export_of(
     log: &Path,
     state: &Path,
     replica: &mut dyn Replica,

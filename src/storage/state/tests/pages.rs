@@ -8,7 +8,7 @@ use quorate_machine::{Memory, entry};
 use super::archiving::{archive_all, with_truncations};
 use super::workload::Workload;
 use super::{memory, open, tuning, unsynced_dir};
-use crate::export::{ExportPages, Exported, Line, export_of, page_of};
+use crate::export::{ExportPages, Exported, Line, export, page_of};
 use crate::log::{Log, LogOptions};
 use crate::state::handle::State;
 use crate::state::verify::scratch::Scratch;
@@ -204,7 +204,7 @@ fn entries_that_a_leader_wrote_alone_are_not_exported_between_install_and_purge(
     node.state.close().unwrap();
     drop(node);
     let at = |name| dir.path().join(name);
-    let stopped = export_of(&at("log"), &at("state"), &mut Memory::new(), None, |line| {
+    let stopped = export(&at("log"), &at("state"), &mut Memory::new(), None, |line| {
         panic!("{line:?}")
     });
     assert_eq!(stopped.unwrap(), seen);
@@ -259,7 +259,7 @@ fn an_export_begins_after_the_archived_entries_and_says_so_if_more_are_archived(
     node.state.close().unwrap();
     drop(node);
     let (at, mut offline) = (|name| dir.path().join(name), Vec::new());
-    let stopped = export_of(&at("log"), &at("state"), &mut Memory::new(), None, |line| {
+    let stopped = export(&at("log"), &at("state"), &mut Memory::new(), None, |line| {
         offline.push(line.clone());
         Ok(())
     });

@@ -44,7 +44,7 @@ fn rows_have_the_positions_of_each_list_in_order() {
         let mut wanted = Vec::new();
         for (list, positions) in lists {
             for part in positions.chunks(ROW_MAX) {
-                wanted.push((list_key(list, part[0]).to_vec(), released_row(part)));
+                wanted.push((list_key(list, part[0]).to_vec(), row_by_postcard(part)));
             }
         }
         let mut found = Vec::new();
@@ -60,7 +60,7 @@ fn rows_have_the_positions_of_each_list_in_order() {
 }
 
 /// Encodes a row with `postcard`, which defines the format.
-fn released_row(positions: &[Position]) -> Vec<u8> {
+fn row_by_postcard(positions: &[Position]) -> Vec<u8> {
     let encoded = positions.windows(2).flat_map(|two| {
         let rise = two[1].index - two[0].index;
         let before = if rise == 0 { two[0].record } else { 0 };
