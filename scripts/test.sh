@@ -65,7 +65,7 @@ preparations() {
   # No later step compiles in this folder, because the others would wait for its lock.
   computing_step optimized-tests optimized-build "the optimized build of the fault tests, the cluster tests and the models" \
     "$(cached tested "cargo test $OPTIMIZED --no-run --test faults --test cluster --test tidy; cargo test $MODELS --no-run")"
-  computing_step releases build "the programs of all releases, which are compiled once per machine" \
+  computing_step releases build "the programs of the last two releases, which are compiled once per machine" \
     'tests/cluster/upgrade.sh build'
 }
 
@@ -166,7 +166,7 @@ release_steps() {
   computing_step program optimized-tests "the optimized program has no warnings, and no crash points of the fault tests" \
     "cargo build $OPTIMIZED 2>&1 | awk '{ print } /^warning/ { has_warning = 1 } END { exit has_warning }'
      $(named nothing_of_the_crash_points_is_in_the_program "$OPTIMIZED --test tidy")"
-  takes 5 optimized_step upgrades all releases "a cluster of each release is upgraded under load" \
+  takes 5 optimized_step upgrades all releases "a cluster of the previous release is upgraded under load, and an older one after a full stop" \
     'tests/cluster/upgrade.sh'
   takes 8 optimized_step clusters 2 optimized-tests "clusters of real processes" \
     "cargo test $OPTIMIZED --quiet --test cluster -- --test-threads 3"

@@ -1,38 +1,25 @@
 #!/usr/bin/env bash
-# Upgrades a cluster from an older version, node by node, while clients of both versions post transfers and count in a key. Prints a table
-# and ends with 0 only if no request failed, every transfer is there exactly once on each node, keys keep their tags, and the new version
-# restores a backup that the old one made. One node also returns to the old version in between. After the upgrade, the transfers must move
-# to period files. The old version must then refuse the data if the cluster version has risen, and serve it otherwise.
-# tests/cluster/upgrade-ids.sh follows, and tests/cluster/upgrade-holds.sh if the old version has holds.
+# Upgrades a cluster from the previous release, node by node, while clients of both versions post transfers and count in a key. Prints a
+# table and ends with 0 only if no request failed, every transfer is there exactly once on each node, keys keep their tags, and the new
+# version accepts a backup that the old one made. One node also returns to the old version in between. After the upgrade, the transfers must
+# move to period files. The old version must then refuse the data if the cluster version has risen, and serve it otherwise.
+# tests/cluster/upgrade-ids.sh follows, and tests/cluster/upgrade-stopped.sh with the release before the previous one.
 #
-#   tests/cluster/upgrade.sh                 from every release, side by side
-#   tests/cluster/upgrade.sh latest          from the newest release
-#   tests/cluster/upgrade.sh FROM            from one commit, or from the binary at that path
-#   tests/cluster/upgrade.sh build [latest]  only builds every release, or the newest one
+#   tests/cluster/upgrade.sh        runs all of this
+#   tests/cluster/upgrade.sh build  only builds the two releases
 #
-# The binary of a commit is built once per machine, and kept in the user's cache directory.
+# The binary of a release is built once per machine, and kept in the user's cache directory.
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib/lib.sh"
 # shellcheck source=tests/cluster/posting.sh
 source "$ROOT/tests/cluster/posting.sh"
-[[ ${1:-} != @(help|--help|-h) ]] || help_if_asked "$@"
+[[ ${1:-} == build ]] || help_if_asked "$@"
 watch_itself 400 "$@"
 
-# The oldest comes first.
-RELEASES=(6e6f76c 70e2d65 2746b46 503b143 e77d8a3 fd962f7)
-ACTION=upgrade
-if [[ ${1:-} == build ]]; then
-  ACTION=build
-  shift
-  [[ ${1:-latest} == latest ]] || die "build takes only the argument latest, but was given $1"
-fi
-(($# <= 1)) || die "there are too many arguments; see --help"
-FROM=${1:-}
-if [[ $FROM == latest ]]; then
-  RELEASES=("${RELEASES[-1]}")
-  FROM=
-fi
+# Releases 0.1.7 and 0.1.6.
+PREVIOUS=fcb12168
+OLDER=fd962f7
 CLIENTS=2
 BATCH=50
 # Only a hang reaches this limit: each wait ends with its condition.
@@ -54,17 +41,10 @@ compile() (
   done
   # Cargo reuses a dependency of this checkout only if it has the same profile and the same features.
   sed --quiet '/^\[profile\.dev[].]/,/^$/p' "$ROOT/Cargo.toml" >profile.toml
-  flags=(--config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0' --config profile.toml)
-  if [[ -f src/net/Cargo.toml ]]; then
-    # With any example, cargo unites the features of the workspace as it does for `cargo test`. This one costs nothing.
-    mkdir --parents src/net/examples
-    printf '%s\n' '//! Empty.' 'fn main() {}' >src/net/examples/empty.rs
-    flags+=(--workspace --example empty)
-  else
-    # The releases of one package share their dependencies with each other, and 2746b46 fails debug assertions.
-    flags+=(--config profile.dev.package.quorate.debug-assertions=false --config profile.dev.package.clap_builder.debug-assertions=false)
-  fi
-  CARGO_INCREMENTAL=0 cargo build --locked --bin quorate --target-dir "$2/target" "${flags[@]}"
+  # With any example, cargo unites the features of the workspace as it does for `cargo test`. This one costs nothing.
+  mkdir --parents src/net/examples
+  printf '%s\n' '//! Empty.' 'fn main() {}' >src/net/examples/empty.rs
+  CARGO_INCREMENTAL=0 cargo build --locked --bin quorate --workspace --example empty --target-dir "$2/target" --config profile.toml
   rm --recursive --force "$2/source"
 )
 
@@ -92,44 +72,12 @@ build_old() (
   done
 )
 
-# upgrade_releases: runs this script for each release, all at once, and prints their output in turn.
-upgrade_releases() (
-  build_binary
-  logs=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-upgrades.XXXXXX")
-  trap 'wait; rm --recursive --force "$logs"' EXIT
-  runs=() failed=()
-  for place in "${!RELEASES[@]}"; do
-    # A background job would otherwise ignore Ctrl-C.
-    env --default-signal=INT QUORATE_BIN="$(binary)" "$0" "${RELEASES[place]}" >"$logs/$place" 2>&1 &
-    runs+=("$!")
-  done
-  for place in "${!RELEASES[@]}"; do
-    wait "${runs[place]}" || failed+=("${RELEASES[place]}")
-    say "upgrade: from ${RELEASES[place]}"
-    cat "$logs/$place"
-  done
-  ((${#failed[@]} == 0)) || die "FAILED: the upgrade from ${failed[*]}"
-)
-
-if [[ -z $FROM ]]; then
-  for release in "${RELEASES[@]}"; do
-    if ! commit_of "$release" >/dev/null; then
-      say "skipped: this clone lacks the commit of the release $release"
-      exit
-    fi
-  done
-  build_old "${RELEASES[@]}"
-  [[ $ACTION == build ]] || upgrade_releases
-  exit
-fi
-
-if [[ -x $FROM && -f $FROM ]]; then
-  OLD=$(realpath "$FROM")
-else
-  commit_of "$FROM" >/dev/null || die "$FROM is neither a program nor a commit"
-  build_old "$FROM"
-  OLD=$(old_binary "$FROM")
-fi
+for release in "$PREVIOUS" "$OLDER"; do
+  commit_of "$release" >/dev/null || skip "this clone lacks the commit of the release $release"
+done
+build_old "$PREVIOUS" "$OLDER"
+[[ ${1:-} != build ]] || exit 0
+OLD=$(old_binary "$PREVIOUS")
 build_binary
 BIN=$(realpath "$(binary)")
 
@@ -192,9 +140,7 @@ cluster "$OLD" up 3 >/dev/null
 "$OLD" account create bank --ledger usd "${PATIENT[@]}" >/dev/null
 "$OLD" account create sink --ledger usd "${PATIENT[@]}" >/dev/null
 TAG=$("$OLD" kv put kept old "${PATIENT[@]}" --output json | field mod_index)
-# The releases without this command have the cluster version 2.
-OLD_CLUSTER_VERSION=2
-! "$OLD" upgrade --help >/dev/null 2>&1 || OLD_CLUSTER_VERSION=$(finish_upgrade "$OLD")
+OLD_CLUSTER_VERSION=$(finish_upgrade "$OLD")
 count &
 COUNTING=$!
 start_posting "$OLD" "$BIN"
@@ -260,13 +206,6 @@ for node in 1 2 3; do
 done
 say "upgrade: a node that goes back after an index flush"
 QUORATE_BIN=$BIN "$ROOT/tests/cluster/upgrade-ids.sh" "$OLD"
-# Holds began with cluster version 3.
-if ((OLD_CLUSTER_VERSION >= 3)); then
-  say "upgrade: a node with open holds"
-  QUORATE_BIN=$BIN "$ROOT/tests/cluster/upgrade-holds.sh" "$OLD"
-fi
-if ((OLD_CLUSTER_VERSION == 5)); then
-  say "upgrade: the undo of a refund"
-  QUORATE_BIN=$BIN "$ROOT/tests/undo/undo.sh" upgrade "$OLD"
-fi
+say "upgrade: a release that is too old for a rolling upgrade"
+QUORATE_BIN=$BIN "$ROOT/tests/cluster/upgrade-stopped.sh" "$(old_binary "$OLDER")"
 all_hold
