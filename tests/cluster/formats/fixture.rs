@@ -12,7 +12,8 @@ use serde_json::Value;
 pub(super) const CENTURY: &str = "876000h";
 
 /// Each release with its cluster version.
-const RELEASES: [(&str, u8); 6] = [
+const RELEASES: [(&str, u8); 7] = [
+    ("0.1.1", 2),
     ("0.1.2", 2),
     ("0.1.3", 3),
     ("0.1.4", 4),
@@ -40,6 +41,14 @@ impl Fixture {
 
     pub(super) fn all() -> [Fixture; RELEASES.len()] {
         RELEASES.map(|(release, _)| Fixture::of(release))
+    }
+
+    /// A second node of the release, with commands that the first one lacks. Only its log is kept.
+    pub(super) fn extra(&self) -> Fixture {
+        Fixture {
+            dir: self.dir.join("extra"),
+            ..*self
+        }
     }
 
     /// The data directory.

@@ -6,10 +6,11 @@ use std::path::Path;
 
 use quorate_test_support::cluster::{Cluster, PATIENCE, said};
 use quorate_test_support::wait::wait_for;
+use serde_json::{Value, json};
 
 use super::encrypted::full_backups;
 use super::fixture::{Fixture, copy, files, quorate, start, verified};
-use super::responses::{check_responses, response};
+use super::responses::{amounts, check_repeated, check_responses, post, post_step, response};
 
 fn period_files(node: &Path) -> Vec<Vec<u8>> {
     let folder = node.join("periods");
@@ -80,21 +81,79 @@ fn replay_directory(fixture: &Fixture) -> Cluster {
     cluster
 }
 
+/// Executes the extra log of a release, whose requests must then be recognized. Returns the running cluster.
+fn replay_extra(fixture: &Fixture) -> Cluster {
+    let extra = fixture.extra();
+    let mut cluster = replay_directory(&extra);
+    cluster.start(1);
+    cluster.wait_ready(1);
+    let expected = extra.expected();
+    let requests = expected["requests"].as_array().expect("requests");
+    assert!(!requests.is_empty());
+    for request in requests {
+        check_repeated(
+            &cluster,
+            request["list"].as_str().expect("a list"),
+            &request["body"],
+        );
+    }
+    cluster
+}
+
+/// Up to cluster version 4, nothing marks the second posting of `sale` as the fee of the first one.
+fn check_unmarked_fee(cluster: &Cluster) {
+    let mut refund = json!({ "kind": "refund", "of": "sale", "keep_fee": true });
+    let refused = post(
+        cluster,
+        "transactions",
+        &json!({ "id": "kept", "postings": [refund] }),
+    );
+    assert!(
+        refused.text().contains("does not mark its fees"),
+        "{}",
+        refused.text()
+    );
+    refund["keep_fee"] = Value::Bool(false);
+    assert_eq!(
+        amounts(&post_step(cluster, "sale-back", &refund)),
+        ["1000", "100"]
+    );
+}
+
+/// The hold `hour` was open when the release stopped, and its time has passed since.
+fn check_expiry(cluster: &Cluster) {
+    wait_for("the expiry of a hold", PATIENCE, || {
+        (response(cluster, "/v1/transfers/hour")["body"]["status"] == "expired").then_some(())
+    });
+    assert_eq!(
+        response(cluster, "/v1/accounts/card")["body"]["debits_pending"],
+        "0"
+    );
+}
+
 #[test]
 fn the_logs_of_cluster_version_2_give_the_same_results() {
-    replay_directory(&Fixture::of("0.1.2"));
+    for release in ["0.1.1", "0.1.2"] {
+        replay_directory(&Fixture::of(release));
+    }
 }
 
 #[test]
 fn the_logs_of_cluster_version_3_give_the_same_results() {
     let fixture = Fixture::of("0.1.3");
     replay_directory(&fixture);
+    let cluster = replay_extra(&fixture);
+    check_unmarked_fee(&cluster);
+    check_expiry(&cluster);
 }
 
 #[test]
 fn the_logs_of_cluster_version_4_give_the_same_results() {
     let fixture = Fixture::of("0.1.4");
     replay_directory(&fixture);
+    let cluster = replay_extra(&fixture);
+    check_unmarked_fee(&cluster);
+    check_expiry(&cluster);
 }
 
 #[test]
@@ -110,4 +169,10 @@ fn the_log_of_cluster_version_6_gives_the_same_results() {
 #[test]
 fn the_log_of_cluster_version_7_gives_the_same_results() {
     replay_target(&Fixture::of("0.1.7"));
+}
+
+/// Release 0.1.6 began this log, and 0.1.7 continued it. Only such a log lists older chargebacks.
+#[test]
+fn the_log_of_an_upgrade_to_cluster_version_7_gives_the_same_results() {
+    replay_extra(&Fixture::of("0.1.7"));
 }
