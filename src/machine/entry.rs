@@ -28,6 +28,9 @@ pub const RULES: u8 = 2;
 /// number. An entry that names a higher version than the state has raises the version of the state
 /// ([`switch`]). A node that does not know this version must be upgraded to apply the entry.
 pub const CLUSTER_VERSION: u8 = 7;
+/// Lowest cluster version at which this release accepts writes. It is the highest one of the previous release, beside whose
+/// nodes this one must work. A leader raises a lower version at once.
+pub const CLUSTER_VERSION_MIN: u8 = 7;
 /// Maximum size of an entry in bytes (4 MiB). The leader checks this limit before it proposes an entry. Decoding does
 /// not check it, because a committed entry must be applied even if it is larger.
 pub const ENTRY_LEN_MAX: usize = 4 << 20;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_machine::{BackupCommand, BackupKeyId, BackupPolicy, Command, Fault, since};
+use quorate_machine::{BackupCommand, BackupKeyId, BackupPolicy, Command, Fault};
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::PeriodFiles;
 use quorate_storage::state::ReadFault;
@@ -110,17 +110,10 @@ impl BackupSource {
         self.runtime.block_on(barrier).ok()?.then_some(asked_ns)
     }
 
-    /// Returns whether all nodes know the backup policy.
-    #[doc(hidden)]
-    pub fn knows_policy(&self) -> bool {
-        self.raft.cluster_version() >= since::BACKUP_POLICY
-    }
-
     /// Returns the backup policy as of the last applied entry.
     ///
     /// # Errors
     /// If the state cannot be read.
-    #[doc(hidden)]
     pub fn policy(&self) -> Result<Option<BackupPolicy>, Fault> {
         self.raft.view().backup_policy()
     }
@@ -129,7 +122,6 @@ impl BackupSource {
     ///
     /// # Errors
     /// Those of [`RaftHandle::write`].
-    #[doc(hidden)]
     pub fn record_key(&self, key: Option<BackupKeyId>) -> Result<(), WriteError> {
         let (raft, command) = (self.raft.clone(), Command::Backups(BackupCommand::Use(key)));
         let writing = self
@@ -163,7 +155,6 @@ impl BackupSource {
     ///
     /// # Errors
     /// If a folder cannot be read now.
-    #[doc(hidden)]
     pub fn absent_periods(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<String>, Fault> {
         let (view, mut absent) = (self.raft.view(), Vec::new());
         for period in view.periods() {

@@ -11,7 +11,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
-use quorate_machine::{AccountRef, Command, Fault, NewTransfer, entry, since};
+use quorate_machine::{AccountRef, Command, Fault, NewTransfer, entry};
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::Log;
 use quorate_storage::state::State;
@@ -58,16 +58,13 @@ pub struct RaftHandle<S = State, A = WithState> {
 
 /// Marks a handle through which the state can be read.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum WithState {}
 
 /// Marks a handle that lacks these reads. This is the *typestate* pattern: the compiler refuses them.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum WithoutState {}
 
 /// A handle for code that must read the state in another way. It has all other methods.
-#[doc(hidden)]
 pub type Consensus = RaftHandle<State, WithoutState>;
 
 impl<S, A> Clone for RaftHandle<S, A> {
@@ -128,18 +125,13 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         self.write_as(None, command, deadline)
     }
 
-    /// Does the same as [`RaftHandle::write`], and records the `author` of the command once all
-    /// nodes know authors.
+    /// Does the same as [`RaftHandle::write`], and records the `author` of the command.
     pub fn write_as(
         &self,
         author: Option<&str>,
         command: &Command<'_>,
         deadline: Instant,
     ) -> impl Future<Output = Result<Written, WriteError>> + Send + use<S, A> {
-        let author = match author {
-            Some(_) if self.cluster_version() < since::AUTHORS => None,
-            author => author,
-        };
         let ticket = self
             .node
             .check_cluster_version(command)
@@ -215,13 +207,11 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
     }
 
     /// Returns the cluster version as of the last entry that this node has applied: see [`entry::CLUSTER_VERSION`].
-    #[doc(hidden)]
     pub fn cluster_version(&self) -> u8 {
         self.node.state.level()
     }
 
     /// Checks that the cluster has reached `version`, for a write whose command does not show that it needs this version.
-    #[doc(hidden)]
     pub async fn require_cluster_version(
         &self,
         version: u8,
@@ -231,13 +221,6 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
             return Err(self.node.upgrade_pending(deadline).await);
         }
         Ok(())
-    }
-
-    /// The released name of [`RaftHandle::cluster_version`].
-    #[deprecated(since = "0.1.5", note = "use `cluster_version`")]
-    #[doc(hidden)]
-    pub fn level(&self) -> u8 {
-        self.cluster_version()
     }
 
     /// Returns whether this node leads, but may not have applied all writes that earlier leaders have acknowledged. A read at
@@ -272,7 +255,6 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
 
     /// On the leader, waits until log time has reached `time_ns` and all that is due by then has ended. Returns the index of the
     /// entry that completed this, or `None` at `deadline`.
-    #[doc(hidden)]
     pub async fn end_all_due(&self, time_ns: u64, deadline: Instant) -> Option<u64> {
         let ending = self.node.ticker.end_all_due(time_ns);
         timeout_at(deadline.into(), ending).await.ok()
@@ -315,7 +297,6 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
     }
 
     /// Returns the status and the health for the same role, term and members.
-    #[doc(hidden)]
     pub fn status_and_health(&self) -> (Status, Health) {
         let seen = self.core_metrics();
         (
@@ -363,7 +344,8 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
             changing: metrics.membership_config.get_joint_config().len() > 1,
             next_id: next_id(&metrics.membership_config),
             writes_refused: node.refuses_writes(),
-            upgrade: node.members.upgrade.lock().clone(),
+            upgrade: (node.health.outdated.check_all().err())
+                .or_else(|| node.members.upgrade.lock().clone()),
             removed: node.removed.get().cloned(),
             fault: node.faults.get(),
         }
@@ -373,7 +355,6 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
     ///
     /// # Errors
     /// If too many wait already.
-    #[doc(hidden)]
     pub fn count_waiting(
         &self,
         bytes: usize,
@@ -382,26 +363,22 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
     }
 
     /// Returns the problems that this node knows of, by recent progress.
-    #[doc(hidden)]
     pub fn health(&self) -> Health {
         overview::health(&self.node.context, &self.core_metrics())
     }
 
     /// Sets what this node tells its leader about its settings. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn set_profile(&self, profile: Profile) {
         self.node.health.condition.profile.get_or_init(|| profile);
     }
 
     /// Sets the function with which this node tests the client URLs of others. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn set_client_probe(&self, probe: ClientProbe) {
         self.node.health.forwarding.set(probe);
     }
 
     /// Waits until a request that has found no leader, or has not reached the leader `unreached`, is worth another attempt. Returns
     /// false at `deadline`, or as soon as no leader is to be expected.
-    #[doc(hidden)]
     pub async fn wait_for_leader(&self, unreached: Option<u64>, deadline: Instant) -> bool {
         let vacancy = Vacancy {
             context: &self.node.context,
@@ -413,7 +390,6 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
     }
 
     /// Records what has become of a request that this node has forwarded to its leader.
-    #[doc(hidden)]
     pub fn note_forwarded(&self, delivery: Delivery) {
         self.node.health.forwarding.note(delivery);
     }
@@ -439,7 +415,6 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
 
     /// Returns whether each later [`Standing::history`] is the present lineage of the cluster. A new node receives the log from its
     /// beginning, so it can be in an earlier epoch until it has the entry that adds it.
-    #[doc(hidden)]
     pub fn knows_lineage(&self) -> bool {
         let node = &self.node;
         if node.has_joined.get().is_some() {
@@ -528,7 +503,7 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
     }
 
     /// Permits all commands that the members know, instead of a day after the last member was upgraded. No node can return to
-    /// its old version afterwards. Only the leader can do this. The call is idempotent. Returns the cluster version.
+    /// the previous release afterwards. Only the leader can do this. The call is idempotent. Returns the cluster version.
     ///
     /// # Errors
     /// If this node is not the leader, a member does not know the new commands or does not answer, or there is no result before
@@ -598,7 +573,6 @@ impl RaftHandle {
     }
 
     /// Returns a handle to the same node that cannot read the state.
-    #[doc(hidden)]
     pub fn without_state(&self) -> Consensus {
         RaftHandle {
             node: self.node.clone(),
@@ -643,18 +617,23 @@ impl<S: StateStore + Clone> Node<S> {
         Ok(())
     }
 
-    /// Checks that all nodes know `command`. Every node makes this check, because an old leader would misunderstand a request that
-    /// is forwarded to it.
+    /// Checks that all nodes know `command`. Every node makes this check, because a leader that does not know the command would
+    /// misunderstand a request that is forwarded to it. A command of the lowest cluster version waits in the queue if the cluster
+    /// has not reached even that one, unless an outdated member is in the way.
     fn check_cluster_version(&self, command: &Command<'_>) -> Result<(), WriteError> {
-        let needed = command.level();
-        match needed > entry::RULES && needed > self.state.level() {
-            true => Err(WriteError::UpgradePending(String::new())),
-            false => Ok(()),
+        let (current, lowest) = (self.state.level(), self.context.options.lowest_level());
+        let is_blocked = current < lowest && self.health.outdated.check_all().is_err();
+        if is_blocked || command.level() > current.max(lowest) {
+            return Err(WriteError::UpgradePending(String::new()));
         }
+        Ok(())
     }
 
     /// Returns the reason why the cluster has not reached the cluster version of this node.
     async fn upgrade_pending(&self, deadline: Instant) -> WriteError {
+        if let Err(remedy) = self.health.outdated.check_all() {
+            return WriteError::UpgradePending(remedy);
+        }
         let asked = timeout_at(deadline.into(), self.members.upgrade_pending()).await;
         let silent = "the members have not answered yet";
         asked.unwrap_or_else(|_| WriteError::UpgradePending(silent.to_owned()))
@@ -687,6 +666,9 @@ impl<S: StateStore + Clone> Node<S> {
     /// not the leader.
     fn refuses_writes(&self) -> Option<String> {
         self.check_may_write().ok()?;
+        if let Err(remedy) = self.health.outdated.check_all() {
+            return Some(remedy);
+        }
         let checked = self.check_agrees().and_then(|()| self.check_space(None));
         if let Err(why) = checked {
             return Some(why.to_string());

@@ -32,7 +32,6 @@ mod network;
 mod peer;
 mod read;
 mod recovery;
-mod released;
 mod start;
 mod store;
 mod wire;
@@ -53,13 +52,9 @@ pub use core::options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};
 pub use core::reads::{Permit, ReadError, ReadLevel, ReadTerms};
 pub use core::times::{LEASE_READ_FRACTION, VOTE_GATE_FACTOR, silence_max};
 pub use core::types;
-pub use core::{Cause, Health, Problem, Profile};
-#[doc(hidden)]
-pub use core::{MemberState, MemoryLimit, Warning};
-#[doc(hidden)]
+pub use core::{Cause, Health, MemberState, MemoryLimit, Problem, Profile, Warning};
 pub use health::forwarding::{ClientProbe, Delivery, ProbeError};
 
-#[doc(hidden)]
 pub use wire::padding;
 
 pub use peer::{Peer, PeerError};

@@ -28,6 +28,7 @@ pub mod formats;
 mod handshake;
 pub mod leadership_transfer;
 pub mod link_test;
+mod old_data;
 pub mod plan;
 pub mod reports;
 pub mod succession;

@@ -150,7 +150,7 @@ impl<A> RaftHandle<State, A> {
         page.value("quorate_keys", "Number of keys.", view.key_count()?);
         page.value(
             "quorate_leases",
-            "Leases that clients were granted and that have not ended, without those of an earlier release.",
+            "Leases that clients were granted and that have not ended, without those from before cluster version 4.",
             view.lease_count()?,
         );
         let retention = view.history()?;

@@ -37,7 +37,7 @@ use crate::core::{ReportedProblems, Types, Waiter, blocking, convert, is_removed
 use crate::health::{PeerContext, Report, is_promised};
 use crate::peer::fence::{
     Fence, Refusal, check_candidate, check_member, check_no_transfer, check_not_resigned,
-    check_room,
+    check_release, check_room,
 };
 use crate::store::{Raft, SnapshotDir};
 use crate::wire;
@@ -135,6 +135,7 @@ impl Peer {
         self.check_sender(header.from)?;
         self.fence.check(&self.context.dir.identity(), header)?;
         check_member(&self.metrics()?, header)?;
+        check_release(&self.context, header)?;
         let heard = &self.context.health.heard;
         let newest = heard.start(header.from, header.from_uuid, header.boot);
         newest.map_err(|reason| Refusal::new("start", reason))

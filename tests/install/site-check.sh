@@ -17,7 +17,7 @@ scripts/site.sh "$SITE" >/dev/null
 for page in docs/*.md docs/*/*.md; do
   [[ -f $SITE/${page%.md}.html ]] || die "$page is not on the site: add it to a table of docs/README.md"
 done
-grep --quiet 'id="post-v1transfers"' "$SITE/docs/reference/routes.html" || die "the site has no routes"
+grep --quiet '<code>POST /v1/transfers</code>' "$SITE/docs/reference/routes.html" || die "the site has no routes"
 grep --quiet '<code>short-faults</code>' "$SITE/docs/steps.html" || die "the site has no steps"
 grep --quiet 'normal side' "$SITE"/searchindex*.js || die "the site has no index for its search"
 python3 tests/install/links.py "$SITE"

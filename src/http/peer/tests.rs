@@ -35,6 +35,7 @@ hold! {
     a_request_that_is_not_for_this_node_is_refused_with_the_reason
     one_id_from_two_directories_is_refused_while_the_first_is_connected
     a_node_with_the_certificate_of_another_is_refused
+    an_outdated_member_is_refused_also_on_its_open_stream
     a_newer_stream_of_a_peer_takes_over
     a_committed_removal_closes_the_stream_of_the_removed
     a_candidate_that_is_no_member_is_refused_unless_its_log_says_more
@@ -56,10 +57,9 @@ hold! {
 }
 
 #[tokio::test]
-async fn a_call_that_an_older_peer_does_not_know_is_no_refusal() {
+async fn a_call_that_the_peer_does_not_know_is_no_refusal() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
-    // The first release answers at other paths only.
     tokio::spawn(async move { axum::serve(listener, axum::Router::new()).await });
     let answer = unary_call(&addr, Call::CanLead, "body".into()).await;
     assert_eq!(answer, Err(CallError::Unsupported));

@@ -375,7 +375,7 @@ pub enum MemberError {
         "node {0} is a permanent replica, which never gets a vote: remove it, and add a new node without the mark `replica`"
     )]
     Replica(u64),
-    /// A member runs an older release, which could not read the changed membership.
+    /// A node does not know the cluster version that it would need.
     #[error("{0}")]
     TooOld(String),
     /// The node is already a member with other addresses, another member has one of the addresses, or the replacement is already

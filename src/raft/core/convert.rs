@@ -13,12 +13,11 @@ use crate::core::{
     RaftVote,
 };
 
-/// Newest version of the encoding of memberships. A membership is written in the oldest version that has all its fields, so that
-/// older nodes can read it.
+/// Newest version of the encoding of memberships. A membership is written in the lowest version that has all its fields.
 ///
 /// | version | written |
 /// |---|---|
-/// | 1 | by no release |
+/// | 1 | never |
 /// | 2 | while the cluster is in its first epoch |
 /// | 3 | since a recovery or a restore of the cluster |
 /// | 4 | while the cluster has a permanent replica |
@@ -190,19 +189,6 @@ mod tests {
             let refused = decode_membership(&[format, 0, 0, 0]).unwrap_err();
             assert!(refused.contains(&format!("format {format}")), "{refused}");
         }
-    }
-
-    #[test]
-    fn the_record_of_a_member_is_encoded_like_that_of_the_first_release() {
-        #[derive(Serialize)]
-        struct Released {
-            member: Member,
-            epoch: u64,
-        }
-        let (member, epoch) = (Member::default(), 300);
-        let written = postcard::to_stdvec(&(member.clone(), epoch)).unwrap();
-        let released = postcard::to_stdvec(&Released { member, epoch }).unwrap();
-        assert_eq!(written, released);
     }
 
     #[test]

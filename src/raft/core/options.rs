@@ -66,6 +66,8 @@ pub struct Options {
     pub history_dirs: Option<String>,
     /// Highest cluster version that this node announces to the cluster, and to which it raises the cluster as the leader.
     pub level: u8,
+    /// Lowest cluster version at which this node accepts writes, unless `level` is lower.
+    pub level_min: u8,
     /// Settings for snapshots and for purging the log.
     pub snapshots: SnapshotOptions,
     /// Thresholds of free disk space below which writes are refused.
@@ -83,6 +85,11 @@ impl Options {
     /// If some of the times contradict each other. The error message names these times.
     pub fn check(&self) -> anyhow::Result<()> {
         self.raft_config().map(drop)
+    }
+
+    /// Returns the lowest cluster version at which this node accepts writes. Each member must know it.
+    pub(crate) fn lowest_level(&self) -> u8 {
+        self.level_min.min(self.level)
     }
 
     /// Returns openraft's configuration for these options.
@@ -144,6 +151,7 @@ impl Default for Options {
             cut_every: Duration::from_secs(3600),
             history_dirs: None,
             level: entry::CLUSTER_VERSION,
+            level_min: entry::CLUSTER_VERSION_MIN,
             snapshots: SnapshotOptions::default(),
             space: SpaceOptions::default(),
             scrub: ScrubOptions::default(),

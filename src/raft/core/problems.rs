@@ -164,7 +164,6 @@ pub struct Profile {
     /// The settings that should be equal on all nodes, by name.
     pub settings: BTreeMap<String, String>,
     /// The memory limit of the node, if it has one.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<MemoryLimit>,
 }
@@ -180,10 +179,8 @@ pub struct Health {
     /// The obstacle, unless another node would serve no better.
     pub unshared_obstacle: Option<Problem>,
     /// The warnings about this node and its leader, and on the leader about all members.
-    #[doc(hidden)]
     pub warnings: Vec<Warning>,
     /// On the leader: the state of each member.
-    #[doc(hidden)]
     pub states: BTreeMap<u64, MemberState>,
     /// On the leader: the members on which a majority can rely.
     pub healthy: BTreeSet<u64>,

@@ -13,13 +13,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
 use quorate_storage::identity::{Boot, DataDir, Starts};
-use quorate_storage::{LogId, Vote, now, watch};
+use quorate_storage::{LogId, Vote, watch};
 
 use crate::core::blocking;
 
@@ -35,8 +34,6 @@ struct Inner {
     keeper: Option<watch::Sender<Starts>>,
     /// Nodes that do not run the first release, since their latest start.
     newer: BTreeSet<u64>,
-    /// Time when this node first learned of the latest start of each node.
-    since: BTreeMap<u64, Instant>,
     /// Last log entry that each peer has acknowledged, and the vote under which this node was the leader at that time.
     held: BTreeMap<u64, (Vote, LogId)>,
     /// Peers that have lost acknowledged entries. For each peer, contains the process start during which the loss was noticed,
@@ -73,20 +70,12 @@ impl BootHistory {
         let mut inner = self.0.lock();
         inner.check(node, uuid, boot)?;
         if inner.starts.insert(node, (uuid, boot)) != Some((uuid, boot)) {
-            inner.since.insert(node, now());
             inner.newer.remove(&node);
             if let Some(keeper) = &inner.keeper {
                 keeper.send_replace(inner.starts.clone());
             }
         }
         Ok(())
-    }
-
-    /// Returns whether this node first learned of the latest start of node `node` less than `wait` ago. In that case, `node` may
-    /// have started only recently.
-    pub fn is_new(&self, node: u64, wait: Duration) -> bool {
-        let since = self.0.lock().since.get(&node).copied();
-        since.is_some_and(|since| now().saturating_duration_since(since) < wait)
     }
 
     /// Records that node `node` has answered a request that the first release does not know.
@@ -238,23 +227,6 @@ mod tests {
         // Starts of other nodes, and starts on other directories, are not compared. They are subject to other checks.
         heard.start(3, DIR, boot(1, 1)).unwrap();
         heard.start(2, [8; 16], boot(1, 1)).unwrap();
-    }
-
-    #[test]
-    fn a_start_is_new_from_when_it_was_first_heard() {
-        let (heard, long, short) = (
-            BootHistory::default(),
-            Duration::from_secs(60),
-            Duration::ZERO,
-        );
-        assert!(!heard.is_new(2, long), "nothing is known of it");
-        heard.start(2, DIR, boot(4, 1)).unwrap();
-        assert!(heard.is_new(2, long) && !heard.is_new(2, short));
-        let first = heard.0.lock().since[&2];
-        heard.start(2, DIR, boot(4, 1)).unwrap();
-        assert_eq!(heard.0.lock().since[&2], first);
-        heard.start(2, DIR, boot(5, 1)).unwrap();
-        assert!(heard.0.lock().since[&2] > first);
     }
 
     #[test]

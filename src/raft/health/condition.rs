@@ -196,7 +196,7 @@ impl Facts {
         (now() - heard.received < times::report_age_max(options)).then_some(&heard.candidacy)
     }
 
-    /// Returns the report in that response. Older releases send none.
+    /// Returns the report in that response.
     pub fn report_of(&self, id: u64, options: &Options) -> Option<&MemberReport> {
         self.of_member(id, options)?.report.as_ref()
     }

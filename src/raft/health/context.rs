@@ -14,6 +14,7 @@ use quorate_storage::{Moment, now};
 
 use crate::core::{Cause, Counters, Member, Options, ReadQueue, times};
 use crate::health::forwarding::Forwarding;
+use crate::health::old_data::Outdated;
 use crate::health::{BootHistory, Clocks, Condition, Gate, LogNeeds, QuorumAcks, Silence, Space};
 use crate::store::{Marks, Raft, Snapshots};
 use crate::wire::{Readiness, ResponseMeta, SnapshotProgress, Support};
@@ -130,6 +131,8 @@ pub struct PeerHealth {
     pub space: Space,
     /// Latest process starts of the peers, and the log entries that the peers have acknowledged.
     pub heard: BootHistory,
+    /// The members that do not know the lowest cluster version of this node.
+    pub outdated: Outdated,
     /// Latest confirmations by the other voters that this node is the leader.
     pub confirmed: QuorumAcks,
     /// The promise in the responses of this node: see [`crate::health::promise`]. It is set at the start.
@@ -157,6 +160,7 @@ impl PeerHealth {
             clocks,
             space,
             heard,
+            outdated: Outdated::default(),
             confirmed: QuorumAcks::default(),
             promise: Arc::default(),
             silence: Silence::default(),

@@ -10,6 +10,7 @@ pub mod fitness;
 pub mod forwarding;
 pub mod gauges;
 pub mod log_needs;
+pub mod old_data;
 pub mod overview;
 pub mod promise;
 pub mod round_trips;

@@ -87,7 +87,7 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
             leader: facts.disk_delay.get(),
         },
         delay: Delays {
-            member: Duration::from_millis(report.and_then(|report| report.delay_ms).unwrap_or(0)),
+            member: Duration::from_millis(report.map_or(0, |report| report.delay_ms)),
             leader: facts.delay(),
         },
     }
@@ -95,7 +95,7 @@ pub fn observe(context: &PeerContext, seen: &RaftMetrics, id: u64) -> Observatio
 
 /// Returns the problems of member `id`, as its leader knows them.
 pub fn causes_of_member(context: &PeerContext, id: u64) -> BTreeSet<Cause> {
-    // Nodes of older releases report nothing but their disk level.
+    // Each response has the disk level, so it is known sooner than from a report.
     let mut causes = BTreeSet::from_iter(context.health.space.heard_of(id).cause());
     let facts = context.health.condition.lock();
     if let Some(report) = facts.report_of(id, &context.options) {

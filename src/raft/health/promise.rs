@@ -3,7 +3,7 @@
 //!
 //! Each response to an append states the promise, and the leader counts the response for lease
 //! reads only within that time. A promise thus belongs to the process that made it, whatever
-//! restarts or changes of the membership follow. Older releases state none, which counts as zero.
+//! restarts or changes of the membership follow.
 //!
 //! A voter can restart with a shorter time. It therefore saves a promise before it states it, and
 //! the [vote gate](crate::health::vote_gate) of the next process outlasts the saved one.

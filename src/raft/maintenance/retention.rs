@@ -83,7 +83,7 @@ impl ArchiveTask {
 
     /// Proposes a truncation if this node leads and one is due.
     async fn propose_truncation(&self) {
-        // A node of an earlier release would stop at a truncation.
+        // This entry does not pass the queue, so it must itself wait until the cluster version has been raised.
         let is_known = self.state.level() >= Command::Cut { last: 0 }.level();
         let Some(now_ns) = self.ticker.now().filter(|_| is_known) else {
             return;

@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::core::{Member, times};
 use crate::health::PeerContext;
 use crate::network::call_member;
-use crate::network::unary::{CallError, UnaryCall};
+use crate::network::unary::UnaryCall;
 use crate::store::Raft;
 use crate::wire::Call;
 
@@ -55,8 +55,7 @@ async fn measure(context: Arc<PeerContext>, call: UnaryCall, id: u64, member: Me
         let sent = now();
         let response = call_member(&context.dir, &call, Call::CanLead, id, &member, &[]).await;
         let round_trips = &mut context.health.condition.lock().round_trips;
-        // The first release does not know the request, but has answered it.
-        if !matches!(response, Ok(_) | Err(CallError::Unsupported)) {
+        if response.is_err() {
             // The voter is unreachable, which has its own message.
             return round_trips.retain(|peer| peer != id);
         }

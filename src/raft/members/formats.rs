@@ -1,9 +1,9 @@
-//! Formats that all members must know before the cluster uses them. A node of an older release cannot read a membership with
-//! permanent replicas, and cannot apply newer commands. It would stop.
+//! Raises the cluster version at the end of an upgrade. All members must know the new version first, because a node stops at a
+//! command that it cannot apply.
 //!
 //! The commands that a cluster may use follow from the cluster version
 //! ([`entry::CLUSTER_VERSION`]). The leader raises it a day after all members know a higher one, or
-//! earlier if an operator finishes the upgrade. Until then, each node can return to its old release.
+//! earlier if an operator finishes the upgrade. Until then, each node can return to the previous release.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use quorate_machine::entry;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_storage::{now, pulse};
 
-use crate::core::{MEMBERSHIP_FORMAT, Member, MemberError, WriteError};
+use crate::core::{Member, MemberError, WriteError};
 use crate::health::contact;
 use crate::members::Members;
 use crate::network::ask_member;
@@ -29,29 +29,15 @@ const CAN_FINISH: &str = "all nodes know the commands of this version, and accep
                           `quorate upgrade finish` ends the wait";
 
 impl Members {
-    /// Checks that the new node `id` can read everything that the cluster uses. `member` holds the addresses of the new node. If it
-    /// becomes the first permanent replica, all other members must be able to read the new membership, too.
+    /// Checks that the new node `id` knows all commands that the cluster may use. `member` holds the addresses of the new node.
     ///
     /// # Errors
-    /// If one of the nodes does not answer, or runs a release that is too old.
+    /// If the node does not answer, or knows only a lower cluster version.
     pub async fn check_formats(&self, id: u64, member: &Member) -> Result<(), MemberError> {
-        let current = self.state.level();
-        if current > entry::RULES {
-            let new = [(id, member.clone())];
-            self.check_know(Call::Level, current, "all commands of this cluster", new)
-                .await?;
-        }
-        if member.replica {
-            let all = self.others().into_iter().chain([(id, member.clone())]);
-            self.check_know(
-                Call::MembershipFormat,
-                MEMBERSHIP_FORMAT,
-                "permanent replicas",
-                all,
-            )
-            .await?;
-        }
-        Ok(())
+        let wanted = self.state.level().max(self.context.options.lowest_level());
+        let new = [(id, member.clone())];
+        self.check_know(wanted, "all commands of this cluster", new)
+            .await
     }
 
     /// Returns all members except this node.
@@ -62,10 +48,18 @@ impl Members {
         others.map(|(id, member)| (*id, member.clone())).collect()
     }
 
-    /// Checks that each of `nodes` answers `call` with `wanted` or a higher version. `what` describes this version in errors.
+    /// Asks member `id` for the highest cluster version that it knows.
+    pub(super) async fn ask_level(&self, id: u64, member: &Member) -> Result<u8, CallError> {
+        match ask_member(&self.context.dir, &self.call, Call::Level, id, member, &[]).await {
+            // Each node that knows more than the first cluster version also knows this question.
+            Err(CallError::Unsupported) => Ok(entry::RULES),
+            asked => asked,
+        }
+    }
+
+    /// Checks that each of `nodes` knows the cluster version `wanted`. `what` describes this version in errors.
     async fn check_know(
         &self,
-        call: Call,
         wanted: u8,
         what: &str,
         nodes: impl IntoIterator<Item = (u64, Member)>,
@@ -74,9 +68,9 @@ impl Members {
         let mut old = Vec::new();
         // The leader may change its own address, but a node refuses connections to itself.
         for (id, member) in nodes.into_iter().filter(|(id, _)| *id != me) {
-            match ask_member::<u8>(&self.context.dir, &self.call, call, id, &member, &[]).await {
+            match self.ask_level(id, &member).await {
                 Ok(newest) if newest >= wanted => {}
-                Ok(_) | Err(CallError::Unsupported) => old.push(format!("node {id}")),
+                Ok(_) => old.push(format!("node {id}")),
                 Err(error) => {
                     return Err(MemberError::PeerUnreachable(format!(
                         "node {id} at {} must confirm that it knows {what}: {error}",
@@ -98,8 +92,7 @@ impl Members {
     async fn check_cluster_version(&self) -> Result<(), MemberError> {
         let newest = self.context.options.level;
         let what = "the commands of this version";
-        self.check_know(Call::Level, newest, what, self.others())
-            .await
+        self.check_know(newest, what, self.others()).await
     }
 
     /// Returns the reason why the cluster cannot use a command yet that this node knows.
@@ -123,11 +116,12 @@ impl Members {
     }
 
     /// Finishes upgrades for as long as the consensus core runs: raises the cluster version once all members have known the
-    /// new one for [`RETURN_MAX`]. A new cluster has no old release to return to, so its version is raised at once.
+    /// new one for [`RETURN_MAX`]. A new cluster has no release to return to, so its version is raised at once.
     pub async fn finish_upgrades(self) {
+        self.reach_lowest_level().await;
         // Time since which all members are known to be upgraded.
         let mut since = None;
-        // Set once a member had an old version. The cluster can then return to that version, even if it is new.
+        // Set once a member knew only a lower version. The cluster can then return to that version, even if it is new.
         let mut was_old = false;
         loop {
             pulse(self.context.options.tick).await;

@@ -3,9 +3,6 @@
 //! Once a transfer has started, the core of the old leader accepts no writes, serves no reads and sends no heartbeats. If the
 //! chosen node is down or stopping, lags behind, or must still refuse votes ([`crate::health::vote_gate`]), the cluster has no
 //! leader until an election. This node therefore first asks all other voters whether they can take over.
-//!
-//! Nodes of the first release do not support that request, so this node estimates their response. If it learned of a node's latest
-//! process start only recently, it assumes that the node must still refuse votes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -394,7 +391,6 @@ impl HandOver {
                 Readiness::Gated => Ability::Gated,
                 Readiness::Stopping => Ability::Stopping,
             },
-            Err(CallError::Unsupported) => return self.estimate(id, reason),
             Err(CallError::Connect(_) | CallError::Certificate(_)) => Ability::Gone,
             Err(why) => Ability::Unable(format!("node {id} does not answer ({why})")),
         };
@@ -434,14 +430,5 @@ impl HandOver {
             ability: judge(candidate, leader),
             support: report.support,
         }
-    }
-
-    /// Estimates whether node `id` can take over leadership, without asking that node.
-    fn estimate(&self, id: u64, reason: Reason) -> Voter {
-        let gate = times::vote_gate(&self.context.options);
-        if self.context.health.heard.is_new(id, gate) {
-            return Ability::Gated.into();
-        }
-        self.judge(id, MemberReport::default(), reason)
     }
 }

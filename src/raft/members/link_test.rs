@@ -17,7 +17,7 @@ use crate::core::{Member, RaftMetrics, is_quorum, times};
 use crate::health::PeerContext;
 use crate::members::trial::is_in_time;
 use crate::network::call_member;
-use crate::network::unary::{CallError, UnaryCall};
+use crate::network::unary::UnaryCall;
 use crate::store::Raft;
 use crate::wire::{Call, Candidacy, Question};
 
@@ -28,8 +28,6 @@ pub async fn passes(context: &PeerContext, call: &UnaryCall, id: u64, member: &M
     let (began, options) = (now(), &context.options);
     let report = match timeout(times::trial(options), asking).await {
         Ok(Ok(response)) => Candidacy::decode(&response).ok().and_then(|of| of.report),
-        // The first release does not know the request, but has received it.
-        Ok(Err(CallError::Unsupported)) => None,
         Ok(Err(_)) | Err(_) => return false,
     };
     is_in_time(began, &report.unwrap_or_default(), options)

@@ -72,9 +72,7 @@ impl Reporter {
         let (condition, sent) = (&self.context.health.condition, now());
         let response = timeout(limit, asking).await;
         let response = response.unwrap_or(Err(CallError::Timeout(limit)));
-        if matches!(response, Ok(_) | Err(CallError::Unsupported))
-            && now() - sent < times::lease(&self.context.options)
-        {
+        if response.is_ok() && now() - sent < times::lease(&self.context.options) {
             condition.lock().answered_promptly.insert(id, now());
         }
         let candidacy = Candidacy::decode(&response?)?;

@@ -24,7 +24,7 @@ pub struct Waits {
 #[derive(Clone, Debug)]
 pub struct Voter {
     pub ability: Ability,
-    /// The result of its trial. Older releases make none, and a leader that leaves asks for none.
+    /// The result of its trial. A leader that leaves asks for none.
     pub support: Option<Support>,
 }
 
@@ -179,12 +179,10 @@ pub fn judge(candidate: Candidate<'_>, leader: Leader) -> Ability {
 
 /// Returns whether the author of `report` is clearly faster than a leader that stalls for `stall`.
 fn is_faster(report: &MemberReport, stall: Duration) -> bool {
-    match report.delay_ms {
-        Some(delay_ms) if !mutants::on(Mutant::FixedDiskLimit) => {
-            is_clearly_faster(Duration::from_millis(delay_ms), stall)
-        }
-        _ => !report.is_slow,
+    if mutants::on(Mutant::FixedDiskLimit) {
+        return !report.is_slow;
     }
+    is_clearly_faster(Duration::from_millis(report.delay_ms), stall)
 }
 
 /// Reason why leadership cannot be transferred now.

@@ -251,8 +251,6 @@ impl Trial {
                     .ok()
                     .filter(|candidacy| candidacy.readiness != Readiness::Gated)
                     .map(|candidacy| candidacy.report.unwrap_or_default()),
-                // The first release does not know the request, but has received it.
-                Ok(Err(CallError::Unsupported)) => Some(MemberReport::default()),
                 Ok(Err(_)) | Err(_) => None,
             };
             (id, report)

@@ -66,11 +66,9 @@ impl<C: Connect> Caller<C> {
     /// Exchanges a message that has no effect on the peer.
     pub async fn ping(&self, vote: &RaftVote) -> Result<(), CallError> {
         let put = |header: &Header, out: &mut Segments| header.encode(out);
-        match self.call(Call::Level, convert::vote(vote), put).await {
-            // The first release does not know the request, but has answered it.
-            Ok(_) | Err(CallError::Unsupported) => Ok(()),
-            Err(error) => Err(error),
-        }
+        self.call(Call::Level, convert::vote(vote), put)
+            .await
+            .map(drop)
     }
 
     /// Sends an append. However late its response is, it confirms this leader as of the time when the request was sent.

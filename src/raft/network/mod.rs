@@ -117,6 +117,7 @@ impl<C: Connect> Shared<C> {
         if let Some(why) = self.health.heard.refuses(to) {
             return Err(why);
         }
+        self.health.outdated.check(to)?;
         header(
             &self.dir,
             call,
@@ -167,7 +168,7 @@ pub fn call_limit(options: &Options, call: Call) -> Duration {
 /// `dir` is this node's data directory, and `over` is the function that sends the request.
 ///
 /// # Errors
-/// If this node belongs to no cluster, or if the member does not answer, refuses the request or does not support it.
+/// If this node belongs to no cluster, or if the member does not answer, refuses the request or does not know it.
 pub async fn ask_member<G: DeserializeOwned>(
     dir: &DataDir,
     over: &UnaryCall,

@@ -36,7 +36,7 @@ pub enum CallError {
     /// The peer refused the call for this reason.
     #[error("refused: {0}")]
     Refused(String),
-    /// The peer runs an older release that does not support this call.
+    /// The peer has no handler for this call.
     #[error("the peer does not support this call")]
     Unsupported,
 }

@@ -234,6 +234,12 @@ pub fn check_member(metrics: &RaftServerMetrics<Types>, header: &Header) -> Resu
     Err(Refusal::new("directory", reason))
 }
 
+/// Refuses a sender that does not know the lowest cluster version of this node.
+pub fn check_release(context: &PeerContext, header: &Header) -> Result<(), Refusal> {
+    let checked = context.health.outdated.check(header.from);
+    checked.map_err(|reason| Refusal::new("outdated", reason))
+}
+
 /// Refuses a candidate that is not in the last membership of this node's log, unless the candidate's log reaches past that
 /// membership. Only a later membership could have added the candidate. `last` is the last entry of the candidate's log. The
 /// refusal is harmless, because a log that ends earlier is not ahead of this node's log.

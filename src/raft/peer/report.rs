@@ -57,7 +57,7 @@ async fn respond(context: &PeerContext, leader: u64, report: LeaderReport) -> Me
         is_slow: facts.is_slow(options) || !has_passed,
         is_resting: facts.is_resting(),
         profile: health.condition.own_profile(),
-        delay_ms: Some(millis(facts.delay().max(unfinished.unwrap_or_default()))),
+        delay_ms: millis(facts.delay().max(unfinished.unwrap_or_default())),
         disk_delay_ms: millis(facts.disk_delay.get()),
         apply_lag_ms: millis(facts.apply_lag),
         term,

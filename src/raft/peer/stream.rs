@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 use crate::core::{Line, Types, convert, times};
 use crate::health::PeerContext;
 use crate::peer::fence::{
-    Fence, Refusal, check_member, check_no_transfer, check_not_resigned, check_room,
+    Fence, Refusal, check_member, check_no_transfer, check_not_resigned, check_release, check_room,
 };
 use crate::peer::{Duplex, Peer, PeerError, failed};
 use crate::wire;
@@ -291,6 +291,7 @@ impl Inbound {
         let heard = &self.context.health.heard;
         let newest = heard.check(header.from, header.from_uuid, header.boot);
         newest.map_err(|reason| Refusal::new("start", reason))?;
+        check_release(&self.context, &header)?;
         let append = Append::decode(&header, cursor)?;
         check_room(&self.context.health.space, &append)?;
         check_no_transfer(&self.context, header.vote, !append.entries.is_empty())?;

@@ -3,14 +3,18 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_machine::entry;
 
 use crate::core::{Changed, MemberChange, MemberError};
 use crate::handle::RaftHandle;
+use crate::health::PeerHealth;
 use crate::members::Members;
 use crate::network::unary::UnaryCall;
 use crate::tests::cluster::{Cluster, soon};
 use crate::tests::net;
-use crate::wire::{AboutYou, AdoptResponse, Call, HelloResponse, PROTOCOL};
+use crate::wire::{
+    AboutYou, AdoptResponse, Call, HelloResponse, PROTOCOL, PeerResponse, Segments, rare,
+};
 
 const NEW: u64 = 9;
 
@@ -48,6 +52,12 @@ fn says(hello: HelloResponse, handle: Option<RaftHandle>) -> UnaryCall {
                         handle.change_members(gone, soon()).await.unwrap();
                     }
                     postcard::to_stdvec(&AdoptResponse::Adopted)
+                }
+                Call::Level => {
+                    let mut out = Segments::default();
+                    let level = PeerResponse::Rare(rare::encode(&entry::CLUSTER_VERSION).into());
+                    level.encode(0, PeerHealth::healthy().signs(), &mut out);
+                    return Ok(out.into_bytes());
                 }
                 other => panic!("{other:?}"),
             };

@@ -9,6 +9,7 @@ mod forming;
 pub(crate) mod install;
 mod members;
 mod net;
+mod old_data;
 mod promises;
 mod reads;
 mod recover;

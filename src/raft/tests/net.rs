@@ -49,8 +49,6 @@ struct Wires {
     forgets: bool,
     /// This node begins its stop right after it has said that it can lead.
     stops_once_asked: Option<u64>,
-    /// Nodes of the first release, which does not know the question whether they can lead.
-    old: BTreeSet<u64>,
 }
 
 /// The network; clones are the same.
@@ -166,16 +164,6 @@ impl TestNet {
         self.wires.lock().unwrap().stops_once_asked = Some(id);
     }
 
-    /// Node `id` answers like one of the first release.
-    pub(crate) fn make_old(&self, id: u64) {
-        self.wires.lock().unwrap().old.insert(id);
-    }
-
-    /// Node `id` was upgraded.
-    pub(crate) fn make_new(&self, id: u64) {
-        self.wires.lock().unwrap().old.remove(&id);
-    }
-
     /// What a node started with this network uses.
     pub(crate) fn of(&self, from: u64) -> Factory {
         Factory {
@@ -190,13 +178,6 @@ impl TestNet {
         Arc::new(move |(_, addr), call, body| {
             let net = net.clone();
             Box::pin(async move {
-                if matches!(
-                    call,
-                    Call::CanLead | Call::ReadIndex | Call::MembershipFormat | Call::Level
-                ) && net.is_old(&addr)
-                {
-                    return Err(CallError::Unsupported);
-                }
                 let answer = net.answer(from, &addr, call, body).await;
                 answer.map_err(CallError::Refused)
             })
@@ -220,11 +201,6 @@ impl TestNet {
             context.stopping.store(true, Ordering::SeqCst);
         }
         answered
-    }
-
-    fn is_old(&self, addr: &str) -> bool {
-        let wires = self.wires.lock().unwrap();
-        wires.old.iter().any(|id| member(*id).peer_addr == addr)
     }
 
     fn reach(&self, from: u64, to: u64) -> Result<Arc<PeerContext>, String> {
@@ -390,10 +366,7 @@ impl RaftNetworkV2<Types> for Connection {
         let answer = self.back(sent, raft.append_entries(request)).await?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
         if !matches!(answer, Err(AppendError::HigherVote(_))) && !self.net.forgets() {
-            let mut promise = there.health.signs().promise;
-            if self.net.is_old(&there.me.peer_addr) {
-                promise = std::time::Duration::ZERO;
-            }
+            let promise = there.health.signs().promise;
             me.health
                 .confirmed
                 .note(self.to, term, Ack { sent, promise });

@@ -55,23 +55,6 @@ async fn a_leader_uses_only_the_lease_that_a_majority_has_promised() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_leader_asks_the_majority_while_its_voters_state_no_promise() {
-    let cluster = Cluster::formed_with(3, with_lease(HOUR)).await;
-    let reaches = async |level| {
-        let deadline = soon();
-        while lease_read(&cluster).await != level {
-            assert!(Instant::now() < deadline, "no read at {level:?}");
-            tokio::task::yield_now().await;
-        }
-    };
-    cluster.net.make_old(2);
-    cluster.net.make_old(3);
-    reaches(ReadLevel::Leader).await;
-    cluster.net.make_new(3);
-    reaches(ReadLevel::Lease).await;
-}
-
 /// Returns whether `gate` is still closed after a promise of an hour that began before `stopped`.
 fn outlasts_an_hour(gate: Gate, stopped: tokio::time::Instant) -> bool {
     gate.opens_at().is_some_and(|at| at > stopped + HOUR)

@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 use quorate_storage::now;
 use tokio::sync::mpsc;
 
-use crate::core::{Member, MemberChange, MemberError, Options, times};
+use crate::core::{Member, MemberChange, Options, times};
 use crate::tests::cluster::{Cluster, patient, soon};
 use crate::tests::members::change;
 use crate::tests::net;
@@ -17,18 +17,6 @@ fn add_replica(id: u64) -> MemberChange {
         ..net::member(id)
     };
     MemberChange::Add { id, member }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn no_replica_is_added_while_a_member_would_not_understand_it() {
-    let mut cluster = Cluster::without_elections().await;
-    cluster.start(4).await;
-    cluster.net.make_old(3);
-    let refused = change(&cluster.handles(), add_replica(4))
-        .await
-        .unwrap_err();
-    assert!(matches!(&refused, MemberError::TooOld(why) if why.contains("node 3")));
-    assert_eq!(cluster.handle(1).status().members.len(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -80,19 +80,3 @@ async fn a_deposed_leader_proves_no_age() {
     read(&cluster, 2, Duration::ZERO, PATIENCE).await.unwrap();
     assert_eq!(cluster.nodes[&2].get("key").as_deref(), Some("new"));
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_follower_of_a_leader_of_the_first_release_knows_no_age() {
-    let cluster = Cluster::without_elections().await;
-    cluster.net.make_old(1);
-    eventually("node 2 has recovered", || {
-        cluster.handle(2).status().recovered
-    })
-    .await;
-    let refused = read(&cluster, 2, Duration::ZERO, Duration::from_millis(300)).await;
-    let leader = match refused {
-        Err(ReadError::TooOld { leader, .. }) => leader.map(|(id, _)| id),
-        other => panic!("{other:?}"),
-    };
-    assert_eq!(leader, Some(1), "the leader can serve the read");
-}

@@ -1,7 +1,5 @@
 //! Leadership transfers while nodes restart and stop.
 
-use std::time::Duration;
-
 use crate::core::{MemberError, Options};
 use crate::tests::cluster::{Cluster, patient, soon};
 
@@ -40,23 +38,4 @@ async fn a_target_that_begins_to_stop_after_its_answer_is_replaced_by_another() 
     assert_eq!(transferred.leader, 2);
     assert_eq!(cluster.leader().await, 2);
     cluster.put(2, "after", "transfer").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_follower_of_the_first_release_can_take_over() {
-    // If the follower has sent a request, the leader assumes for a few seconds that the follower has just started. The transfer
-    // waits that long.
-    let options = Options {
-        election_min: Duration::from_secs(3),
-        election_max: Duration::from_secs(5),
-        quorum_loss_probe: Duration::from_secs(10),
-        ..without_elections()
-    };
-    let cluster = Cluster::formed_with(3, options).await;
-    // A target that lacks entries does not stand for election.
-    cluster.converge().await;
-    cluster.net.make_old(2);
-    cluster.handle(3).hand_over(soon()).await.unwrap();
-    let transferred = cluster.handle(1).transfer(None, soon()).await.unwrap();
-    assert_eq!(transferred.leader, 2);
 }

@@ -11,45 +11,32 @@ use crate::tests::net;
 
 const GRANT: Command<'_> = Command::Keys(KeyCommand::Grant { id: 0, ttl: 1 });
 
-fn newer() -> Options {
+/// A node that knows [`GRANT`], and works beside nodes that do not.
+fn upgraded(base: Options) -> Options {
     Options {
         level: entry::CLUSTER_VERSION,
+        level_min: entry::RULES,
         tick: Duration::from_millis(20),
-        ..patient()
+        ..base
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_journal_is_not_truncated_while_a_node_is_old() {
-    let cluster = Cluster::started(3, newer()).await;
-    cluster.net.make_old(3);
-    cluster
-        .handle(1)
-        .initialize(cluster.members())
-        .await
-        .unwrap();
-    let leader = cluster.handle(cluster.leader().await);
-    let written = leader.write(&Command::Cut { last: 1 }, soon()).await;
-    assert!(
-        matches!(written, Err(WriteError::UpgradePending(_))),
-        "{written:?}"
-    );
+/// Starts node `id` with `options`. Later starts use the options of the cluster again.
+pub(crate) async fn start_with(cluster: &mut Cluster, id: u64, options: Options) {
+    let usual = std::mem::replace(&mut cluster.options, options);
+    cluster.start(id).await;
+    cluster.options = usual;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_commands_wait_until_every_node_knows_them() {
-    let options = Options {
-        level: entry::CLUSTER_VERSION,
-        tick: newer().tick,
-        ..fast()
-    };
-    let mut cluster = Cluster::started(3, options).await;
-    cluster.net.make_old(3);
+    let mut cluster = Cluster::started(2, upgraded(fast())).await;
+    start_with(&mut cluster, 3, fast()).await;
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;
     cluster.put(leader, "a", "1").await;
-    // Every node refuses the command, so that it never reaches an old leader.
+    // Every node refuses the command, so that it never reaches a leader that would misunderstand it.
     for id in [1, 2] {
         // A follower that was not needed for the majority may not know whom to ask yet.
         eventually("it knows the members", || {
@@ -63,15 +50,14 @@ async fn new_commands_wait_until_every_node_knows_them() {
         );
     }
     let told = || cluster.handle(leader).status().upgrade;
-    eventually("it names the old node", || {
+    eventually("it names the node", || {
         told().is_some_and(|why| why.contains("node 3"))
     })
     .await;
     let refused = cluster.handle(leader).finish_upgrade(soon()).await;
     assert!(matches!(refused, Err(MemberError::TooOld(_))));
-    cluster.restart_all().await;
     // All nodes are upgraded: nothing happens before the day is over, unless an operator wants it.
-    cluster.net.make_new(3);
+    cluster.restart_all().await;
     let leader = cluster.leader().await;
     let told = || cluster.handle(leader).status().upgrade;
     eventually("it names the command", || {
@@ -90,38 +76,16 @@ async fn new_commands_wait_until_every_node_knows_them() {
     let leader = cluster.leader().await;
     cluster.put(leader, "a", "2").await;
     cluster.handle(leader).write(&GRANT, soon()).await.unwrap();
-    // An old node could not apply the log.
-    cluster.start(4).await;
-    cluster.net.make_old(4);
+    // This node could not apply the log.
+    start_with(&mut cluster, 4, fast()).await;
     let (id, member) = (4, net::member(4));
     let refused = change(&cluster.handles(), MemberChange::Add { id, member }).await;
     assert!(matches!(refused, Err(MemberError::TooOld(why)) if why.contains("node 4")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_is_not_ready_for_new_commands_for_a_moment() {
-    let options = Options {
-        // The cluster version is not raised during the test.
-        tick: Duration::from_secs(3600),
-        ..newer()
-    };
-    let cluster = Cluster::started(3, options).await;
-    // A cluster raises its version when it is formed, unless a node cannot confirm then that it knows the new one.
-    cluster.net.make_old(3);
-    let formed = cluster.handle(1).initialize(cluster.members()).await;
-    assert_eq!(formed.unwrap(), Initialized::Formed);
-    cluster.net.make_new(3);
-    let leader = cluster.leader().await;
-    let refused = cluster.handle(leader).write(&GRANT, soon()).await;
-    assert!(
-        matches!(&refused, Err(WriteError::NotReady(why)) if why.contains("the cluster is new")),
-        "{refused:?}"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_uses_what_all_its_nodes_know() {
-    let cluster = Cluster::started(3, newer()).await;
+    let cluster = Cluster::started(3, upgraded(patient())).await;
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;

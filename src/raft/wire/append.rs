@@ -29,8 +29,7 @@ const ROW_LEN: usize = 32;
 /// shows progress. An entry that is larger than this gets a frame of its own.
 const FRAME_LEN_TARGET: usize = 1 << 20;
 
-/// Bit of a sequence number that asks for [`ResponseMeta::promise`]. Older releases refuse a response
-/// with a promise, and a request with any new field. But they accept any first sequence number.
+/// Bit of a sequence number that asks for [`ResponseMeta::promise`]. Without it, a node of 0.1.7 states no promise.
 pub const ASKS_FOR_PROMISE: u64 = 1 << 63;
 /// A response rounds the promise down to a multiple of this time.
 const PROMISE_UNIT: Duration = Duration::from_millis(10);

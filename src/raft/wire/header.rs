@@ -121,7 +121,7 @@ pub enum Call {
     CanLead,
     /// Asks the leader for the read index. The leader answers only after a majority has confirmed that it still leads.
     ReadIndex,
-    /// Asks a node for the newest format of memberships that it can read.
+    /// Asks a node for the newest format of memberships that it can read. Only a leader of 0.1.7 asks, before it adds a replica.
     MembershipFormat,
     /// Asks a node for the highest cluster version that it knows: see [`quorate_machine::entry::CLUSTER_VERSION`].
     Level,

@@ -67,8 +67,8 @@ pub enum TransferGiven {
     },
 }
 
-/// Readiness of a voter to take over leadership. Add new variants only at the end. An older node cannot decode a new variant, and
-/// then chooses another voter.
+/// Readiness of a voter to take over leadership. Add new variants only at the end. A node that cannot decode a variant
+/// chooses another voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Readiness {
     /// The voter can take over now.

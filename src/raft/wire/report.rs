@@ -1,8 +1,7 @@
 //! The health reports that a leader and each member exchange.
 //!
-//! They travel with [`Call::CanLead`](crate::wire::Call::CanLead). Older releases ignore the body of
-//! that request, and answer only with a [`Readiness`]. A later node appends its report if the request
-//! has one. Reports are JSON, so that any version can add a field. They must stay far smaller than a
+//! They travel with [`Call::CanLead`](crate::wire::Call::CanLead). A request without a body gets only a
+//! [`Readiness`]. Reports are JSON, so that any version can add a field. They must stay far smaller than a
 //! packet, because they must also pass a network that loses large packets. Only those of a
 //! [trial](crate::members::trial) are large, in order to find such a network.
 
@@ -15,9 +14,6 @@ use crate::core::{Cause, Profile, Progress, WrongClock};
 use crate::wire::{Readiness, WireError, rare};
 
 /// The body of a request.
-///
-/// Release 0.1.5 reads every body as a [`LeaderReport`], so that variant has no tag. Such a node forgets
-/// the report of its leader when another voter asks, and has the next one half a second later.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Question {
@@ -95,13 +91,13 @@ pub struct MemberReport {
     /// Set if it has lately failed as the leader.
     pub is_resting: bool,
     pub profile: Profile,
-    /// The longest recent wait for its disk or its state. Older releases report only `is_slow`.
-    pub delay_ms: Option<u64>,
+    /// The longest recent wait for its disk or its state.
+    pub delay_ms: u64,
     /// The same for its disk alone.
     pub disk_delay_ms: u64,
     /// How long the oldest committed entry has waited to be applied.
     pub apply_lag_ms: u64,
-    /// The term of the member. Older releases report none, which counts as zero.
+    /// The term of the member.
     pub term: u64,
     /// For a voter that seeks a leader: set if the lease of one keeps this member from voting.
     pub has_leader: bool,
@@ -113,7 +109,7 @@ pub struct MemberReport {
     pub probe_ms: u64,
     /// Set for a voter on trial.
     pub trial_padding: Option<String>,
-    /// The snapshot that it receives. Older releases report none.
+    /// The snapshot that it receives.
     pub snapshot: Option<SnapshotProgress>,
 }
 
@@ -139,7 +135,7 @@ impl SnapshotProgress {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidacy {
     pub readiness: Readiness,
-    /// `None` if the member runs an older release, or if the request had no report.
+    /// `None` if the request had no body.
     pub report: Option<MemberReport>,
 }
 
@@ -155,7 +151,7 @@ impl Question {
         serde_json::to_vec(self).expect("plain data into memory")
     }
 
-    /// Decodes the body of a request. That of older releases is empty.
+    /// Decodes the body of a request, which can be empty.
     pub fn decode(body: &[u8]) -> Result<Option<Question>, WireError> {
         decode_unless_empty(body)
     }
@@ -190,18 +186,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_response_without_a_report_is_that_of_older_releases() {
-        let old = Bytes::from(rare::encode(&Readiness::Gated));
-        let decoded = Candidacy::decode(&old).unwrap();
+    fn a_response_can_lack_a_report() {
+        let bare = Bytes::from(rare::encode(&Readiness::Gated));
+        let decoded = Candidacy::decode(&bare).unwrap();
         assert_eq!(
             (decoded.readiness, &decoded.report),
             (Readiness::Gated, &None)
         );
-        assert_eq!(decoded.encode(), old);
+        assert_eq!(decoded.encode(), bare);
     }
 
     #[test]
-    fn each_question_is_told_from_the_others_and_read_by_older_releases() {
+    fn each_question_is_told_from_the_others() {
         let health = Question::Health(LeaderReport {
             causes: vec![Cause::DiskLow],
             log_needs: vec![(3, 50)],
@@ -210,7 +206,6 @@ mod tests {
         for question in [Question::trial(), Question::VACANCY, health] {
             let body = question.encode();
             assert_eq!(Question::decode(&body).unwrap(), Some(question));
-            serde_json::from_slice::<LeaderReport>(&body).unwrap();
         }
     }
 

@@ -144,6 +144,14 @@ fn lost() -> WriteError {
 impl Task {
     /// Proposes batches of commands for as long as the consensus core runs.
     pub async fn run(mut self) {
+        // The commands are meant for this cluster version or a later one. It never falls, so one wait is enough.
+        while self.state.level() < self.options.lowest_level() {
+            if self.queue.backlog().commands == 0 {
+                self.queue.changed().await;
+            } else {
+                tokio::time::sleep(SOON).await;
+            }
+        }
         let mut last_len = 0;
         loop {
             if self.queue.backlog().commands == 0 {

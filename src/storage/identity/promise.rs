@@ -17,7 +17,6 @@ impl DataDir {
     ///
     /// # Errors
     /// If the file cannot be read or is damaged. The returned text describes the reason.
-    #[doc(hidden)]
     pub fn promise(&self) -> Result<Duration, String> {
         let bytes = checksummed::read(&RealDisk::new(&self.path), PROMISE);
         let Some(bytes) = bytes.map_err(|error| error.to_string())? else {
@@ -32,7 +31,6 @@ impl DataDir {
     ///
     /// # Errors
     /// If the write fails. The file then has the previous time or the new one.
-    #[doc(hidden)]
     pub fn save_promise(&self, time: Duration) -> io::Result<()> {
         checksummed::replace(&RealDisk::new(&self.path), PROMISE, encode(time).as_bytes())
     }

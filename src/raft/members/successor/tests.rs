@@ -143,13 +143,12 @@ fn a_leader_hands_over_only_to_a_voter_that_is_clearly_better() {
         matches!(ability, Ability::Able(_))
     };
     for stall in [Cause::DiskHangs, Cause::ApplyStalls, Cause::CommitStalls] {
-        assert!(is_able(&[], Some(999), stall) && !is_able(&[], Some(1000), stall));
-        assert!(!is_able(&[], None, stall), "an older release");
+        assert!(is_able(&[], 999, stall) && !is_able(&[], 1000, stall));
     }
     let (low, unreachable) = (Cause::DiskLow, Cause::Unreachable);
-    assert!(is_able(&[], None, low) && !is_able(&[Cause::DiskLow], None, low));
-    assert!(is_able(&[Cause::DiskLow], None, Cause::DiskFull));
-    assert!(!is_able(&[Cause::Unreachable], None, unreachable));
+    assert!(is_able(&[], 0, low) && !is_able(&[Cause::DiskLow], 0, low));
+    assert!(is_able(&[Cause::DiskLow], 0, Cause::DiskFull));
+    assert!(!is_able(&[Cause::Unreachable], 0, unreachable));
 }
 
 #[test]

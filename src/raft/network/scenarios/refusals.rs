@@ -122,6 +122,27 @@ pub async fn a_node_with_the_certificate_of_another_is_refused(serve: Serve) {
     assert!(link.append_entries(append(0, 0, 0), ttl()).await.is_ok());
 }
 
+pub async fn an_outdated_member_is_refused_also_on_its_open_stream(serve: Serve) {
+    let node = follower(2, serve).await;
+    let (leader, outdated) = (Stranger::new(1, CLUSTER), &node.context.health.outdated);
+    let mut link = node.patient_link_from(&leader, Lane::Stream, Tcp::default());
+    let (more, input) = tokio::sync::mpsc::unbounded_channel();
+    let input = stream::unfold(input, async |mut input| Some((input.recv().await?, input)));
+    let mut responses = link.stream_append(Box::pin(input), ttl()).await.unwrap();
+    more.send(append(0, 1, 8)).unwrap();
+    assert!(matches!(responses.next().await, Some(Ok(Ok(_)))));
+
+    outdated.set(1, true);
+    more.send(append(1, 1, 8)).unwrap();
+    let on_stream = responses.next().await.unwrap().unwrap_err().to_string();
+    let mut calls = node.link_from(&leader, Lane::Unary, Tcp::default());
+    for error in [on_stream, call_error(&mut calls).await] {
+        assert!(error.contains("stop all nodes"), "{error}");
+    }
+    outdated.set(1, false);
+    assert!(calls.append_entries(append(0, 0, 0), ttl()).await.is_ok());
+}
+
 pub async fn a_newer_stream_of_a_peer_takes_over(serve: Serve) {
     let node = follower(2, serve).await;
     let stranger = Stranger::new(1, CLUSTER);
