@@ -34,7 +34,7 @@ use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::core::{ReportedProblems, Types, Waiter, blocking, convert, is_removed, reads, times};
-use crate::health::{PeerContext, Report, is_promised};
+use crate::health::{PeerContext, Report};
 use crate::peer::fence::{
     Fence, Refusal, check_candidate, check_member, check_no_transfer, check_not_resigned,
     check_release, check_room,
@@ -248,18 +248,11 @@ impl Peer {
         self.gate()?;
         check_candidate(&self.metrics()?, header.from, asked.last)?;
         let request = translate::raft_vote(header.vote, asked);
-        let (raft, context) = (self.raft()?, &self.context);
-        let released_by = request.leadership_transfer_from;
-        let is_promised = is_promised(raft, &context.options, &context.health.heard, released_by);
-        let is_promised = is_promised.await.map_err(failed)?;
         let response = match header.call {
-            Call::Vote if !is_promised => raft.vote(request).await,
-            // A vote request that must be refused because of that promise is handled as a pre-vote, which changes no state of
-            // this node.
-            _ => raft.pre_vote(request).await,
+            Call::Vote => self.raft()?.vote(request).await,
+            _ => self.raft()?.pre_vote(request).await,
         };
         let mut given = translate::vote_given(&response.map_err(failed)?);
-        given.granted &= !is_promised;
         if mutants::on(Mutant::VoteGrantedTwice) {
             (given.vote, given.granted) = (header.vote, true);
         }

@@ -277,8 +277,8 @@ where
     });
     faults.supervise("ticking", ticker.clone().run());
 
-    // These tasks record contacts between this node and the leader, silence a leader without a majority, keep the promises of
-    // a voter, and replace a dead leader.
+    // These tasks record contacts between this node and the leader, silence a leader without a majority, let a voter with a
+    // problem abstain, and replace a dead leader.
     let contact = LastContact::default();
     let watching = contact::watch_contact(raft.clone(), contact.clone(), options.clone());
     faults.supervise("contact", watching);
@@ -290,15 +290,11 @@ where
         options.clone(),
     );
     faults.supervise("majority watching", silencing);
-    let (heard, voter) = (health.heard.clone(), context.clone());
-    let holding = vote_gate::hold_back(
-        raft.clone(),
-        context.gate,
-        options.clone(),
-        heard,
-        move || voter.abstains(),
-    );
-    faults.supervise("promise", holding);
+    let voter = context.clone();
+    let holding = vote_gate::hold_back(raft.clone(), context.gate, options.clone(), move || {
+        voter.abstains()
+    });
+    faults.supervise("abstention", holding);
     let early = EarlyElection {
         context: context.clone(),
         raft: raft.clone(),

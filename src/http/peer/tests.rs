@@ -40,7 +40,6 @@ hold! {
     a_committed_removal_closes_the_stream_of_the_removed
     a_candidate_that_is_no_member_is_refused_unless_its_log_says_more
     a_pre_vote_and_a_vote_are_decided_by_the_peer
-    a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease
     a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stops
     behind_the_vote_gate_only_appends_pass
     a_peer_that_is_away_is_unreachable_and_found_again

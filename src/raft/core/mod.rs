@@ -23,7 +23,6 @@ pub use api::{
     Transferred, WriteError, WriteStages, Written,
 };
 pub use backup_status::{BackupStatus, SharedBackupStatus};
-pub use convert::MEMBERSHIP_FORMAT;
 pub use faults::{FaultAction, Faults, stops_for};
 pub use monitoring::{FlushTimes, Line, ReportedProblems, Traffic};
 pub use options::{Options, ScrubOptions, SnapshotOptions, SpaceOptions};

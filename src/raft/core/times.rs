@@ -11,8 +11,7 @@
 //! |---|---|---|
 //! | [`lease`] | `election_max` | wait for a leader or a majority before an answer |
 //! | [`LEASE_READ_FRACTION`] | 0.6 leases, or of a voter's shorter promise | reads at level `lease` |
-//! | [`vote_promise`] | 1 lease, or that of the first release | refusal of votes after a message of a leader of that release |
-//! | [`vote_gate`] | 1.3 leases, or lease reads of the first release | refusal of votes after a restart |
+//! | [`vote_gate`] | 1.3 leases | refusal of votes after a restart |
 //! | [`silence_max`] | 2 leases | a node counts as unreachable |
 //! | [`forming_max`] | 10 leases and 1 s | the first election of a cluster |
 //! | [`probe`] | 2 leases, and at least a [`stall`] | a node tests the client URL of another one |
@@ -50,10 +49,6 @@ pub const LEASE_READ_FRACTION: f64 = 0.6;
 /// is necessary because a voter keeps its promise only in memory, and has forgotten it after the restart.
 pub const VOTE_GATE_FACTOR: f64 = 1.3;
 
-/// Duration of the leader lease in the first release, with the default `election_max` of that release. A leader that runs this
-/// release answers lease reads for 0.6 of this time.
-const FIRST_RELEASE_LEASE: Duration = Duration::from_millis(2000);
-
 /// Number of elections that may fail while a cluster is being formed. Elections can fail then because the nodes start at
 /// different times.
 const FORMING_ELECTIONS: u32 = 10;
@@ -87,30 +82,10 @@ pub fn lease(options: &Options) -> Duration {
     options.election_max
 }
 
-/// Returns how long a voter votes for no other node after the last message from a leader that may run the first release. For
-/// every other leader, this time is the lease.
-///
-/// During an upgrade, the leader can be a node of the first release, which has a longer lease by default. If that leader fails,
-/// the election of the next one takes about as long as in the first release. If the user has set `election_max`, all nodes have
-/// the same lease, and the promise lasts exactly as long.
-pub fn vote_promise(options: &Options) -> Duration {
-    let lease = lease(options);
-    if options.election_max == Options::default().election_max {
-        lease.max(FIRST_RELEASE_LEASE)
-    } else {
-        lease
-    }
-}
-
 /// Returns how long a voter grants no vote after the start of its process. Before a restart, the voter may have promised a leader
 /// to vote for no other node, and it has forgotten that promise.
-///
-/// The voter does not know which release that leader runs. The gate therefore outlasts the lease reads of the first release, even
-/// if the clocks of the two nodes differ by 20 %. It does not outlast the whole lease of that release, because this would delay
-/// elections after every restart.
 pub fn vote_gate(options: &Options) -> Duration {
-    let reads = vote_promise(options).mul_f64(LEASE_READ_FRACTION);
-    lease(options).max(reads).mul_f64(VOTE_GATE_FACTOR)
+    lease(options).mul_f64(VOTE_GATE_FACTOR)
 }
 
 /// Returns the time without contact after which a node counts as unreachable. One lease would be too short, because a normal
@@ -239,29 +214,4 @@ pub fn report_age_max(options: &Options) -> Duration {
 /// request, and must last until the response to the next one arrives.
 pub fn round_trip_max(options: &Options) -> Duration {
     lease(options) / 2
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_voter_breaks_the_lease_of_a_leader_of_the_first_release() {
-        let options = Options::default();
-        let released_reads = Duration::from_millis(1200);
-        // The same margin as between nodes of this release: the clock of each node may be wrong by 20 %.
-        assert!(vote_promise(&options) >= released_reads.mul_f64(1.2 / 0.8));
-        // A restarted node has the margin that the manual requires.
-        assert!(vote_gate(&options) >= released_reads.div_f64(0.8));
-        assert!(vote_gate(&options) > lease(&options));
-    }
-
-    #[test]
-    fn with_a_value_of_the_user_the_promise_is_the_lease() {
-        let options = Options {
-            election_max: Duration::from_millis(600),
-            ..Options::default()
-        };
-        assert_eq!(vote_promise(&options), lease(&options));
-    }
 }

@@ -11,14 +11,15 @@
 //! memory. If processes run on two copies of a directory and neither copy has lost data, this node accepts the process with the
 //! larger start number. If the numbers are equal, it accepts the one that contacted it first.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
 use quorate_storage::identity::{Boot, DataDir, Starts};
-use quorate_storage::{LogId, Vote, watch};
+use quorate_storage::{LogId, Vote, now, watch};
 
 use crate::core::blocking;
 
@@ -32,8 +33,8 @@ struct Inner {
     starts: Starts,
     /// Sends the starts to the task that stores them, whenever they change.
     keeper: Option<watch::Sender<Starts>>,
-    /// Nodes that do not run the first release, since their latest start.
-    newer: BTreeSet<u64>,
+    /// Time when this node first learned of the latest start of each node.
+    since: BTreeMap<u64, Instant>,
     /// Last log entry that each peer has acknowledged, and the vote under which this node was the leader at that time.
     held: BTreeMap<u64, (Vote, LogId)>,
     /// Peers that have lost acknowledged entries. For each peer, contains the process start during which the loss was noticed,
@@ -70,7 +71,7 @@ impl BootHistory {
         let mut inner = self.0.lock();
         inner.check(node, uuid, boot)?;
         if inner.starts.insert(node, (uuid, boot)) != Some((uuid, boot)) {
-            inner.newer.remove(&node);
+            inner.since.insert(node, now());
             if let Some(keeper) = &inner.keeper {
                 keeper.send_replace(inner.starts.clone());
             }
@@ -78,14 +79,11 @@ impl BootHistory {
         Ok(())
     }
 
-    /// Records that node `node` has answered a request that the first release does not know.
-    pub fn note_newer(&self, node: u64) {
-        self.0.lock().newer.insert(node);
-    }
-
-    /// Returns whether node `node` certainly does not run the first release.
-    pub fn is_newer(&self, node: u64) -> bool {
-        self.0.lock().newer.contains(&node)
+    /// Returns whether this node first learned of the latest start of node `node` less than `wait` ago. In that case, `node` may
+    /// have started only recently.
+    pub fn is_new(&self, node: u64, wait: Duration) -> bool {
+        let since = self.0.lock().since.get(&node).copied();
+        since.is_some_and(|since| now().saturating_duration_since(since) < wait)
     }
 
     /// Compares the process start `boot` of node `node` with the latest known start of that node. `Err` describes the problem.
@@ -230,14 +228,20 @@ mod tests {
     }
 
     #[test]
-    fn after_its_next_start_a_node_may_run_the_first_release_again() {
-        let heard = BootHistory::default();
+    fn a_start_is_new_from_when_it_was_first_heard() {
+        let (heard, long, short) = (
+            BootHistory::default(),
+            Duration::from_secs(60),
+            Duration::ZERO,
+        );
+        assert!(!heard.is_new(2, long), "nothing is known of it");
         heard.start(2, DIR, boot(4, 1)).unwrap();
-        heard.note_newer(2);
+        assert!(heard.is_new(2, long) && !heard.is_new(2, short));
+        let first = heard.0.lock().since[&2];
         heard.start(2, DIR, boot(4, 1)).unwrap();
-        assert!(heard.is_newer(2) && !heard.is_newer(3));
+        assert_eq!(heard.0.lock().since[&2], first);
         heard.start(2, DIR, boot(5, 1)).unwrap();
-        assert!(!heard.is_newer(2), "it may have been replaced");
+        assert!(heard.0.lock().since[&2] > first);
     }
 
     #[test]

@@ -27,4 +27,4 @@ pub use context::{PeerContext, PeerHealth, Report};
 pub use disk_space::Space;
 pub use fitness::Fitness;
 pub use log_needs::LogNeeds;
-pub use vote_gate::{Gate, is_promised};
+pub use vote_gate::Gate;

@@ -10,23 +10,13 @@
 //! follows an existing leader.
 //!
 //! The core also renews its promise at a start. That does not suffice, because it knows only the lease in the present settings.
-//!
-//! # Leaders of the first release
-//!
-//! While the process runs, the core keeps the promise of a voter for the lease in this node's settings. During an upgrade, the leader can be a node of the first
-//! release, whose lease is longer by default. This module keeps the promise for the rest of that lease. It treats every leader as
-//! one of the first release until the leader has answered a request that this release does not know.
 
 use std::time::Duration;
 
-use openraft::Instant as _;
-use openraft::async_runtime::WatchReceiver;
-use openraft::errors::Fatal;
 use quorate_storage::pulse;
 use tokio::time::Instant;
 
-use crate::core::{Options, RaftVote, Types, times};
-use crate::health::BootHistory;
+use crate::core::Options;
 use crate::store::Raft;
 
 /// Gate that decides whether this node may help to elect a leader. All clones open at the same time.
@@ -78,56 +68,11 @@ impl Gate {
     }
 }
 
-/// Returns whether this node, whose core is `raft`, must not help to elect another leader yet. `heard` tells which leaders certainly
-/// do not run the first release. `released_by` is the vote of a leader that has handed over, which ends only the promise to that leader.
-pub async fn is_promised(
-    raft: &Raft,
-    options: &Options,
-    heard: &BootHistory,
-    released_by: Option<RaftVote>,
-) -> Result<bool, Fatal<Types>> {
-    let promise = times::vote_promise(options);
-    if promise <= times::lease(options) {
-        return Ok(false);
-    }
-    let (me, heard) = (raft.server_metrics().borrow_watched().id, heard.clone());
-    raft.with_raft_state(move |state| {
-        let (vote, renewed) = (state.vote_ref(), state.vote_last_modified());
-        let is_recent = renewed.is_some_and(|renewed| renewed.elapsed() < promise);
-        let leader = vote.leader_id.node_id;
-        let is_given = vote.committed && is_recent && released_by != Some(*vote);
-        is_given && leader != me && !heard.is_newer(leader)
-    })
-    .await
-}
-
-/// Returns whether the last vote of this node may be for a leader of the first release, without
-/// waking the core. The result can lag behind a new vote, but the lease of the core covers that time.
-fn may_follow_first_release(raft: &Raft, heard: &BootHistory) -> bool {
-    let seen = raft.server_metrics().borrow_watched().clone();
-    let leader = seen.vote.leader_id.node_id;
-    leader != seen.id && !heard.is_newer(leader)
-}
-
-/// Keeps this node from standing for election while the promise holds, and while it abstains. Runs as long as the core.
-pub async fn hold_back(
-    raft: Raft,
-    gate: Gate,
-    options: Options,
-    heard: BootHistory,
-    abstains: impl Fn() -> bool,
-) {
+/// Keeps this node from standing for election while it abstains. Runs as long as the node.
+pub async fn hold_back(raft: Raft, gate: Gate, options: Options, abstains: impl Fn() -> bool) {
     let mut was_held = false;
     loop {
-        let promised = if may_follow_first_release(&raft, &heard) {
-            is_promised(&raft, &options, &heard, None).await
-        } else {
-            Ok(false)
-        };
-        let Ok(is_given) = promised else {
-            return std::future::pending().await;
-        };
-        let is_held = is_given || abstains();
+        let is_held = abstains();
         if is_held || was_held {
             raft.runtime_config()
                 .elect(!is_held && gate.check().is_ok());

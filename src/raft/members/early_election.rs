@@ -22,7 +22,7 @@ use quorate_storage::{now, pulse};
 use tokio::time::{sleep, timeout};
 
 use crate::core::{Member, Options, Types, times};
-use crate::health::{PeerContext, is_promised};
+use crate::health::PeerContext;
 use crate::network::ask_member;
 use crate::network::unary::{CallError, UnaryCall};
 use crate::store::Raft;
@@ -112,7 +112,7 @@ impl EarlyElection {
             // While this node tries to connect, it may vote for a candidate. It must not compete
             // with that candidate, so the lease is compared again.
             if (self.has_made_way(lease) || self.seems_dead(lease).await)
-                && self.may_stand().await?
+                && self.may_stand()
                 && self.is_latest(lease).await?
             {
                 tracing::info!(
@@ -153,11 +153,8 @@ impl EarlyElection {
 
     /// Returns whether this node may vote for itself. For a triggered election, the core checks its
     /// own lease, but ignores that [`crate::health::vote_gate`] has disabled elections.
-    async fn may_stand(&self) -> Result<bool, Fatal<Types>> {
-        let context = &self.context;
-        let is_ready = context.readiness() == Readiness::Ready && !context.abstains();
-        let is_bound = is_promised(&self.raft, &context.options, &context.health.heard, None);
-        Ok(is_ready && !is_bound.await?)
+    fn may_stand(&self) -> bool {
+        self.context.readiness() == Readiness::Ready && !self.context.abstains()
     }
 }
 

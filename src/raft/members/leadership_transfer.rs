@@ -431,4 +431,14 @@ impl HandOver {
             support: report.support,
         }
     }
+
+    /// Estimates whether node `id` can take over leadership, without asking that node. One that has just started must still
+    /// refuse votes.
+    fn estimate(&self, id: u64, reason: Reason) -> Voter {
+        let gate = times::vote_gate(&self.context.options);
+        if self.context.health.heard.is_new(id, gate) {
+            return Ability::Gated.into();
+        }
+        self.judge(id, MemberReport::default(), reason)
+    }
 }

@@ -27,8 +27,6 @@ pub async fn exchange(
         Some(Question::Health(of_leader)) => Some(respond(context, from, of_leader).await),
         None => None,
     };
-    // The first release does not know this request, so no longer promise is due to its sender.
-    context.health.heard.note_newer(from);
     let readiness = context.readiness();
     let response = Candidacy { readiness, report }.encode();
     Ok(PeerResponse::Rare(response.into()))

@@ -202,7 +202,6 @@ impl Prober {
             () = replaced(self.server.clone(), id) => return Err("the leader was replaced".to_owned()),
             () = tokio::time::sleep_until(deadline.into()) => return Err("no answer in time".to_owned()),
         };
-        self.context.health.heard.note_newer(id);
         match given {
             ReadIndexGiven::Confirmed(index) => Ok(index),
             ReadIndexGiven::Unconfirmed(why) => Err(why),

@@ -28,7 +28,6 @@ pub use self::ask::{Ask, Said, Slot, Value};
 pub(crate) use self::dice::is_simulated;
 pub use self::disk::Speed;
 pub use self::net::Way;
-pub use self::net::server::Release;
 pub use self::runtime::Runtime;
 pub use self::state::SNAPSHOT_BYTES;
 
@@ -75,8 +74,6 @@ pub struct Setup {
     pub disk_bytes: u64,
     /// Settings of the nodes.
     pub options: Options,
-    /// The release of all nodes.
-    pub release: Release,
     /// File to which every event is written.
     pub trace: Option<PathBuf>,
 }
@@ -96,7 +93,6 @@ impl Setup {
             },
             disk_bytes: 1 << 30,
             options,
-            release: Release::Current,
             trace: None,
         }
     }
@@ -157,7 +153,6 @@ impl World {
                 options: setup.options.clone(),
                 log: setup.log,
                 disk_bytes: setup.disk_bytes,
-                release: setup.release,
             },
             nodes: nodes.collect(),
             spares: setup.spares,

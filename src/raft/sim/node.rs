@@ -39,7 +39,6 @@ pub(crate) struct Surroundings {
     pub(crate) options: Options,
     pub(crate) log: LogOptions,
     pub(crate) disk_bytes: u64,
-    pub(crate) release: server::Release,
 }
 
 /// Node of a simulation.
@@ -159,7 +158,7 @@ impl Node {
                 assembled = assembling => assembled?,
                 never = keep_writing(&mut drive) => match never {},
             };
-            tokio::spawn(server::serve(Peer::new(context), around.release, listener));
+            tokio::spawn(server::serve(Peer::new(context), listener));
             anyhow::Ok((began, handle))
         });
         let (began, handle) = started.map_err(|error| format!("{error:#}"))?;

@@ -177,10 +177,9 @@ async fn leadership_goes_to_a_voter_that_has_just_started_once_that_helps_to_ele
     let mut cluster = Cluster::formed().await;
     cluster.crash(2).await;
     cluster.start(2).await;
-    eventually("node 2 follows node 1", || {
-        cluster.handle(2).status().recovered
-    })
-    .await;
+    let heard = cluster.nodes[&1].context.health.heard.clone();
+    let long = Duration::from_secs(60);
+    eventually("node 1 hears of the start", || heard.is_new(2, long)).await;
     let before = cluster.handle(1).status().term;
     let deadline = soon();
     let moved = loop {

@@ -35,13 +35,6 @@ async fn age(cluster: &Cluster, id: u64) -> Option<Duration> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_tells_the_read_index_does_not_run_the_first_release() {
-    let cluster = Cluster::without_elections().await;
-    let heard = &cluster.nodes[&2].context.health.heard;
-    eventually("node 2 knows that", || heard.is_newer(1)).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_deposed_leader_proves_no_age() {
     let cluster = Cluster::formed_with(5, fast()).await;
     eventually("node 2 knows its age", || {

@@ -56,11 +56,6 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         elections::restarted_voter,
     ),
     (
-        "first-release",
-        "a leader of the first release keeps its longer lease",
-        elections::first_release,
-    ),
-    (
         "shorter-lease",
         "the voters restart with a shorter lease, and keep their earlier promises",
         elections::shorter_lease,

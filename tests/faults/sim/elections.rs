@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_raft::Options;
-use quorate_raft::sim::{Release, Setup};
+use quorate_raft::sim::Setup;
 
 use super::Played;
 use super::faults::{Fault, Link};
@@ -16,8 +16,7 @@ const QUIET_MS: u64 = 170;
 const LEASE_MS: u64 = 700;
 /// The earliest time after a fault at which an election timeout ends.
 const TIMEOUT_MS: u64 = LEASE_MS + 500 - QUIET_MS;
-const FIRST_RELEASE_LEASE_MS: u64 = 2_000;
-const VOTE_GATE_MS: u64 = 1_560;
+const VOTE_GATE_MS: u64 = 910;
 
 fn term(stage: &Stage) -> Option<u64> {
     let views = ALL.iter().filter_map(|id| stage.world.view(*id));
@@ -94,27 +93,12 @@ pub(super) fn deaf_leader(seed: u64) -> Played {
 }
 
 pub(super) fn restarted_voter(seed: u64) -> Played {
-    // With another lease than the default, no promise to the first release hides the vote gate.
-    let options = Options {
-        election_max: Duration::from_millis(1_200),
-        ..default_options()
-    };
-    let setup = Setup { options, ..setup() };
-    played_on(seed, setup, |stage, [leader, restarted, _]| {
+    played(seed, |stage, [leader, restarted, _]| {
         set(stage, &[leader, restarted].map(Fault::Kill))?;
         stage.pass(2_000)?;
         set(stage, &[Fault::Kill(leader)])?;
         hold_term(stage, VOTE_GATE_MS - 50)?;
         expect_successor(stage, 2_000, leader)
-    })
-}
-
-pub(super) fn first_release(seed: u64) -> Played {
-    let release = Release::First;
-    played_on(seed, Setup { release, ..setup() }, |stage, [leader, ..]| {
-        set(stage, &[Fault::around(leader, &ALL, Link::Rejected)])?;
-        hold_term(stage, FIRST_RELEASE_LEASE_MS - QUIET_MS)?;
-        expect_successor(stage, 3_000, leader)
     })
 }
 

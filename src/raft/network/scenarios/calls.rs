@@ -1,6 +1,5 @@
 //! Tests of votes, transfers, the vote gate and the handshake.
 
-use crate::health::vote_gate;
 use crate::network::ask_member;
 use crate::network::scenarios::*;
 use crate::network::unary::UnaryCall;
@@ -27,49 +26,6 @@ pub async fn a_pre_vote_and_a_vote_are_decided_by_the_peer(serve: Serve) {
     let response = candidate.vote(request(6), ttl()).await.unwrap();
     assert!(!response.vote_granted);
     assert_eq!(response.vote, leader_vote(1, 1));
-}
-
-pub async fn a_voter_keeps_its_promise_to_a_leader_with_a_longer_lease(serve: Serve) {
-    let node = follower(2, serve).await;
-    let mut leader = node.link_from(&Stranger::new(1, CLUSTER), Lane::Unary, Tcp::default());
-    let sent = Instant::now();
-    leader
-        .append_entries(append(0, 3, 8), ttl())
-        .await
-        .unwrap()
-        .unwrap();
-    let mut candidate = node.link_from(&Stranger::new(3, CLUSTER), Lane::Stream, Tcp::default());
-    let request = |is_transfer: bool| {
-        let last = convert::raft_log_id(log_id(1, 1, 2));
-        let mut request = VoteRequest::new(candidate_vote(5, 3), Some(last));
-        request.leadership_transfer_from = is_transfer.then(|| leader_vote(1, 1));
-        request
-    };
-    // The lease of a leader of the first release is 2 s. The lease of this node is shorter.
-    loop {
-        let response = candidate.pre_vote(request(false), ttl()).await.unwrap();
-        if response.vote_granted {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    assert!(sent.elapsed() >= Duration::from_millis(2000));
-    leader
-        .append_entries(append(0, 3, 8), ttl())
-        .await
-        .unwrap()
-        .unwrap();
-    let response = candidate.pre_vote(request(false), ttl()).await.unwrap();
-    assert!(!response.vote_granted);
-    // The core keeps the promise to a newer leader by itself.
-    let context = &node.context;
-    let heard = &context.health.heard;
-    let is_given = || vote_gate::is_promised(&node.raft, &context.options, heard, None);
-    assert!(is_given().await.unwrap());
-    node.context.health.heard.note_newer(1);
-    assert!(!is_given().await.unwrap());
-    let released = candidate.vote(request(true), ttl()).await.unwrap();
-    assert!(released.vote_granted);
 }
 
 pub async fn a_node_tells_whether_it_can_lead_and_refuses_to_once_it_stops(serve: Serve) {

@@ -14,51 +14,23 @@ use crate::peer::Peer;
 use crate::sim::net::io::Listener;
 use crate::wire::{Call, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, STREAM_PROTOCOL};
 
-/// The release whose calls a node knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Release {
-    /// The first release. Its peers recognize it by the calls that it lacks.
-    First,
-    /// This version.
-    Current,
-}
-
-impl Release {
-    fn knows(self, call: Call) -> bool {
-        let later = [
-            Call::CanLead,
-            Call::ReadIndex,
-            Call::MembershipFormat,
-            Call::Level,
-        ];
-        self == Release::Current || !later.contains(&call)
-    }
-}
-
 /// Runs as long as the node.
-pub(crate) async fn serve(peer: Peer, release: Release, listener: Listener) -> Infallible {
+pub(crate) async fn serve(peer: Peer, listener: Listener) -> Infallible {
     loop {
         let (io, peer) = (TokioIo::new(listener.accept().await), peer.clone());
-        let service = service_fn(move |request| answer(peer.clone(), release, request));
+        let service = service_fn(move |request| answer(peer.clone(), request));
         let connection = http1::Builder::new().serve_connection(io, service);
         tokio::spawn(connection.with_upgrades());
     }
 }
 
-async fn answer(
-    peer: Peer,
-    release: Release,
-    request: Request<Incoming>,
-) -> hyper::Result<Response<Full<Bytes>>> {
+async fn answer(peer: Peer, request: Request<Incoming>) -> hyper::Result<Response<Full<Bytes>>> {
     let path = request.uri().path();
     let Some(call) = Call::ALL.into_iter().find(|call| call.path() == path) else {
         tokio::spawn(serve_upgraded(peer, request));
         return Ok(response(StatusCode::SWITCHING_PROTOCOLS, Bytes::new()));
     };
     let body = request.into_body().collect().await?.to_bytes();
-    if !release.knows(call) {
-        return Ok(response(StatusCode::NOT_FOUND, Bytes::new()));
-    }
     Ok(match peer.call(call, body).await {
         Ok(body) => response(StatusCode::OK, body),
         Err(error) => response(StatusCode::CONFLICT, error.0.into()),
