@@ -84,7 +84,7 @@ changelog() {
   cat <<TEXT
 quorate (${version/-/\~}) unstable; urgency=medium
 
-  * Release $version. The manual has its effects in docs/upgrades.md.
+  * Release $version. CHANGELOG.md has its effects.
 
  -- $MAINTAINER  $(date --utc --rfc-email --date="@$SOURCE_DATE_EPOCH")
 TEXT

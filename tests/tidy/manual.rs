@@ -100,7 +100,7 @@ impl Page {
     }
 }
 
-/// `README.md`, the pages in `docs/` and its reference, and that of the benchmarks.
+/// `README.md`, `CHANGELOG.md`, the pages in `docs/` and its reference, and that of the benchmarks.
 fn manual() -> Vec<Page> {
     let mut pages = Vec::new();
     for folder in ["docs", "docs/reference"] {
@@ -109,7 +109,7 @@ fn manual() -> Vec<Page> {
         let paths = names.map(|name| format!("{folder}/{}", name.to_string_lossy()));
         pages.extend(paths.filter(|path| path.ends_with(".md")));
     }
-    pages.extend(["README.md", "benches/README.md"].map(str::to_owned));
+    pages.extend(["README.md", "CHANGELOG.md", "benches/README.md"].map(str::to_owned));
     pages.sort();
     pages.iter().map(|path| Page::read(path)).collect()
 }

@@ -19,10 +19,7 @@ const PLACES: &[(&str, &str)] = &[
     ("docs/reference/deployment.md", "--tag quorate:"),
     ("docs/reference/deployment.md", "7101 quorate:"),
     // The first row of the table of releases.
-    (
-        "docs/upgrades.md",
-        "| Recognized by |\n|---|---|---|---|\n| ",
-    ),
+    ("docs/upgrades.md", "| Cluster version |\n|---|---|---|\n| "),
 ];
 
 fn read(path: &str) -> String {
