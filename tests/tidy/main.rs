@@ -13,6 +13,7 @@ mod manual;
 mod mutants;
 mod names;
 mod openapi;
+mod past;
 mod steps;
 mod tiers;
 mod version;
