@@ -29,6 +29,20 @@ pub(crate) async fn start_with(cluster: &mut Cluster, id: u64, options: Options)
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_journal_is_not_truncated_while_a_node_is_old() {
+    let mut cluster = Cluster::started(2, upgraded(patient())).await;
+    start_with(&mut cluster, 3, patient()).await;
+    let formed = cluster.handle(1).initialize(cluster.members()).await;
+    assert_eq!(formed.unwrap(), Initialized::Formed);
+    let leader = cluster.handle(cluster.leader().await);
+    let written = leader.write(&Command::Cut { last: 1 }, soon()).await;
+    assert!(
+        matches!(written, Err(WriteError::UpgradePending(_))),
+        "{written:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn new_commands_wait_until_every_node_knows_them() {
     let mut cluster = Cluster::started(2, upgraded(fast())).await;
     start_with(&mut cluster, 3, fast()).await;
