@@ -4,7 +4,7 @@ import { html } from '../vendor/preact.js';
 import { Act, Field, Select, address, money, rewrite } from '../parts.js';
 import { datesOf, hasMoved, isFee, isFeeReturn, isPaid, isRefund, principal, totalsOf } from './postings.js';
 import { download } from './requests.js';
-import { chargesOf, originOf } from './summary.js';
+import { chargesOf } from './summary.js';
 
 const DAY_MS = 86400000;
 
@@ -147,7 +147,7 @@ export const Badges = ({ row }) => html`${badge(...stateOf(row, [row]))}<${Force
 function statesOfPaid(paid, steps) {
   const returns = steps.filter((row) => hasMoved(row) && isRefund(row) && !row.role);
   const states = returns.filter((row) => row.dispute).map(stateOfRefund);
-  if (returns.some((row) => returns.some((earlier) => earlier.id === originOf(row)))) states.push(['Paid again', 'info']);
+  if (returns.some((row) => returns.some((earlier) => earlier.id === row.of_id))) states.push(['Paid again', 'info']);
   if (returns.some((row) => row.dispute && row.dispute !== 'won')) {
     return returns.some((row) => !row.dispute && row.refundable !== '0') ? [['Partly refunded', 'info'], ...states] : states;
   }
