@@ -218,7 +218,7 @@ impl Chart {
             return Ok(self.places.get(id).copied());
         };
         let close = read_close(global, id).await?;
-        let close = close.filter(|close| close.has_time_zone || close.before.is_some());
+        let close = close.filter(|close| close.has_time_zone);
         Ok(Some(
             self.add_ledger(ChartLedger {
                 row: LedgerRow {

@@ -83,7 +83,7 @@ impl ExportBooks {
         let (mut ledgers, mut accounts, mut transfers) = (ledgers?, accounts?, transfers?);
         for ledger in &all {
             let close = read_close(global, &ledger.id).await?;
-            let close = close.filter(|close| close.has_time_zone || close.before.is_some());
+            let close = close.filter(|close| close.has_time_zone);
             let (time_zone, closed_before) =
                 close.map(|close| (close.time_zone, close.before)).unzip();
             let Ledger {

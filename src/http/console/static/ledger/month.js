@@ -70,7 +70,7 @@ function Close({ ledger, close, month, zone, done }) {
     done();
   };
   const lastDay = dayBefore(month < thisMonth() ? endOf(month) : `${thisMonth()}-01`);
-  const hasZone = Boolean(close.has_time_zone || close.before);
+  const hasZone = close.has_time_zone;
   const lacksSums = close.before && !close.complete;
   return html`<section class="card" id="close"><h2>Close</h2>
     <p>${close.before
