@@ -140,7 +140,6 @@ impl Backup {
 pub(super) fn start(cluster: &mut Cluster) {
     cluster.join(1);
     cluster.wait_ready(1);
-    crate::write_until_done(cluster, "POST", "/v1/cluster/upgrade", "{}");
 }
 
 /// A command of the program about a path.
