@@ -7,9 +7,9 @@ use quorate_machine::{Fault, Position};
 
 use super::core::Core;
 use super::db::layout::parse_position;
+use super::db::old_data::id_keys::IdKey;
 use super::db::{Table, wait_for_disk};
 use super::memory::filter::Filter;
-use super::old_data::id_keys::IdKey;
 use super::pasts::PastReader;
 
 /// Fewer keys are read one by one, which needs no change of thread while the blocks are cached. More are read together and in

@@ -22,6 +22,7 @@ use super::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing,
     MembershipRow, Origin, StepLists,
 };
+use super::db::old_data::partial_indexes::Searchable;
 use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, meta, table_check};
 use super::memory::accounts::slot;
@@ -30,7 +31,6 @@ use super::memory::filter::{Bloom, Filter};
 use super::memory::holds::Holds;
 use super::memory::live::{LedgerState, Live};
 use super::memory::old_values::OldValues;
-use super::old_data::partial_indexes::Searchable;
 use super::options::Tuning;
 use super::write::index_flush::{BalancePages, FlushState};
 use crate::Applied;
@@ -75,7 +75,7 @@ impl Stamps {
             indexed: meta::get(db)?.unwrap_or_default(),
             indexing: meta::get(db)?,
             floor: meta::get(db)?.unwrap_or_default(),
-            anchored_after: super::old_data::anchors::complete_after(
+            anchored_after: super::db::old_data::anchors::complete_after(
                 db,
                 applied.log_id.map_or(0, |id| id.index),
             )?,

@@ -14,7 +14,7 @@
 //! [`State::apply`] runs the state machine on the data in memory, and writes the results to the tables in batches. [`View`] reads
 //! the state: it looks for recent data in memory first, and then for older data in the tables.
 //!
-//! Each module imports only from those above it in this table, apart from `old_data` and with two exceptions: `core` holds
+//! Each module imports only from those above it in this table, with two exceptions: `core` holds
 //! the catalog of `archive`, and `write` adds [`State::apply`] to the handle.
 //!
 //! | module | content |
@@ -30,7 +30,6 @@
 //! | `handle` | [`State`]: opening, checkpoints, and installing a snapshot |
 //! | `read` | [`View`], [`Reading`] and all their reads |
 //! | `verify` | checks, and access to the journal for tools |
-//! | `old_data` | what only stored data of certain releases needs; each of its files serves one of the other modules |
 //! | `scaled` | a shrunken state for benchmarks |
 
 mod archive;
@@ -45,7 +44,6 @@ mod id_lookup;
 mod load;
 mod lookup;
 mod memory;
-mod old_data;
 mod options;
 mod pasts;
 mod read;

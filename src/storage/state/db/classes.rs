@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::layout::pair_list;
 use super::meta::MetaRow;
+use super::old_data::partial_indexes::Searchable;
 use super::table_checksum::Seed;
-use crate::state::old_data::partial_indexes::Searchable;
 
 /// A class of transfers.
 #[derive(Clone, Copy, Debug)]

@@ -6,11 +6,11 @@ use rocksdb::Snapshot;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::old_data::filters::StoredFilter;
+use super::old_data::partial_indexes::Searchable;
 use super::table_checksum::{Seed, TableChecksum};
 use super::{Db, DbBatch, Table, obsolete_format};
 use crate::LogId;
-use crate::state::old_data::filters::StoredFilter;
-use crate::state::old_data::partial_indexes::Searchable;
 
 /// Newest version of the format of the tables that this program can read. The version is one more
 /// than the cluster version ([`entry::CLUSTER_VERSION`]), so a program that does not know this

@@ -15,6 +15,7 @@
 //! | `journal.rs` | the chunks in which the journal is stored |
 //! | `layout.rs` | keys and values of the rows |
 //! | `meta.rs` | the rows that describe the database itself |
+//! | `old_data/` | what only certain stored data needs |
 //! | `range.rs` | the rows that a cursor reads |
 //! | `table_check.rs` | the comparison of a table with its checksum |
 //! | `table_checksum.rs` | checksums over all rows of a table |
@@ -28,6 +29,7 @@ pub mod ingest;
 pub mod journal;
 pub mod layout;
 pub mod meta;
+pub mod old_data;
 mod range;
 pub mod table_check;
 pub mod table_checksum;

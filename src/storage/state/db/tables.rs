@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DB, Options};
 
-use crate::state::old_data::filters;
+use super::old_data::table_files;
 
 /// Mode for opening a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub enum Table {
     /// Journal positions of the transfers of each account, by account number and first position.
     /// The [`hold_rows`](super::hold_rows) and the rows that archiving leaves behind come after these positions.
     History,
-    /// Unused: see [`filters`].
+    /// Unused: see [`filters`](super::old_data::filters).
     Filter,
     /// Value and metadata of each key in the key-value store.
     Kv,
@@ -222,7 +222,7 @@ fn block_options(table: Table, cache: &Cache) -> BlockBasedOptions {
     if table.has_bloom() {
         blocks.set_bloom_filter(10.0, false);
         blocks.set_partition_filters(true);
-        filters::pin_unpartitioned(&mut blocks);
+        table_files::pin_unpartitioned(&mut blocks);
     }
     blocks
 }

@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use quorate_machine::mutants::{self, Mutant};
 
 use crate::state::db::layout::as_index;
+use crate::state::db::old_data::id_keys::{IdKey, is_digest};
 use crate::state::db::table_checksum::Seed;
-use crate::state::old_data::id_keys::{IdKey, is_digest};
 
 #[cfg(test)]
 mod tests;

@@ -49,9 +49,9 @@ use crate::state::db::layout::{
     reply_order_key, reply_row,
 };
 use crate::state::db::meta::{AnswersRow, Progress, StepLists};
+use crate::state::db::old_data::partial_indexes::Searchable;
 use crate::state::db::table_checksum::Seed;
 use crate::state::db::{Db, Table};
-use crate::state::old_data::partial_indexes::Searchable;
 
 /// A ledger in memory.
 #[derive(Clone, Debug)]

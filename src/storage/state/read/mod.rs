@@ -51,6 +51,7 @@
 //! | [`lists`] | filters, their planner, and pages |
 //! | [`keys`] | keys and leases |
 //! | [`events`] | the feed, and histories |
+//! | `old_data` | reads that only certain stored data needs |
 
 pub mod events;
 pub mod indexes;
@@ -58,6 +59,7 @@ pub mod journal;
 pub mod keys;
 pub mod ledger;
 pub mod lists;
+mod old_data;
 mod order;
 pub mod reading;
 mod rows;

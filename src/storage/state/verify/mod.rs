@@ -58,6 +58,7 @@ use super::db::layout::{
     parse_list, parse_list_key, parse_old_reply, parse_position, position, reply_order_key,
 };
 use super::db::meta::Floor;
+use super::db::old_data::id_keys::IdKeyRule;
 use super::db::table_checksum::{Seed, TableChecksum};
 use super::db::{Db, Range, Table, anchors, hold_rows, table_check};
 use super::handle::State;
@@ -66,7 +67,6 @@ use super::memory::accounts::slot;
 use super::memory::derive::Reach;
 use super::memory::live::{LedgerState, Live};
 use super::memory::overlay::Overlay;
-use super::old_data::id_keys::IdKeyRule;
 use super::options::{StateOptions, Tuning};
 use super::verify::journal_reader::{LedgerSummary, Summary};
 use crate::{LogId, OpenError};

@@ -9,7 +9,7 @@
 
 use std::ops::Range;
 
-use crate::state::old_data::id_keys::IdKey;
+use crate::state::db::old_data::id_keys::IdKey;
 
 #[cfg(test)]
 mod tests;

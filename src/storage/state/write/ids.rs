@@ -8,9 +8,9 @@ use super::sort_space::SortSpace;
 use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::db::layout::position;
+use crate::state::db::old_data::id_keys::{DIGEST_PREFIX_LEN, IdKey, IdKeyRule};
 use crate::state::db::table_checksum::TableChecksum;
 use crate::state::memory::transfer_index::TransferIndex;
-use crate::state::old_data::id_keys::{DIGEST_PREFIX_LEN, IdKey, IdKeyRule};
 
 #[cfg(test)]
 mod tests;

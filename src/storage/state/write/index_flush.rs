@@ -50,12 +50,12 @@ use super::sort_space::SortSpace;
 use crate::state::core::{ApplierState, Core};
 use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, push_page_row};
 use crate::state::db::meta::{BalancesTally, FlushPoint, IdsTally, Indexed, Indexing};
+use crate::state::db::old_data::id_keys::IdKeyRule;
 use crate::state::db::table_checksum::TableChecksum;
 use crate::state::db::{Table, meta};
 use crate::state::memory::live::Live;
 use crate::state::memory::recent_holds::RecentHolds;
 use crate::state::memory::transfer_index::TransferIndex;
-use crate::state::old_data::id_keys::IdKeyRule;
 
 /// After an index flush, no early one begins for this many times its duration. Early ones then take at most a twentieth of the time.
 /// They become larger as the load grows or as they get dearer, for example with millions of accounts, and end under full load.

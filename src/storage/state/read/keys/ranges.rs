@@ -189,7 +189,7 @@ impl<'a> RangeRead<'a> {
         recalled(read.add_missing_anchors().map(|()| read))
     }
 
-    /// Scans the later entries that [have no anchors](crate::state::old_data::anchors).
+    /// Scans the later entries that [have no anchors](crate::state::db::old_data::anchors).
     fn add_missing_anchors(&mut self) -> Result<(), PastError> {
         let entries = [self.point.after, self.keys.anchored_after];
         self.core

@@ -3,7 +3,6 @@
 //! These releases kept a filter in [`Table::Filter`], and 0.1.6 and 0.1.7 still wrote its first rows. Nothing reads that table, but
 //! RocksDB opens a database only with all its tables.
 
-use rocksdb::{BlockBasedOptions, BlockBasedTablePinningTier};
 use serde::{Deserialize, Serialize};
 
 use crate::state::db::{DbBatch, Table};
@@ -33,10 +32,4 @@ impl StoredFilter {
             ..StoredFilter::default()
         }
     }
-}
-
-/// Table files of 0.1.5 can have a Bloom filter without partitions, which can exceed a shard of the cache. Each look-up would then
-/// read it again.
-pub fn pin_unpartitioned(blocks: &mut BlockBasedOptions) {
-    blocks.set_unpartitioned_pinning_tier(BlockBasedTablePinningTier::All);
 }

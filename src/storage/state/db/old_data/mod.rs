@@ -2,8 +2,7 @@
 //! that has it.
 
 pub mod anchors;
-mod claims;
-mod closes;
 pub mod filters;
 pub mod id_keys;
 pub mod partial_indexes;
+pub mod table_files;
