@@ -82,7 +82,7 @@ impl Remains {
         let opening = Opening {
             log: open_log(&dir, log).await?,
             dir: dir.clone(),
-            state: state.into(),
+            state,
             options: Options::default(),
             call: Arc::new(|_, _, _| {
                 Box::pin(async {

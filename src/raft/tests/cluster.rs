@@ -193,7 +193,7 @@ impl Cluster {
         let opening = Opening {
             dir: dir.clone(),
             log: log.clone(),
-            state: state_options().into(),
+            state: state_options(),
             options: self.options.clone(),
             call: self.net.unary(id),
             is_alone: false,

@@ -163,7 +163,7 @@ async fn a_node_that_was_removed_meanwhile_does_not_ask_for_a_state_for_ever() {
     let opening = Opening {
         dir,
         log: Log::start(disk, &uuid, log_options()).unwrap(),
-        state: state_options().into(),
+        state: state_options(),
         options: short_log(),
         call: cluster.net.unary(3),
         is_alone: false,
@@ -295,7 +295,7 @@ fn opening(root: &Path, log: Log) -> Opening {
     Opening {
         dir: Arc::new(DataDir::open(&root.join("node"), 1).unwrap()),
         log,
-        state: state_options().into(),
+        state: state_options(),
         options: fast(),
         call: Arc::new(|_, _, _| Box::pin(async { Err(CallError::Connect("nobody".to_owned())) })),
         is_alone: false,
