@@ -32,7 +32,7 @@ pub(crate) fn period(bytes: &[u8]) {
     }
     let row = StubRow::decode(b"key", &checksummed(b"key", &[bytes]));
     for (_, _, stub) in row.into_iter().flat_map(|row| row.items) {
-        stub.past().as_ref().map(Past::record);
+        stub.past().as_ref().map(Past::as_record);
     }
 }
 
