@@ -56,7 +56,12 @@ pub async fn run(global: &Global) -> Result {
         true => Ok(()),
         false => {
             let why = format!("the cluster is degraded: {}", problems.join("; "));
-            Err(Failure::new(Exit::Degraded, why))
+            let is_missing =
+                |member| MemberRole::of(member) != MemberRole::Replica && !view.is_heard(member);
+            let remedy = (view.leads() && view.members().iter().any(is_missing)).then_some(
+                "if a node is gone for good, use `quorate node replace` or `quorate node remove`",
+            );
+            Err(Failure::new(Exit::Degraded, why).with_remedy(remedy))
         }
     }
 }

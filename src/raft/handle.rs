@@ -223,6 +223,11 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         Ok(())
     }
 
+    /// Returns whether this node has applied the lowest cluster version at which it accepts writes.
+    pub fn has_lowest_version(&self) -> bool {
+        self.cluster_version() >= self.node.context.options.lowest_level()
+    }
+
     /// Returns whether this node leads, but may not have applied all writes that earlier leaders have acknowledged. A read at
     /// level `leader` waits until it has.
     pub fn is_new_leader(&self) -> bool {

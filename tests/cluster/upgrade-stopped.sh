@@ -92,8 +92,7 @@ say "$!" >"$DIR/node$NEW.pid"
 expect "the log of the old leader names the way" wait_until "$PATIENCE" grep --ignore-case 'stop all nodes' "$DIR/node$LEADER.log"
 expect "the old nodes keep serving" pay "$OLD" 2 created
 expect "the new node runs" wait_until "$PATIENCE" is_alive "$NEW"
-# For the first seconds after its start, the node can still call itself ready.
-expect "  it is not ready" wait_until "$PATIENCE" fails is_ready "$NEW"
+expect "  it is not ready" fails is_ready "$NEW"
 expect "  it lacks the new transfers" fails has_data "$NEW" 2
 cluster "$BIN" stop "$NEW"
 cluster "$OLD" restart "$NEW"
@@ -104,6 +103,7 @@ mv "$DIR" "$WORK/stopped"
 say "upgrade: a full stop, after which node 3 is gone"
 start_stopped 1 2
 expect "status names the missing member" wait_until "$PATIENCE" status_has 'n3 is unreachable'
+expect "  and says what to do" status_has 'quorate node remove'
 expect "node 3 is removed" "$BIN" node remove 3 --timeout "${PATIENCE}s"
 cluster "$BIN" add
 expect "a new node joins, and gets all data" wait_until "$PATIENCE" has_data 4 3

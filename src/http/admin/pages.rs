@@ -248,9 +248,14 @@ fn unready(
     let (fails, why) = match check {
         "serving" => (app.phase() > Phase::Serving, "this node is stopping"),
         "member" => return not_a_member(app, status),
-        "recovered" => (
-            !status.recovered,
+        "recovered" if !status.recovered => (
+            true,
             "this node has not yet applied all entries that were committed before its start",
+        ),
+        // A rolling restart must not go on while this node may still find a member that is too old for it.
+        "recovered" => (
+            !app.raft.has_lowest_version(),
+            "the cluster version is too low for this release, and no leader has raised it yet",
         ),
         "leader" => return status.leader_missing(app.silence_max),
         "progress" => return obstacle.map(|problem| problem.to_string()),
