@@ -1,5 +1,5 @@
 //! The members that still run a release before 0.1.7. They exist only beside data of such a release, and this node takes no part
-//! in consensus with them. [`crate::members::old_data`] finds them.
+//! in consensus with them. `members::old_data` finds them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
