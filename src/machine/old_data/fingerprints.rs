@@ -1,6 +1,5 @@
 //! 0.1.3 and 0.1.4 ended the range of a prefix with the byte 255, which no text has. That bound is in the fingerprints of their stored
-//! replies, and all later releases have hashed it too. No folder of `tests/formats` has such a reply, so the proof is in
-//! `src/machine/idempotency/tests.rs`.
+//! replies, and all later releases have hashed it too. The digest of `tests/formats/0.1.4/hashes` depends on it.
 
 use crate::commands::{KeyCommand, KeyRange, Op};
 

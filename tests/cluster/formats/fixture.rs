@@ -51,6 +51,15 @@ impl Fixture {
         }
     }
 
+    /// A node of 0.1.4 whose tables have the hashes of long ids, and whose log has the fingerprint of a prefix.
+    pub(super) fn hashes() -> Fixture {
+        let release = Fixture::of("0.1.4");
+        Fixture {
+            dir: release.dir.join("hashes"),
+            ..release
+        }
+    }
+
     /// The data directory.
     pub(super) fn node(&self) -> PathBuf {
         self.dir.join("node")

@@ -87,17 +87,21 @@ fn replay_extra(fixture: &Fixture) -> Cluster {
     let mut cluster = replay_directory(&extra);
     cluster.start(1);
     cluster.wait_ready(1);
-    let expected = extra.expected();
+    check_requests(&cluster, &extra);
+    cluster
+}
+
+fn check_requests(cluster: &Cluster, fixture: &Fixture) {
+    let expected = fixture.expected();
     let requests = expected["requests"].as_array().expect("requests");
     assert!(!requests.is_empty());
     for request in requests {
         check_repeated(
-            &cluster,
+            cluster,
             request["list"].as_str().expect("a list"),
             &request["body"],
         );
     }
-    cluster
 }
 
 /// Up to cluster version 4, nothing marks the second posting of `sale` as the fee of the first one.
@@ -154,6 +158,17 @@ fn the_logs_of_cluster_version_4_give_the_same_results() {
     let cluster = replay_extra(&fixture);
     check_unmarked_fee(&cluster);
     check_expiry(&cluster);
+}
+
+#[test]
+fn hashed_ids_are_found_and_a_prefix_keeps_its_fingerprint() {
+    let fixture = Fixture::hashes();
+    replay_directory(&fixture);
+    let mut cluster = Cluster::empty();
+    copy(&fixture.node(), &cluster.data_dir(1));
+    start(&mut cluster);
+    check_requests(&cluster, &fixture);
+    check_responses(&cluster, &fixture.dir, &fixture.expected());
 }
 
 #[test]

@@ -1,5 +1,4 @@
-//! The keys of [`Table::Ids`]. 0.1.1 to 0.1.5 hashed long transfer ids. Their folders of `tests/formats` have no such id, so the
-//! proof is in `src/storage/state/tests/ids.rs`, with entries from before the raise of the cluster version.
+//! The keys of [`Table::Ids`]. 0.1.1 to 0.1.5 hashed long transfer ids. `tests/formats/0.1.4/hashes` has such keys.
 //!
 //! An id is its own key, so ids that were generated in order are also stored in that order. Only a long id from before
 //! [`since::WHOLE_ID_KEYS`] has a *digest key*: its first 8 bytes, a zero byte, and its BLAKE3 hash. No id contains a zero byte,
