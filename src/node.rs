@@ -298,7 +298,8 @@ impl Node {
         let peer_task = tokio::spawn(serve_peers(peer_listener, peer, limits, peer_follow));
         let of_clients = (config.clients, encryption(Side::Etcd));
         let app = App {
-            raft: raft.clone(),
+            commit: commit(),
+            connections: config.clients,
             phase: client_follow.clone(),
             silence_max,
             limits: requests,
@@ -311,7 +312,7 @@ impl Node {
             joining,
             laboratory,
         };
-        let service = ClientService::of_node(app, commit(), Some(config.clients));
+        let service = ClientService::new(app, &raft);
         front.open(service.clone());
         // Clients of etcd would not understand the answers of a starting node, so their connections wait until now.
         let client_task = AbortOnDropHandle::new(client_task);
@@ -361,6 +362,11 @@ impl Node {
             refused,
             stop,
         })
+    }
+
+    /// Returns the handle with which a test writes a command that no request gives.
+    pub fn raft(&self) -> &quorate_raft::RaftHandle {
+        &self.raft
     }
 
     /// Waits until consensus fails on this node, and returns the reason.

@@ -2,14 +2,14 @@
 //! which is part of the replicated state.
 //!
 //! The access list is stored as JSON under [`ACCESS_KEY`](quorate_machine::commands::ACCESS_KEY). It contains only hashes of the tokens.
-//! A release ignores fields and scopes that it does not know, so such a scope permits nothing.
+//! A node ignores fields and scopes that it does not know, so such a scope permits nothing.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_machine::{
     AccountRef, ChangeOf, Command, KeyCommand, KeyRequest, KvDelete, KvPut, NewTransfer, Op,
-    leading_text, since,
+    leading_text,
 };
 use serde::{Deserialize, Serialize};
 
@@ -191,11 +191,6 @@ impl Grant {
             "{text:?} is not a scope; the scopes are {}",
             names.join(", ")
         ))
-    }
-
-    /// Returns the first cluster version whose nodes all know this scope, unless every node with tokens does.
-    pub fn since(&self) -> Option<u8> {
-        (self.scope == Scope::Refund).then_some(since::REFUND_SCOPE)
     }
 
     /// Returns whether this scope permits `access` to `scope`, at least for some accounts or keys.
@@ -473,8 +468,8 @@ pub struct AccessList {
 }
 
 impl AccessList {
-    /// Reads the list from the bytes in the state. Returns `None` if they are not a list. This happens only if a client has written
-    /// the key through a node of the first release. No token is then valid, and the user `admin` can begin a new list.
+    /// Reads the list from the bytes in the state. Returns `None` if they are not a list. No token is then valid, and the user
+    /// `admin` can begin a new list.
     pub fn read(bytes: &[u8]) -> Option<AccessList> {
         let read = serde_json::from_slice(bytes);
         read.inspect_err(|error| tracing::error!(%error, "the access list cannot be read"))

@@ -1,14 +1,14 @@
 //! State that all handlers share.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorate_client::api::cluster::Joining;
 use quorate_net::laboratory::Laboratory;
 use quorate_net::tls::NodeTls;
-use quorate_raft::{Consensus, RaftHandle};
+use quorate_raft::Consensus;
 use tokio::sync::watch;
 
 use crate::access::AccessRules;
@@ -16,17 +16,18 @@ use crate::core::peers::{Addressee, Peers};
 use crate::core::{
     ApiError, Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, StateAccess,
 };
-use crate::listener::Phase;
+use crate::listener::{ConnectionLimits, Phase};
 use crate::meter::Meter;
 use crate::streams::Quota;
 use crate::watch::dispatch::Dispatcher;
 use crate::watch::hub::Hub;
 
-/// State that all handlers share.
-#[derive(Clone)]
-pub struct App<R = RaftHandle> {
-    /// Access to consensus and to the replicated state.
-    pub raft: R,
+/// What a node tells its handlers about itself.
+pub struct App {
+    /// The commit from which the program was built, if it is known.
+    pub commit: Option<&'static str>,
+    /// Limits of each listener for clients.
+    pub connections: ConnectionLimits,
     /// Progress of this node's shutdown.
     pub phase: watch::Receiver<Phase>,
     /// Maximum time without contact with the leader. On the leader, maximum time without an acknowledgement by a majority. After
@@ -53,46 +54,9 @@ pub struct App<R = RaftHandle> {
 }
 
 impl App {
-    /// Returns the settings for handlers, which read the state only through a [`StateAccess`].
-    pub(crate) fn without_state(self) -> App<Consensus> {
-        App {
-            raft: self.raft.without_state(),
-            phase: self.phase,
-            silence_max: self.silence_max,
-            limits: self.limits,
-            memory_budget_bytes: self.memory_budget_bytes,
-            request_log: self.request_log,
-            access: self.access,
-            urls: self.urls,
-            etcd_url: self.etcd_url,
-            tls: self.tls,
-            joining: self.joining,
-            laboratory: self.laboratory,
-        }
-    }
-}
-
-impl<R> App<R> {
     /// Returns the progress of this node's shutdown.
-    pub fn phase(&self) -> Phase {
+    pub(crate) fn phase(&self) -> Phase {
         *self.phase.borrow()
-    }
-}
-
-impl App<Consensus> {
-    /// Describes the problem that keeps this node, or its leader, from serving writes. Every probe reports it.
-    pub(crate) fn obstacle(&self) -> Option<String> {
-        let problem = self.raft.health().obstacle;
-        problem.map(|problem| problem.to_string())
-    }
-
-    /// Names member `id` of this cluster as the only node that may serve a request.
-    pub(crate) fn addressee(&self, id: u64, member: &quorate_raft::Member) -> Addressee {
-        Addressee {
-            lineage: self.raft.standing().history,
-            id,
-            client_url: member.client_url.clone(),
-        }
     }
 
     /// Returns how this node forms or joins a cluster, if it is doing so.
@@ -103,10 +67,10 @@ impl App<Consensus> {
 
 /// [`App`], together with the shared state that the HTTP layer creates itself.
 pub struct Served {
-    pub app: App<Consensus>,
+    pub app: App,
+    /// This handle cannot read the state, so that every read passes through `state`.
+    pub raft: Consensus,
     pub state: Arc<StateAccess>,
-    /// The commit from which the program was built, if it is known.
-    pub commit: Option<&'static str>,
     pub meter: Meter,
     /// The memory and the turns that all requests share.
     pub budget: Arc<Budget>,
@@ -128,11 +92,28 @@ pub struct Served {
     pub watches: Arc<Quota>,
     /// The last known [`App::etcd_url`] of each member.
     pub etcd_urls: parking_lot::Mutex<BTreeMap<u64, Option<String>>>,
+    /// See [`crate::ledger::draft::old_data`].
+    pub has_old_ledgers: OnceLock<bool>,
     /// The OpenAPI document. The node creates the document when a client requests it for the first time.
     pub description: LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>,
 }
 
 impl Served {
+    /// Describes the problem that keeps this node, or its leader, from serving writes. Every probe reports it.
+    pub fn obstacle(&self) -> Option<String> {
+        let problem = self.raft.health().obstacle;
+        problem.map(|problem| problem.to_string())
+    }
+
+    /// Names member `id` of this cluster as the only node that may serve a request.
+    pub fn addressee(&self, id: u64, member: &quorate_raft::Member) -> Addressee {
+        Addressee {
+            lineage: self.raft.standing().history,
+            id,
+            client_url: member.client_url.clone(),
+        }
+    }
+
     /// Waits for the right to write a short command that takes long to apply. The caller holds the result until it has the reply, so that
     /// other writes wait for only one such command.
     ///
@@ -178,9 +159,9 @@ impl Served {
 }
 
 impl std::ops::Deref for Served {
-    type Target = App<Consensus>;
+    type Target = App;
 
-    fn deref(&self) -> &App<Consensus> {
+    fn deref(&self) -> &App {
         &self.app
     }
 }

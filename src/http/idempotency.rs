@@ -44,6 +44,7 @@ use crate::core::{
     ACKS, ApiError, ClientRequest, Code, Cost, Params, Place, Problems, READ_PARAMS, Response,
     Result, Rules, created_status, describe_refusal,
 };
+use crate::old_data::quoted_key;
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
@@ -194,7 +195,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     let permit = app.permit(call, terms).await?;
     let wanted = without_quotes(&key).to_owned();
-    let quoted = format!("\"{wanted}\"");
+    let quoted = quoted_key(&wanted);
     let (stored, shown) = permit
         .single(Cost::Short, move |view| {
             view.first_answer(&[&wanted, &quoted])

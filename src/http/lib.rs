@@ -27,7 +27,8 @@
 //! | `service` | the steps before and after every handler |
 //! | `grpc` | the methods of etcd over gRPC |
 //!
-//! [`app`] has the state that all handlers share, and [`meter`] counts the requests.
+//! [`app`] has the state that all handlers share, [`meter`] counts the requests, and [`old_data`] finds the
+//! replies that are stored under another form of their idempotency key.
 //!
 //! # Path of a request
 //! 1. [`listener`] accepts the connection.
@@ -57,6 +58,7 @@ mod kv;
 mod ledger;
 pub mod listener;
 mod meter;
+mod old_data;
 mod openapi;
 pub mod peer;
 mod routes;

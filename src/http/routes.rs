@@ -3,19 +3,15 @@
 
 use std::ops::RangeTo;
 use std::pin::Pin;
-use std::sync::atomic::Ordering;
 
 use axum::http::{HeaderValue, Method, header};
-use quorate_machine::id::is_key;
-use quorate_raft::{ReadError, ReadLevel};
 
 use crate::app::Shared;
-use crate::core::request::{IDEMPOTENCY_KEY, without_quotes};
-use crate::core::{
-    ApiError, ClientRequest, Code, Cost, Matched, Repeat, Result, Rules, choose_media, deadline,
-};
+use crate::core::request::IDEMPOTENCY_KEY;
+use crate::core::{ClientRequest, Matched, Repeat, Result, Rules, choose_media};
 use crate::input::check_content;
 use crate::meter::Meter;
+use crate::old_data::find_quoted_key;
 use crate::openapi::Operation;
 
 /// Endpoints with their descriptions.
@@ -209,36 +205,6 @@ impl Router {
             _ => answer.header(header::VARY, HeaderValue::from_static("Accept")),
         })
     }
-}
-
-/// Checks whether the replicated state has an answer that is stored under the key with its quotes, and records the result in
-/// `call`. Nodes of the first release stored keys in this form. If a client repeats such a write, it must get the stored answer.
-/// Without this check, the write would be executed again, under the key without quotes. The check is skipped if the client sent
-/// no quotes.
-async fn find_quoted_key(app: &Shared, call: &ClientRequest) -> Result<()> {
-    let sent = call
-        .headers
-        .get(IDEMPOTENCY_KEY)
-        .and_then(|key| key.to_str().ok());
-    let Some(sent) = sent.filter(|sent| without_quotes(sent) != *sent && is_key(sent.as_bytes()))
-    else {
-        return Ok(());
-    };
-    // This read ensures that this node has applied all earlier writes. Otherwise, a new leader could miss a stored answer.
-    app.raft
-        .read(ReadLevel::Lease, deadline(call))
-        .await
-        .map_err(|error| match error {
-            ReadError::Timeout => ApiError::new(Code::WriteTimeout, error.to_string()),
-            other => other.into(),
-        })?;
-    let (reader, key) = (app.state.reader(), sent.to_owned());
-    let found = reader
-        .read(Cost::Short, move |view| Ok(view.answer(&key)?))
-        .await?;
-    call.key_has_quotes
-        .store(found.value.is_some(), Ordering::Relaxed);
-    Ok(())
 }
 
 #[cfg(test)]

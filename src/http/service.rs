@@ -27,6 +27,7 @@ use axum::body::Body;
 use axum::http::Method;
 use futures_util::StreamExt;
 use quorate_client::Pool;
+use quorate_raft::RaftHandle;
 use tokio::sync::watch;
 
 use crate::admin::pages::render;
@@ -35,7 +36,7 @@ use crate::core::peers::Peers;
 use crate::core::{
     ApiError, Budget, ClientRequest, Limits, Repeat, Response, Result, Share, StateAccess,
 };
-use crate::listener::{ConnectionLimits, Endless, Phase};
+use crate::listener::{Endless, Phase};
 use crate::routes::Router;
 use crate::service::calls::Calls;
 use crate::service::gate::Gate;
@@ -59,18 +60,8 @@ pub struct ClientService {
 }
 
 impl ClientService {
-    /// Creates the service with the shared state `app`.
-    pub fn new(app: App) -> ClientService {
-        ClientService::of_node(app, None, None)
-    }
-
-    /// Does the same for a program that knows the commit from which it was built, or the limits of its listeners.
-    #[doc(hidden)]
-    pub fn of_node(
-        app: App,
-        commit: Option<&'static str>,
-        connections: Option<ConnectionLimits>,
-    ) -> ClientService {
+    /// Creates the service of the node `raft`.
+    pub fn new(app: App, raft: &RaftHandle) -> ClientService {
         let is_in_laboratory = app.laboratory.is_some();
         let routes = endpoints::of_node(&app.limits, is_in_laboratory);
         let etcd_from = routes.listed().len();
@@ -95,11 +86,11 @@ impl ClientService {
         let peers = new_peers();
         let budget = Budget::new(app.limits.bodies_bytes_max);
         let app = Arc::new(Served {
-            state: StateAccess::new(app.raft.clone(), budget.clone()),
+            state: StateAccess::new(raft.clone(), budget.clone()),
             budget,
-            watches: Quota::new("watches", &app.limits, connections),
-            app: app.without_state(),
-            commit,
+            watches: Quota::new("watches", &app.limits, Some(app.connections)),
+            app,
+            raft: raft.without_state(),
             meter,
             peers,
             access_changes: tokio::sync::Mutex::default(),
@@ -109,6 +100,7 @@ impl ClientService {
             ledger_changes: Hub::default(),
             key_watches: Arc::default(),
             etcd_urls: Default::default(),
+            has_old_ledgers: Default::default(),
             description,
         });
         let probe = probe::over(new_peers, Arc::downgrade(&app));

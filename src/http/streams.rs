@@ -75,7 +75,7 @@ pub struct Quota {
     /// Their name in errors.
     what: &'static str,
     node_max: usize,
-    /// The limits of each listener, if they are known.
+    /// The limits of each listener, if what is counted can take a whole connection.
     connections: Option<ConnectionLimits>,
     open: Mutex<HashMap<Holder, usize>>,
 }

@@ -91,5 +91,3 @@ pub const OWED_AMOUNTS: u8 = 7;
 pub const LEDGER_ZONES: u8 = 7;
 /// The authors of all ledger records outlast the journal, and the index of changes has the values that were replaced.
 pub const FACTS: u8 = 7;
-/// A token can have the scope `ledger:refund`.
-pub const REFUND_SCOPE: u8 = 7;

@@ -211,18 +211,6 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         self.node.state.level()
     }
 
-    /// Checks that the cluster has reached `version`, for a write whose command does not show that it needs this version.
-    pub async fn require_cluster_version(
-        &self,
-        version: u8,
-        deadline: Instant,
-    ) -> Result<(), WriteError> {
-        if self.cluster_version() < version {
-            return Err(self.node.upgrade_pending(deadline).await);
-        }
-        Ok(())
-    }
-
     /// Returns whether this node has applied the lowest cluster version at which it accepts writes.
     pub fn has_lowest_version(&self) -> bool {
         self.cluster_version() >= self.node.context.options.lowest_level()

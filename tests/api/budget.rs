@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::locks::upgraded;
 use crate::nodes::{Nodes, run};
 
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
@@ -22,7 +21,6 @@ async fn node_with_budget(bytes: usize) -> Nodes {
         requests.timeout_default = requests.timeout_max;
     })
     .await;
-    upgraded(&nodes, None).await;
     nodes
 }
 
@@ -149,7 +147,6 @@ fn a_transaction_that_reads_too_much_of_the_past_changes_nothing() {
 fn a_duration_can_have_days_and_its_error_names_the_units() {
     run(async {
         let nodes = Nodes::formed(1).await;
-        upgraded(&nodes, None).await;
         let lease = nodes
             .ask(1, "POST", "/v1/leases?timeout=1d", &JSON, r#"{"ttl":"7d"}"#)
             .await;

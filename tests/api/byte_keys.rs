@@ -8,7 +8,6 @@ use quorate_client::kv::{Delete, Put, escape_key};
 use serde_json::{Value, json};
 
 use crate::cli::{expect, prepared};
-use crate::locks::upgraded;
 use crate::nodes::{Nodes, patient, run};
 use crate::permissions::{ask, create};
 
@@ -31,7 +30,6 @@ async fn put_all(nodes: &Nodes, keys: &[&str]) {
 fn a_request_without_the_escaped_form_gets_no_such_key() {
     run(async {
         let nodes = Nodes::formed(1).await;
-        upgraded(&nodes, None).await;
         let since = nodes.get(1, "/v1/kv").await.json()["index"].clone();
         let all = [
             r"a\x00",
@@ -82,7 +80,6 @@ fn a_request_without_the_escaped_form_gets_no_such_key() {
 fn such_a_key_has_conditions_repetitions_and_a_past_that_outlasts_a_restart() {
     run(async {
         let mut nodes = Nodes::formed(1).await;
-        upgraded(&nodes, None).await;
         let path = "/v1/kv/%5Cxff%5Cxfe?escaped=true";
         let once = [("idempotency-key", "once"), ("if-none-match", "*")];
         let first = nodes.put(1, path, &once, "1").await;
@@ -135,7 +132,6 @@ fn a_scope_covers_exactly_the_keys_that_begin_with_its_prefix() {
     run(async {
         let nodes = Nodes::formed_with(1, |config| config.require_tokens = true).await;
         let admin = create(&nodes, None, "admin", &["admin"]).await;
-        upgraded(&nodes, Some(&admin)).await;
         let app = create(&nodes, Some(&admin), "app", &["keys:write:\u{e9}/"]).await;
         for (key, is_allowed) in [
             ("%C3%A9/%5Cxff", true),
@@ -168,34 +164,9 @@ fn a_scope_covers_exactly_the_keys_that_begin_with_its_prefix() {
 }
 
 #[test]
-fn older_members_get_no_such_key() {
-    run(async {
-        let nodes = Nodes::formed_with(1, |config| config.raft.level = 4).await;
-        upgraded(&nodes, None).await;
-        let [short, long] = [1024, 1025].map(|len| format!("/v1/kv/{}", "k".repeat(len)));
-        assert_eq!(nodes.put(1, &short, &[], "").await.status, 201);
-        for (method, target) in [
-            ("PUT", "/v1/kv/%5Cxff?escaped=true"),
-            ("PUT", &long),
-            ("PUT", &format!("{long}?ttl=1h")),
-            ("DELETE", &long),
-        ] {
-            let refused = nodes.ask(1, method, target, &[], "").await;
-            assert_eq!(refused.problem().0, 503, "{refused:?}");
-        }
-        assert_eq!(
-            keys(&nodes.get(1, "/v1/kv?escaped=true").await.json()["data"]).len(),
-            1
-        );
-        nodes.end().await;
-    });
-}
-
-#[test]
 fn the_rust_client_the_command_line_and_backups_have_such_keys() {
     run(async {
         let (nodes, url) = prepared().await;
-        upgraded(&nodes, None).await;
         let text = Client::new(&[&url], patient()).unwrap();
         let (q, key) = (text.with_escaped_keys(), escape_key(b"k/\xff"));
         let lease = q.create_lease(HOUR).await.unwrap();

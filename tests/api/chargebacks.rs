@@ -277,7 +277,11 @@ fn the_chargebacks_and_repayments_of_version_6_count_after_the_upgrade() {
                 .await;
         }
         market.post("again", &[step("refund", "repaid-back")]).await;
-        market.post("refunded-won", &[win("refunded-back")]).await;
+        // Cluster version 6 stores a win as a forced reversal, also that of a refund which is no chargeback.
+        let old_win = |of| refund(of, json!({ "reversal": true, "force": true }));
+        market
+            .post("refunded-won", &[old_win("refunded-back")])
+            .await;
         market
             .post(
                 "undo-1",
@@ -287,26 +291,17 @@ fn the_chargebacks_and_repayments_of_version_6_count_after_the_upgrade() {
                 )],
             )
             .await;
-        assert_eq!(
-            market.send("early", &[step("refund", "repaid")]).await,
-            "exceeds_remaining"
-        );
-        assert_eq!(market.send("early", &[win("undo-1")]).await, "wrong_kind");
-        // Release 0.1.6 has sent the win of any refund as a forced reversal.
         pay_with_fee(&market, "plain").await;
         market.post("plain-back", &[step("refund", "plain")]).await;
-        let forced = refund("plain-back", json!({ "reversal": true, "force": true }));
-        market.post("older", &[forced]).await;
-        assert_eq!(market.send("older", &[win("plain-back")]).await, "exists");
-        market.restart().await;
-        assert_eq!(lose(&market, "lost-back").await, "upgrade_pending");
+        market.post("older", &[old_win("plain-back")]).await;
 
-        market.must("POST", "cluster/upgrade", json!({})).await;
+        market.restart().await;
         market.archive().await;
         assert_eq!(
             market.send("refunded-won", &[win("refunded-back")]).await,
             "exists"
         );
+        assert_eq!(market.send("older", &[win("plain-back")]).await, "exists");
         for id in ["open", "repaid"] {
             assert_eq!(
                 market.send("fee", &[step("refund", id)]).await,

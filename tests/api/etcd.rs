@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::locks::upgraded;
 use crate::nodes::{Nodes, run, short_timers};
 use crate::permissions::create;
 use crate::window::{set_age, wait_closed};
@@ -69,7 +68,6 @@ fn a_token_of_a_client_of_etcd_has_its_scope() {
         })
         .await;
         let admin = create(&nodes, None, "admin", &["admin"]).await;
-        upgraded(&nodes, Some(&admin)).await;
         let secret = create(&nodes, Some(&admin), "app", &["keys:read:app/"]).await;
         let [admin, app] = [&admin, &secret].map(|token| format!("authorization: {token}\r\n"));
         for at in (1..=3).map(|id| nodes.etcd_address(id)) {
@@ -136,7 +134,6 @@ fn a_token_of_a_client_of_etcd_has_its_scope() {
 fn each_listener_has_its_protocol_and_a_lost_majority_is_a_passing_fault() {
     run(async {
         let mut nodes = Nodes::formed_with(3, listen).await;
-        upgraded(&nodes, None).await;
         let (at, key) = (nodes.etcd_address(1), json!({ "key": bytes("a") }));
         assert_eq!(
             nodes.post(1, "/v3/kv/put", &key).await.problem().1,
@@ -180,7 +177,6 @@ fn each_listener_has_its_protocol_and_a_lost_majority_is_a_passing_fault() {
 fn a_watch_can_begin_at_the_last_revision_after_it_has_left_the_journal() {
     run(async {
         let nodes = Nodes::formed_with(1, listen).await;
-        upgraded(&nodes, None).await;
         nodes.put(1, "/v1/kv/a", &[], "2").await;
         let last = nodes.put(1, "/v1/kv/a", &[], "3").await;
         set_age(&nodes, "1s").await;
@@ -246,7 +242,6 @@ async fn receive_bytes(call: &mut http::Response<Incoming>) -> Result<bytes::Byt
 fn both_protocols_have_the_same_counters_and_audit_lines() {
     run(async {
         let nodes = Nodes::formed_with(1, listen).await;
-        upgraded(&nodes, None).await;
         let at = nodes.etcd_address(1);
         let audit = || std::fs::read_to_string(nodes.data_dir(1).join("audit.jsonl")).unwrap();
         let before = audit().lines().count();
@@ -311,8 +306,7 @@ fn a_health_probe_needs_no_token_and_fails_without_a_majority() {
             config.require_tokens = true;
         })
         .await;
-        let admin = create(&nodes, None, "admin", &["admin"]).await;
-        upgraded(&nodes, Some(&admin)).await;
+        create(&nodes, None, "admin", &["admin"]).await;
         let at = nodes.etcd_address(1);
         let probe = async |service: &[u8]| {
             let (method, request) = ("grpc.health.v1.Health/Check", field(1, service));
@@ -358,7 +352,6 @@ fn a_connection_with_http_2_has_limits_and_ends_when_it_is_idle() {
 fn the_progress_of_a_watch_is_neither_before_its_events_nor_before_its_start() {
     run(async {
         let nodes = Nodes::formed_with(1, listen).await;
-        upgraded(&nodes, None).await;
         // The watches get the ids 0 to 2. The last one starts at revision 100, and asks for regular notices.
         let future = [&field(1, b"c")[..], &[3 << 3, 100, 4 << 3, 1]].concat();
         let [a, b, c] = [field(1, b"a"), field(1, b"b"), future].map(|watch| field(1, &watch));
@@ -393,7 +386,6 @@ fn the_progress_of_a_watch_is_neither_before_its_events_nor_before_its_start() {
 fn the_hash_of_a_revision_is_the_same_on_all_nodes() {
     run(async {
         let nodes = Nodes::formed_with(3, listen).await;
-        upgraded(&nodes, None).await;
         let hash = async |id, revision: u64| {
             let (at, asked) = (nodes.etcd_address(id), json!({ "revision": revision }));
             call(&at, "", "maintenance/hash", asked).await
@@ -427,7 +419,6 @@ fn the_election_service_elects_one_candidate_at_a_time() {
             config.stop.shutdown = Duration::ZERO;
         })
         .await;
-        upgraded(&nodes, None).await;
         let at = nodes.etcd_address(2);
         let election = async |method: &str, message: &[u8]| {
             begin(&at, &format!("v3electionpb.Election/{method}"), &[message]).await

@@ -2,7 +2,6 @@
 
 use serde_json::json;
 
-use crate::locks::upgraded;
 use crate::nodes::{Nodes, run};
 
 #[test]
@@ -139,7 +138,6 @@ fn values_may_be_any_bytes_up_to_their_limit() {
         assert_eq!(nodes.put(1, "/v1/kv/empty", &[], "").await.status, 201);
         assert_eq!(nodes.get(1, "/v1/kv/empty").await.body, "");
 
-        upgraded(&nodes, None).await;
         let large = nodes
             .ask(1, "PUT", "/v1/kv/large", &[], vec![b'x'; 3 << 19])
             .await;

@@ -4,7 +4,7 @@
 //! same steps together: in a transaction, in a batch, or at the same time.
 //!
 //! `QUORATE_LAW_OPERATIONS` and `QUORATE_LAW_SEED` change the size and the seed of the run with all laws. `QUORATE_BIN` selects another
-//! program, and a release without cluster version 7 gets only the requests that it knows.
+//! program.
 
 mod closes;
 mod draw;
@@ -268,7 +268,7 @@ impl Run {
         let steps = self.dealer.draw(random);
         let count = steps.len();
         match random.below(20) {
-            0 if self.node.knows_version_7 => self.lose_a_dispute(),
+            0 => self.lose_a_dispute(),
             0..10 => self.in_a_transaction(steps, &date),
             // The seed does not determine the order of concurrent requests, so only the law that is about them has some.
             17.. if self.laws.contains(&Law::Order) => self.at_the_same_time(steps, &date),
@@ -281,7 +281,7 @@ impl Run {
 /// Checks `laws` for this many random `operations`, and returns how often each outcome was seen.
 fn check(laws: &'static [Law], seed: u64, operations: usize) -> BTreeMap<String, usize> {
     let (node, mut random) = (Node::start(), Random::new(seed));
-    let dealer = Dealer::new(node.knows_version_7);
+    let dealer = Dealer::default();
     let mut run = Run {
         node,
         dealer,

@@ -18,17 +18,6 @@ use crate::nodes::{Nodes, patient, run, short_timers};
 use crate::permissions::{ask, closed, create};
 use crate::window::{cluster, set_age, wait_closed};
 
-/// Waits until the cluster has the level for revisions.
-pub(crate) async fn upgraded(nodes: &Nodes, token: Option<&str>) {
-    let txn = || async {
-        ask(nodes, 1, token, "POST", "/v1/kv-txn", json!({}))
-            .await
-            .status
-            == 200
-    };
-    nodes.wait_for(txn).await;
-}
-
 /// Returns the nodes of a new cluster, and their URLs.
 async fn formed(count: u64) -> (Nodes, String) {
     formed_with(count, |_| {}).await
@@ -36,7 +25,6 @@ async fn formed(count: u64) -> (Nodes, String) {
 
 async fn formed_with(count: u64, change: fn(&mut Config)) -> (Nodes, String) {
     let nodes = Nodes::formed_with(count, change).await;
-    upgraded(&nodes, None).await;
     let urls: Vec<_> = nodes
         .addresses
         .iter()
@@ -195,7 +183,6 @@ fn a_key_ends_after_its_time_to_live_or_with_its_lease() {
 fn a_token_with_a_prefix_reaches_no_other_key_through_transactions_or_leases() {
     run(async {
         let (nodes, admin) = closed().await;
-        upgraded(&nodes, Some(&admin)).await;
         let app = create(&nodes, Some(&admin), "app", &["keys:write:app/"]).await;
         let lease = ask(
             &nodes,
@@ -251,7 +238,6 @@ fn all_nodes_show_the_same_past_and_refuse_the_same() {
     run(async {
         let archive = tempfile::tempdir().unwrap();
         let nodes = cluster(3, &archive).await;
-        upgraded(&nodes, None).await;
         let first = nodes.put(1, "/v1/kv/a", &[], "one").await;
         let index = first.header("quorate-index");
         nodes.put(1, "/v1/kv/a", &[], "two").await;

@@ -44,6 +44,7 @@ mod market;
 mod metrics;
 mod moving;
 mod nodes;
+mod old_data;
 mod one_state;
 mod openapi;
 mod owed;

@@ -478,22 +478,3 @@ fn each_node_applies_the_scope() {
         nodes.end().await;
     });
 }
-
-#[test]
-fn the_scope_waits_for_the_end_of_an_upgrade() {
-    run(async {
-        let mut market = Market::open_at(6).await;
-        market.restart().await;
-        let token = json!({ "name": "staff", "scopes": ["ledger:refund:s:"], "valid_for": "1h" });
-        let early = market.ask("POST", "tokens", token.clone()).await;
-        assert_eq!(early.problem(), (503, "upgrade_pending".to_owned()));
-        market.must("POST", "cluster/upgrade", json!({})).await;
-        let created = market.must("POST", "tokens", token).await;
-        market.token = created["secret"].as_str().unwrap().to_owned();
-        assert_eq!(
-            market.get("whoami").await["expires_at"],
-            created["expires_at"]
-        );
-        market.nodes.end().await;
-    });
-}

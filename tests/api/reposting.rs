@@ -87,7 +87,6 @@ fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
             nodes.post(1, "/v1/transfers/batch", &batch).await.status,
             200
         );
-        // The command line of 0.1.2 refuses a file with further columns.
         let ordinary = download(nodes, "/v1/transfers?ledger=usd", "text/csv").await;
         assert!(ordinary.lines().next().unwrap().ends_with(",seq,status"));
         expect(url, 0, "transfer refund t0 --id back").await;
@@ -133,7 +132,6 @@ fn csv_has_the_column_forced_only_with_a_forced_transfer() {
             let text = expect(url, 0, &format!("{command} -o csv")).await.out;
             assert_refused(&cluster, &text, "text/csv", "the row has forced").await;
         }
-        // Released command lines refuse a file with this column.
         let others = expect(url, 0, "transfer list --ledger usd --code 0 -o csv").await;
         let heading = others.out.lines().next().unwrap();
         assert!(heading.ends_with(",seq,status,kind,of"), "{heading}");

@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use crate::etcd::{Messages, bytes, call, listen};
-use crate::locks::upgraded;
 use crate::nodes::{Answer, Nodes, run};
 use crate::permissions::ask;
 
@@ -25,7 +24,6 @@ async fn raise(nodes: &Nodes, id: u64, at_least: Value) -> Answer {
 fn clients_of_etcd_must_read_again_and_can_then_watch() {
     run(async {
         let nodes = Nodes::formed_with(3, listen).await;
-        upgraded(&nodes, None).await;
         let follower = nodes.leader().await % 3 + 1;
         nodes.put(follower, "/v1/kv/k", &[], "old").await;
         let raised = raise(&nodes, follower, json!("5000")).await;
@@ -64,7 +62,6 @@ fn clients_of_etcd_must_read_again_and_can_then_watch() {
 fn an_invalid_revision_changes_nothing_and_a_raise_is_audited() {
     run(async {
         let nodes = Nodes::formed(1).await;
-        upgraded(&nodes, None).await;
         let texts = ["", "0", "+5", "9000000000000000", "18446744073709551616"];
         for wrong in texts
             .map(Value::from)

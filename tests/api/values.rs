@@ -7,7 +7,6 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::cli::{file, quorate};
 use crate::holds::opened;
-use crate::locks::upgraded;
 use crate::nodes::{Nodes, run};
 use crate::permissions::create;
 
@@ -215,7 +214,6 @@ fn the_size_of_the_journal_includes_its_newest_entries() {
 fn the_largest_value_passes_the_command_line_a_follower_and_a_backup() {
     run(async {
         let nodes = Nodes::formed(3).await;
-        upgraded(&nodes, None).await;
         let follower = usize::try_from(nodes.leader().await % 3).unwrap();
         let url = format!("http://{}", nodes.addresses[follower]);
         let value = "v".repeat(3 << 19);

@@ -6,26 +6,19 @@
 
 use std::io;
 use std::io::Write;
-use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::http::Request;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
-use http_body_util::Full;
-use quorate_client::SendError;
-use quorate_client::answer::parsed;
 use quorate_client::api::schema;
 use quorate_raft::{Backup, BackupError, ReadLevel};
 use quorate_storage::state::{At, PeriodFiles};
 use tokio::sync::mpsc;
 
 use crate::access::BACKUP;
-use crate::app::{Served, Shared};
-use crate::core::peers::Addressee;
+use crate::app::Shared;
 use crate::core::{
-    ApiError, BYTES, ClientRequest, Code, INDEX, Permitted, Problem, READ_PARAMS, ReadTerms,
-    Response, Result, Rules,
+    ApiError, BYTES, ClientRequest, Code, Permitted, Problem, READ_PARAMS, Response, Result, Rules,
 };
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -38,13 +31,6 @@ const PIECE_LEN: usize = 256 << 10;
 /// Maximum number of pieces that are ready but not yet sent. A few ready pieces ensure that a fast client does not have to wait.
 /// The maximum prevents a slow client from filling the memory of the node.
 const PIECES_MAX: usize = 4;
-/// Maximum number of attempts to get the latest log index of the leader. Three attempts are enough if the leader stops and
-/// another node takes over.
-const ATTEMPTS: u32 = 3;
-/// Pause before the second attempt. The pause before the third attempt is twice as long.
-const PAUSE: Duration = Duration::from_millis(100);
-/// Path and query of a cheap read that only the leader can serve. The node needs only the log index in the response.
-const CHEAP: &str = "/v1/ledgers?limit=1&consistency=leader";
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "node", summary, description).reads();
@@ -105,7 +91,13 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
     let choices = [PeriodFiles::Reachable, PeriodFiles::None];
     let files = params.choice("periods", Code::InvalidValue, PERIODS, choices);
     params.problems.finish()?;
-    let permit = permit(app, call, terms).await?;
+    let permit = match app.permit(call, terms).await {
+        // Without a leader, the request waits for an election like any other.
+        Err(ApiError::NotLeader {
+            leader: Some(_), ..
+        }) => app.permit(call, terms.here()).await?,
+        permit => permit?,
+    };
     let backup = app
         .raft
         .backup(files.unwrap_or(PeriodFiles::Reachable))
@@ -114,71 +106,6 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
     tracing::info!(index, bytes = len, "sending a backup");
     let answer = Response::stream(TAR, body(backup)).of_length(len);
     Ok(answer.read(&permit.up_to(index)))
-}
-
-/// Waits until the state of this node is recent enough for `terms`. A leader that runs the first release of the program cannot
-/// report its read index. In this case, this node sends the leader a normal read, and uses the log index in the response.
-async fn permit<'c>(
-    app: &Served,
-    call: &'c ClientRequest,
-    terms: ReadTerms,
-) -> Result<Permitted<'c>> {
-    let deadline = terms.deadline;
-    let mut why = String::new();
-    for attempt in 0..ATTEMPTS {
-        if attempt > 0 {
-            tokio::time::sleep(PAUSE * attempt).await;
-        }
-        let leader = match app.permit(call, terms).await {
-            Err(ApiError::NotLeader { leader, .. }) => leader,
-            permit => return permit,
-        };
-        let Some((id, member)) = leader else {
-            why = "this node knows no leader".to_owned();
-            continue;
-        };
-        let index = match latest(app, call, &app.addressee(id, &member), deadline).await {
-            Ok(index) => index,
-            Err(error) => {
-                why =
-                    format!("the leader, node {id}, did not report its latest log index: {error}");
-                continue;
-            }
-        };
-        if app.raft.wait_applied(index, deadline).await {
-            let permit = app.raft.permit_any().confirmed();
-            return Ok(Permitted::new(
-                app.state.reader_for(call, terms.deadline),
-                terms.level,
-                permit,
-                call.received,
-            ));
-        }
-        let detail = format!(
-            "this node did not apply log index {index}, the latest of the leader, before the deadline"
-        );
-        return Err(ApiError::new(Code::ReadTimeout, detail));
-    }
-    Err(ApiError::new(Code::NoLeader, why))
-}
-
-/// Asks the leader for its latest log index. The state at this index includes every write that was acknowledged before this
-/// request.
-async fn latest(
-    app: &Served,
-    call: &ClientRequest,
-    leader: &Addressee,
-    deadline: Instant,
-) -> Result<u64, String> {
-    let mut request = Request::new(Full::new(Bytes::new()));
-    *request.uri_mut() = CHEAP.parse().expect("a path and a query");
-    call.pass_on(request.headers_mut(), deadline);
-    let answer = app.peers.send(leader, request, deadline, false).await;
-    let answer = answer.map_err(|why| SendError::from(why).to_string())?;
-    match parsed(answer.headers(), INDEX) {
-        Some(index) if answer.status().is_success() => Ok(index),
-        _ => Err(format!("the answer was {}", answer.status())),
-    }
 }
 
 /// Returns the body of the response. A separate thread produces the backup as fast as the client receives it. If an error occurs,

@@ -33,7 +33,7 @@ const AGES: Units = &[
     ("m", 60_000_000_000),
     ("s", 1_000_000_000),
 ];
-/// A further unit of the age in requests. Responses stay in hours, which every release can read.
+/// A further unit of the age in requests. Responses state it in hours.
 const DAYS: Units = &[("d", 86_400_000_000_000)];
 const SIZES: Units = &[
     ("TiB", 1 << 40),

@@ -159,10 +159,6 @@ async fn all(app: &Shared, call: &ClientRequest) -> Result {
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = call.body_deadline()?;
     let draft = read_object(&call.body, new_token)?;
-    let grants = draft.scopes.iter().flat_map(|text| Grant::parse(text));
-    if let Some(version) = grants.filter_map(|grant| grant.since()).max() {
-        app.raft.require_cluster_version(version, deadline).await?;
-    }
     let (secret, stored) = new_secret();
     let (about, index) = change(app, call, deadline, |list, now| {
         if list.tokens.contains_key(&*draft.name) {

@@ -368,8 +368,8 @@ codes! {
         "The member was added as a replica. A replica never gets a vote, so that it cannot delay writes."
         "Remove the member, and add a new node without \"replica\".";
     MemberTooOld "member_too_old" UNPROCESSABLE_ENTITY false
-        "A member runs an older version"
-        "A member runs a version that does not know this kind of change and would stop, or the leader does not know a parameter."
+        "A member does not know the change"
+        "A member runs a version that does not know this kind of change and would stop."
         "Upgrade all nodes, and send the request again.";
     LearnerNotCaughtUp "learner_not_caught_up" UNPROCESSABLE_ENTITY true
         "The member lacks too much of the log"

@@ -409,6 +409,12 @@ pub fn no_turn() -> ApiError {
     ApiError::new(Code::Overloaded, detail)
 }
 
+/// Returns the error for a read of revisions from a state that has none. They begin with the first entries of a leader.
+pub fn no_revisions_yet() -> ApiError {
+    let detail = "this node has not applied the log up to the first revision of the keys";
+    ApiError::new(Code::NotReady, detail)
+}
+
 /// Returns a human-readable description of a refusal.
 pub fn describe_refusal(rejection: &Rejection) -> String {
     match rejection {

@@ -1,9 +1,8 @@
 //! Requests to the client listeners of other nodes.
 //!
 //! A client URL can lead to a wrong node, as after a wrong port mapping or a reused address. Each
-//! request therefore names its node in a header, and its cluster in a session token. A node refuses
-//! the token of another cluster in every release that knows sessions. The sender also checks who has
-//! answered, because an older node ignores the header.
+//! request therefore names its node in a header, and its cluster in a session token. Any other node
+//! refuses it. The sender checks who has answered, so that it does not take this refusal for one of the addressee.
 
 use std::time::Instant;
 
@@ -36,14 +35,15 @@ pub struct Addressee {
 pub enum Undelivered {
     /// No node has answered.
     Lost(SendError),
-    /// Another node has answered.
-    WrongNode(SendError),
+    /// Another node has refused the request.
+    WrongNode(String),
 }
 
 impl From<Undelivered> for SendError {
     fn from(why: Undelivered) -> SendError {
         match why {
-            Undelivered::Lost(error) | Undelivered::WrongNode(error) => error,
+            Undelivered::Lost(error) => error,
+            Undelivered::WrongNode(why) => SendError::NotSent(why),
         }
     }
 }
@@ -104,20 +104,13 @@ impl Addressee {
         {
             let why =
                 format!("the client URL of node {id}, {client_url}, leads to another cluster");
-            return Err(Undelivered::WrongNode(SendError::NotSent(why)));
+            return Err(Undelivered::WrongNode(why));
         }
         if served_by == *id {
             return Ok(());
         }
         let why = format!("the client URL of node {id}, {client_url}, leads to node {served_by}");
-        // With any other status, an older node may have executed the request.
-        Err(Undelivered::WrongNode(
-            if status == StatusCode::SERVICE_UNAVAILABLE {
-                SendError::NotSent(why)
-            } else {
-                SendError::NoAnswer(why)
-            },
-        ))
+        Err(Undelivered::WrongNode(why))
     }
 }
 
@@ -154,8 +147,7 @@ mod tests {
         headers.extend(lineage.map(|lineage| (SESSION, session_token(lineage, 5))));
         match to.check_origin(StatusCode::from_u16(status).unwrap(), &headers) {
             Ok(()) => "accepted",
-            Err(Undelivered::WrongNode(SendError::NotSent(_))) => "not executed",
-            Err(Undelivered::WrongNode(SendError::NoAnswer(_))) => "unknown",
+            Err(Undelivered::WrongNode(_)) => "not executed",
             Err(Undelivered::Lost(_)) => "no node",
         }
     }
@@ -163,12 +155,10 @@ mod tests {
     #[test]
     fn only_a_response_of_the_addressee_is_accepted() {
         assert_eq!(judge(201, 1, Some(OWN)), "accepted");
-        assert_eq!(judge(201, 1, None), "accepted", "the first release");
+        assert_eq!(judge(503, 1, None), "accepted", "it is in no cluster yet");
         for other in [Lineage { cluster: 8, ..OWN }, Lineage { epoch: 1, ..OWN }] {
             assert_eq!(judge(409, 1, Some(other)), "not executed");
         }
         assert_eq!(judge(503, 2, Some(OWN)), "not executed");
-        assert_eq!(judge(201, 2, Some(OWN)), "unknown");
-        assert_eq!(judge(201, 2, None), "unknown");
     }
 }

@@ -29,7 +29,7 @@ pub const READ_PARAMS: &[&str] = &[
 ];
 
 /// Parameters that this node removes when it forwards a read to the leader. The leader does not need them, because its state is
-/// current. A leader that runs an older release would refuse parameters that it does not know.
+/// current.
 const ONLY_HERE: [&str; 5] = [
     "consistency",
     "max_staleness",
@@ -204,8 +204,8 @@ impl ReadTerms {
             let name = pair.split('=').next().unwrap_or_default();
             percent_decode_str(name).decode_utf8_lossy().into_owned()
         };
-        let is_new = |pair: &&str| ONLY_HERE.contains(&&*name(pair));
-        if self.level != ReadLevel::Follower && !query.split('&').any(|pair| is_new(&pair)) {
+        let is_only_here = |pair: &&str| ONLY_HERE.contains(&&*name(pair));
+        if self.level != ReadLevel::Follower && !query.split('&').any(|pair| is_only_here(&pair)) {
             return target.to_string();
         }
         let level = match self.level {
@@ -214,7 +214,7 @@ impl ReadTerms {
         };
         let kept = query
             .split('&')
-            .filter(|pair| !pair.is_empty() && !is_new(pair) && name(pair) != "consistency");
+            .filter(|pair| !pair.is_empty() && !is_only_here(pair) && name(pair) != "consistency");
         let level = format!("consistency={}", level.name());
         let query: Vec<&str> = kept.chain([&*level]).collect();
         format!("{}?{}", target.path(), query.join("&"))

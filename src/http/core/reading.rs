@@ -3,7 +3,7 @@
 //! A request gets one [`Permitted`], and one read uses it up. That read returns its data together with the [`Shown`] that the
 //! response needs. Only a [`Download`] shows the results of several reads.
 //!
-//! A handler gets the permit from `App::permit`, which waits for the read level. `show_ledger` in `ledger/ledgers.rs` is the
+//! A handler gets the permit from `Served::permit`, which waits for the read level. `show_ledger` in `ledger/ledgers.rs` is the
 //! shortest example. The handler still checks which objects the token may see.
 
 use std::sync::Arc;

@@ -86,8 +86,8 @@ pub struct ClientRequest {
     /// True if the answer must have a `Content-Length`. That is the only sign of an incomplete body for a client that gets
     /// neither chunks nor an end mark.
     pub needs_length: bool,
-    /// True if the replicated state has an answer that is stored under the idempotency key with its quotes. Nodes of the first
-    /// release stored keys in this form.
+    /// True if the replicated state has an answer that is stored under the idempotency key with its quotes: see
+    /// [`crate::old_data`].
     pub key_has_quotes: AtomicBool,
     /// Log index that the client has already seen, from its session token. Zero if the request has no token.
     pub session_index: u64,

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use super::error::{invalid, invalid_field};
 use crate::access::{CHANGE_CLUSTER, Need, READ_KEYS, WRITE_KEYS};
 use crate::app::{Served, Shared};
+use crate::core::error::no_revisions_yet;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Permitted, Repeat, Result, Rules, deadline,
 };
@@ -153,8 +154,9 @@ pub fn header(app: &Served, revision: u64) -> Option<ResponseHeader> {
 
 /// Waits until this node can serve a read at `level`. Returns the counter of revisions.
 pub async fn catch_up(app: &Shared, call: &ClientRequest, level: ReadLevel) -> Result<Counter> {
-    wait_for_level(app, level, deadline(call)).await?;
-    counter(app)
+    let deadline = deadline(call);
+    wait_for_level(app, level, deadline).await?;
+    counter(app, deadline).await
 }
 
 /// Does the same as [`catch_up`] for a read that has its own revision.
@@ -165,7 +167,7 @@ pub async fn permit<'c>(
 ) -> Result<Permitted<'c>> {
     let deadline = deadline(call);
     let permit = wait_for_level(app, level, deadline).await?;
-    counter(app)?;
+    counter(app, deadline).await?;
     let reader = app.state.reader_for(call, deadline);
     Ok(Permitted::new(reader, level, permit, call.received))
 }
@@ -184,15 +186,17 @@ async fn wait_for_level(app: &Shared, level: ReadLevel, deadline: Instant) -> Re
     permit.map_err(|error| ApiError::new(Code::NoLeader, error.to_string()))
 }
 
-fn counter(app: &Shared) -> Result<Counter> {
-    app.state
-        .point(|view| view.counter())?
-        .value
-        .ok_or_else(|| {
-            let detail =
-                "keys have no revisions until the upgrade is finished: see `quorate status`";
-            ApiError::new(Code::UpgradePending, detail)
-        })
+/// Returns the counter of revisions. A new cluster gets it with the first entries of its leader, so this may have to wait.
+async fn counter(app: &Shared, deadline: Instant) -> Result<Counter> {
+    loop {
+        let counter = app.state.point(|view| view.counter())?;
+        if let Some(counter) = counter.value {
+            return Ok(counter);
+        }
+        if !app.raft.wait_applied(counter.index + 1, deadline).await {
+            return Err(no_revisions_yet());
+        }
+    }
 }
 
 /// Executes a command. Returns the log index of its entry, and the revision with the results unless the command was refused.

@@ -146,12 +146,12 @@ impl RangeQuery {
         })
     }
 
-    pub fn needs_values(&self) -> bool {
+    fn needs_values(&self) -> bool {
         self.selection.limit > 0 && (self.has_values || self.selection.by == SortBy::Value)
     }
 
     /// Returns what the answer may need of the next key, if `kept` keys before it were kept.
-    pub fn keep(&self, kept: usize, mut row: KeyRow) -> Option<KeyRow> {
+    fn keep(&self, kept: usize, mut row: KeyRow) -> Option<KeyRow> {
         if !self.selection.admits(kept, row.revisions) {
             return None;
         }
@@ -167,7 +167,7 @@ impl RangeQuery {
     }
 
     /// Returns the response with the kept `rows`, without a header. The range has `count` keys.
-    pub fn message(&self, mut rows: Vec<KeyRow>, count: u64) -> RangeResponse {
+    fn message(&self, mut rows: Vec<KeyRow>, count: u64) -> RangeResponse {
         let more = self.selection.finish(&mut rows);
         if !self.has_values {
             for row in &mut rows {

@@ -10,7 +10,7 @@ use quorate_etcd::{
 };
 use quorate_machine::{
     Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection,
-    Relation, Target, since, value_len_max,
+    Relation, Target,
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
@@ -134,8 +134,8 @@ impl Request {
         }
     }
 
-    /// Returns the operations for a state machine at `cluster_version`. It does not know the past, so such ranges are also added to `past`.
-    fn ops<'a>(&'a self, cluster_version: u8, past: &mut Vec<&'a RangeQuery>) -> Vec<Op> {
+    /// Returns the operations for the state machine. It does not know the past, so such ranges are also added to `past`.
+    fn ops<'a>(&'a self, past: &mut Vec<&'a RangeQuery>) -> Vec<Op> {
         match self {
             Request::Range(
                 range @ RangeQuery {
@@ -146,14 +146,10 @@ impl Request {
                 past.push(range);
                 vec![Op::Recall(*revision)]
             }
-            Request::Range(range) if cluster_version >= since::SELECT => vec![Op::Select {
+            Request::Range(range) => vec![Op::Select {
                 range: range.keys.clone(),
                 selection: range.selection.clone(),
                 values: range.has_values,
-            }],
-            Request::Range(range) => vec![Op::Get {
-                range: range.keys.clone(),
-                values: range.needs_values(),
             }],
             Request::Change(op) => vec![op.clone()],
             Request::Txn {
@@ -164,7 +160,7 @@ impl Request {
                 let mut ops = |branch: &'a [Request]| {
                     branch
                         .iter()
-                        .flat_map(|request| request.ops(cluster_version, past))
+                        .flat_map(|request| request.ops(past))
                         .collect()
                 };
                 Op::branch(conditions.clone(), ops(success), ops(failure))
@@ -174,26 +170,16 @@ impl Request {
 
     /// Returns the response to this request, whose result is the next one in `results`.
     fn response(&self, view: &View, results: &mut Results) -> Result<Response> {
-        let of_range = |message, results: &Results| {
-            Response::ResponseRange(RangeResponse {
-                header: results.header(),
-                ..message
-            })
-        };
         if let Request::Range(range) = self
             && matches!(range.when, When::Revision(_))
         {
             let recalled = range.recall(view, &mut results.left)?;
-            return Ok(of_range(recalled.map_err(refusal)?, results));
+            return Ok(Response::ResponseRange(RangeResponse {
+                header: results.header(),
+                ..recalled.map_err(refusal)?
+            }));
         }
         Ok(match (self, results.next()) {
-            (Request::Range(range), Some(Done::Got(all))) => {
-                let (count, mut rows) = (all.len() as u64, Vec::new());
-                for row in all {
-                    rows.extend(range.keep(rows.len(), row));
-                }
-                of_range(range.message(rows, count), results)
-            }
             (_, Some(Done::Selected { count, rows, more })) => {
                 Response::ResponseRange(RangeResponse {
                     header: results.header(),
@@ -244,10 +230,9 @@ impl Request {
         len: usize,
         finish: fn(Response, Option<ResponseHeader>) -> Option<T>,
     ) -> Result<Applied<T>> {
-        let (cluster_version, mut past) = (app.raft.cluster_version(), Vec::new());
-        let ops = self.ops(cluster_version, &mut past);
-        let value_len_max = value_len_max(cluster_version);
-        let is_too_long = |op: &Op| matches!(op.written(), Some((_, Some(value), _)) if value.len() > value_len_max);
+        let mut past = Vec::new();
+        let ops = self.ops(&mut past);
+        let is_too_long = |op: &Op| matches!(op.written(), Some((_, Some(value), _)) if value.len() > LARGE_VALUE_LEN_MAX);
         if len > WRITE_LEN_MAX || ops.iter().any(is_too_long) {
             return Err(invalid(TOO_LARGE));
         }
@@ -387,7 +372,7 @@ fn compare(given: &quorate_etcd::Compare) -> Result<Compare> {
 #[cfg(feature = "fuzzing")]
 pub fn ops(txn: &TxnRequest) -> Option<Vec<Op>> {
     let request = Request::txn(txn, OPS_MAX).ok()?;
-    Some(request.ops(quorate_machine::entry::CLUSTER_VERSION, &mut Vec::new()))
+    Some(request.ops(&mut Vec::new()))
 }
 
 impl WriteMethod for PutRequest {

@@ -34,8 +34,6 @@ use crate::listener::Phase;
 const TTL_DEFAULT: i64 = 60;
 /// Maximum length of a value that a call keeps in memory while it waits, in bytes.
 const KEPT_LEN_MAX: usize = 512;
-/// The first cluster version in which all nodes follow the first rule.
-const LAST_WRITER_SINCE: u8 = 5;
 /// Time for the attempts to leave. The call counts towards the limits meanwhile.
 const LEAVING_MAX: Duration = Duration::from_secs(60);
 const LEAVING_PAUSE: Duration = Duration::from_millis(250);
@@ -272,7 +270,7 @@ impl Candidate {
             Step::Join { own, ahead } => (
                 own.mod_revision,
                 Some(created_at(ahead.key.clone(), ahead.create_revision)),
-                app.raft.cluster_version() >= LAST_WRITER_SINCE,
+                true,
             ),
             Step::Claim(own) => (own.mod_revision, None, false),
         };

@@ -10,7 +10,7 @@ use quorate_machine::{ACCESS_KEY, KEY_LEN_MAX, KeyRow};
 use crate::core::{ApiError, ClientRequest, Code, Params, Place, Result};
 use crate::openapi::Operation;
 
-/// The parameter that chooses the form. It is no header, because an older node must refuse the request.
+/// The parameter that chooses the form.
 pub const ESCAPED: &str = "escaped";
 /// Describes a valid escaped form in errors.
 pub const ESCAPES: &str = r"a backslash must begin \\ or a byte such as \xff";

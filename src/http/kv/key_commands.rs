@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply, since};
+use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply};
 use quorate_raft::{WriteError, Written};
 use quorate_storage::state::View;
 
@@ -23,16 +23,11 @@ pub async fn execute(
         .map_err(|detail| ApiError::new(Code::InvalidValue, detail))?;
     let sender = leases::sender(app, call, &command, terms.deadline).await?;
     let with_effort = |effort| {
-        let (sender, command) = (sender.clone(), command.clone());
-        if app.raft.cluster_version() >= since::KEYS_FROM {
-            Command::KeysFrom(KeyRequest {
-                sender,
-                effort,
-                command,
-            })
-        } else {
-            Command::Keys(command)
-        }
+        Command::KeysFrom(KeyRequest {
+            sender: sender.clone(),
+            effort,
+            command: command.clone(),
+        })
     };
     let mut written = write(app, call, terms, with_effort(Effort::Small)).await?;
     while written.reply == Reply::Rejected(Rejection::Deferred) {

@@ -399,13 +399,6 @@ pub fn etag(at: ModIndex, is_json: bool) -> HeaderValue {
     mod_index_value("\"", at, if is_json { "-json\"" } else { "\"" })
 }
 
-/// Converts the tag of a JSON record to the tag of the bytes. Returns `None` for any other tag. A leader that runs an older
-/// release knows only the tags of the bytes, so this node converts the tag before it forwards a request.
-pub fn plain_tag(value: &HeaderValue) -> Option<HeaderValue> {
-    let plain = value.to_str().ok()?.strip_suffix("-json\"")?;
-    HeaderValue::from_str(&format!("{plain}\"")).ok()
-}
-
 /// One entity tag in a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Tag<'a> {

@@ -5,6 +5,7 @@ use quorate_storage::state::{At, View, When};
 
 use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
+use crate::core::error::no_revisions_yet;
 use crate::core::{
     ApiError, ClientRequest, Code, Cost, EarlierState, Problem, ReadTerms, Result, Shown,
 };
@@ -100,8 +101,7 @@ impl PageQuery {
             ..
         }) = counter
         else {
-            let detail = "the past of keys is known only after the upgrade is finished: see `quorate status`";
-            return ApiError::new(Code::UpgradePending, detail);
+            return no_revisions_yet();
         };
         let detail = if self.at_index < Some(oldest) {
             format!("the keys are known only from log index {oldest} on")

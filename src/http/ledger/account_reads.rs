@@ -122,11 +122,11 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         );
     }
     let status = params.get("status").unwrap_or_default();
-    // Without newer parameters, the text must stay the same, because cursors of older nodes depend on it.
     let named = params.get("ids").unwrap_or_default();
     let shown = moment.map_or_else(String::new, |moment| format!("{moment:?}{day}"));
     let ids = ids(&mut params);
     let metadata = params.metadata();
+    // A cursor has the hash of this text. Nodes continue each other's lists during an upgrade, so it must not change.
     let filters = format!(
         "Wanted {{ ledger: {ledger:?}, prefix: {prefix:?}, code: {code:?} }}{named}{shown}{metadata}{status}"
     );

@@ -13,7 +13,7 @@ use crate::core::{ApiError, ClientRequest, Code, Cost, Repeat, Response, Result,
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::claims::recall;
+use crate::ledger::draft::old_data;
 use crate::ledger::facts::{Facts, Recorded};
 use crate::ledger::transactions::transaction_body;
 use crate::ledger::transfer_row::{Details, check_both_accounts};
@@ -75,7 +75,7 @@ async fn lose(app: &Shared, call: &ClientRequest) -> Result {
         .try_for_each(|posting| check_access(call, posting))?;
     let chargebacks = found.iter().filter(|posting| posting.is_chargeback);
     let payments = Vec::from_iter(chargebacks.filter_map(|chargeback| chargeback.step.of()));
-    recall(app, payments, deadline).await?;
+    old_data::recall_claims(app, payments, deadline).await?;
 
     let positions = Vec::from_iter(found.iter().map(|posting| posting.position));
     let command = Command::Dispute(DisputeCommand::Lose(positions));

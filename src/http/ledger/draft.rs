@@ -1,13 +1,11 @@
 //! A transfer as a request describes it: its fields, and the command that they become.
 
 pub mod amounts;
-pub mod codes;
 pub mod groups;
+pub mod old_data;
 pub mod permission;
 pub mod reasons;
 mod referred;
-pub mod version4;
-pub mod version6;
 pub mod warnings;
 
 use std::borrow::Cow;
@@ -48,7 +46,7 @@ pub struct Draft<'a> {
     skipped_before: u16,
     /// `None` stands for the default.
     terms: Option<Box<PostingTerms>>,
-    /// Set if the request has no form without terms: see [`version4`].
+    /// Set if the request has no form without terms: see [`old_data`].
     needs_terms: bool,
     /// Set if a refund leaves the fees where they are.
     keeps_fee: bool,

@@ -7,9 +7,9 @@
 use std::time::Instant;
 
 use quorate_machine::disputes::Claim;
+use quorate_machine::entry::CLUSTER_VERSION_MIN;
 use quorate_machine::notes::Note;
 use quorate_machine::{Position, Step};
-use quorate_raft::ReadLevel;
 use quorate_storage::state::{ReadFault, Reading, SimpleHold};
 
 use crate::app::Shared;
@@ -71,7 +71,7 @@ impl<'a> Facts<'a> {
 
     /// Returns a cluster version that the command will find at least.
     pub fn cluster_version(self) -> u8 {
-        self.app.raft.cluster_version()
+        self.app.raft.cluster_version().max(CLUSTER_VERSION_MIN)
     }
 
     pub fn limits(self) -> &'a Limits {
@@ -119,12 +119,6 @@ impl<'a> Facts<'a> {
             .ledger(cost, move |reading| Ok(read(&History(reading))?))
             .await
     }
-
-    /// Returns the present state, but only during an upgrade that has not reached `version`. The leaders of older releases
-    /// decide some rules from that state, and their rules apply until the upgrade ends.
-    pub fn before(self, version: u8) -> Option<Upgrade<'a>> {
-        (self.cluster_version() < version).then_some(Upgrade(self))
-    }
 }
 
 /// What has been recorded so far. Only its absence can change.
@@ -144,24 +138,5 @@ impl History<'_> {
     /// Returns the chargebacks and the repayments of `payment` that the state machine has not listed.
     pub fn unlisted_claims(&self, payment: Position) -> Result<Vec<Claim>, ReadFault> {
         self.0.unlisted_claims(payment)
-    }
-}
-
-/// The present state during an upgrade: see [`Facts::before`].
-#[derive(Clone, Copy)]
-pub struct Upgrade<'a>(Facts<'a>);
-
-impl Upgrade<'_> {
-    /// Calls `read` with a state that has all acknowledged writes.
-    pub async fn read<T: Send + 'static>(
-        self,
-        mut read: impl FnMut(&Reading<'_>) -> Result<T, ReadFault> + Send + 'static,
-    ) -> Result<T> {
-        let Facts { app, deadline } = self.0;
-        app.raft.read(ReadLevel::Leader, deadline).await?;
-        let reader = app.state.reader();
-        reader
-            .ledger(Cost::Short, move |reading| Ok(read(reading)?))
-            .await
     }
 }

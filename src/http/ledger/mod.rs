@@ -24,7 +24,6 @@
 //! | [`parts`] | the fields of a fee or a split |
 //! | [`prepare`] | turns the transfers of a request into those of its command |
 //! | [`facts`] | all that this may read: facts that never change |
-//! | [`claims`] | tells the state machine of chargebacks that are older than its lists |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
 //! | [`fact_body`] | what an event has changed, in a history and in the feed |
 //! | [`transfer_query`], [`steps`] | select the transfers of a list |
@@ -35,14 +34,13 @@
 //! | [`metadata`] | metadata in requests and responses |
 //! | [`past`] | finds the state at a past moment |
 //! | [`dates`] | the date of a transfer |
-//! | [`backdated`] | warns of a report that ignores the dates of older books |
+//! | [`backdated`] | warns of a report that ignores the dates of imported books |
 //! | [`spreadsheet`] | the CSV layout for people |
 
 pub mod account_reads;
 pub mod backdated;
 pub mod batch;
 pub mod changes;
-pub mod claims;
 pub mod closes;
 pub mod dates;
 pub mod disputes;

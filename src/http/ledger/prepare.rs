@@ -4,20 +4,16 @@
 use std::collections::HashMap;
 use std::time::Instant;
 
+use quorate_machine::BATCH_LEN_MAX;
 use quorate_machine::id::split_name;
-use quorate_machine::{BATCH_LEN_MAX, since};
 use quorate_storage::state::SimpleHold;
 
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
-use crate::ledger::claims::recall;
 use crate::ledger::draft::amounts::resolve_amounts;
-use crate::ledger::draft::codes::keep_older_codes;
-use crate::ledger::draft::groups::{payments_in_question, renumber};
+use crate::ledger::draft::groups::renumber;
 use crate::ledger::draft::permission::{check_kept_fees, check_unresolved};
-use crate::ledger::draft::version4::as_version4;
-use crate::ledger::draft::version6::as_version6;
-use crate::ledger::draft::{Draft, mark_shared};
+use crate::ledger::draft::{Draft, mark_shared, old_data};
 use crate::ledger::facts::Facts;
 
 /// The meaning of linked transfers in a request.
@@ -46,16 +42,11 @@ pub async fn prepare(
         let (facts, sent) = (Facts::new(app, deadline), std::mem::take(drafts));
         let all = find_earlier(facts, call, chains, &pointer, sent).await?;
         check_unresolved(&call.caller, &all)?;
-        let mut all = resolve_amounts(facts, call, &pointer, all).await?;
-        check_kept_fees(app, &call.caller, &all, deadline).await?;
-        if let Some(upgrade) = facts.before(since::DISPUTES) {
-            as_version6(upgrade, &mut all).await?;
-        }
-        renumber(&mut all)?;
-        mark_shared(&mut all);
-        *drafts = as_version4(facts, all).await?;
-        keep_older_codes(facts, drafts).await?;
-        recall(app, payments_in_question(drafts), deadline).await
+        *drafts = resolve_amounts(facts, call, &pointer, all).await?;
+        check_kept_fees(app, &call.caller, drafts, deadline).await?;
+        renumber(drafts)?;
+        mark_shared(drafts);
+        old_data::adapt(app, drafts, deadline).await
     })
     .await
 }

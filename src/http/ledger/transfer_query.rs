@@ -180,7 +180,8 @@ fn check(params: &mut Params<'_>, query: &TransferQuery, media: &str) {
     }
 }
 
-/// Returns the text whose hash a cursor of this list has. Nodes of all releases continue each other's lists, so it must not change.
+/// Returns the text whose hash a cursor of this list has. Nodes continue each other's lists during an upgrade, so it must
+/// not change.
 pub fn fingerprint(query: &TransferQuery) -> String {
     let TransferQuery {
         listed,
@@ -229,7 +230,7 @@ pub fn fingerprint(query: &TransferQuery) -> String {
     text += match disputes.unwrap_or_default() {
         [] => "",
         [only] => only.name(),
-        // Release 0.1.6 knows only these two states.
+        // This is the text of 0.1.7 for `any`.
         _ => "openwon",
     };
     text + zone.map_or("", |zone| zone.name())

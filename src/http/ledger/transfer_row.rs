@@ -18,8 +18,7 @@ use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
 use crate::openapi::Operation;
 
-/// The optional fields that a read shows. A client must ask for them, because released programs
-/// refuse a list with unknown fields when they post it again.
+/// The optional fields that a read shows. A client must ask for them.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Details {
     pub refunds: bool,
@@ -56,7 +55,7 @@ impl Details {
         }
     }
 
-    /// Reads the header `Prefer`. Older nodes ignore it, whereas they would refuse a parameter.
+    /// Reads the header `Prefer`.
     pub fn preferred_by(call: &ClientRequest) -> Details {
         Details {
             refunds: call.prefers("refunds"),

@@ -76,7 +76,7 @@ impl Layout {
     }
 
     /// Returns the layout for programs as CSV. A list that is short enough
-    /// to be checked and has no steps lacks [`STEP_COLUMNS`], which some released programs refuse.
+    /// to be checked and has no steps lacks [`STEP_COLUMNS`].
     pub fn of_csv(has_steps: bool) -> Layout {
         let more = if has_steps { &STEP_COLUMNS[..] } else { &[] };
         Layout {

@@ -74,7 +74,7 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 /// Counts a connection as open. A request to upgrade the connection carries this value, so that the connection is also counted
 /// after the upgrade.
 #[derive(Clone, Debug)]
-pub struct ConnectionPlace(Arc<Place>);
+pub(crate) struct ConnectionPlace(Arc<Place>);
 
 /// The way in which a connection is counted.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ enum Place {
 /// Marks a response whose body may never end. Its connection is active as long as the client takes any bytes, and is cut instead of
 /// being closed after the answer.
 #[derive(Clone, Copy, Debug)]
-pub struct Endless;
+pub(crate) struct Endless;
 
 /// The client of a connection.
 #[derive(Clone, Copy, Debug)]

@@ -117,8 +117,8 @@ const HEADERS: &[(&str, &str)] = &[
     ),
     (
         "Quorate-Complete-From",
-        "The log time from which on the list is complete. Older transfers cannot be found by their metadata alone or as steps, \
-         because they are from before an upgrade. Absent if nothing is missing.",
+        "The log time from which on the list is complete. Transfers from before it cannot be found by their metadata alone or \
+         as steps, because the cluster kept no such index then. Absent if nothing is missing.",
     ),
     (
         "Quorate-Metadata-Index",

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, header};
 use axum::response::Response;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -12,14 +12,12 @@ use quorate_client::answer::parsed;
 use quorate_client::end_mark::END_MARK;
 use quorate_client::{Content, SendError};
 use quorate_raft::{Delivery, Member};
-use serde_json::Value;
 
 use crate::core::peers::Undelivered;
 use crate::core::{
     ApiError, CONSISTENCY_HEADER, ClientRequest, Code, INDEX, LENGTH_HEADER, Problem, READ_PARAMS,
     ReadTerms, Result, add_forward, deadline, halfway_to,
 };
-use crate::kv::keys::plain_tag;
 use crate::service::ClientService;
 
 /// Maximum number of attempts to serve a request. Three attempts are enough if the leader stops and another node takes over.
@@ -49,23 +47,6 @@ const EFFECTIVE_HEADERS: [HeaderName; 6] = [
     header::IF_NONE_MATCH,
     HeaderName::from_static("idempotency-key"),
     HeaderName::from_static(CONSISTENCY_HEADER),
-];
-
-/// Parameters that a leader of an older release refuses, although this node has accepted them. A point at the end stands for any name
-/// after it.
-const NEW_PARAMETERS: [&str; 12] = [
-    "ttl",
-    "lease",
-    "ack",
-    "on_refusal",
-    "at",
-    "at_index",
-    "status",
-    "ledger",
-    "metadata.",
-    "steps",
-    "by",
-    "layout",
 ];
 
 impl ClientService {
@@ -101,8 +82,7 @@ impl ClientService {
                 return Err(ApiError::new(Code::NoLeader, detail));
             };
             let why = match Box::pin(self.forward(call, body(), &leader)).await {
-                Ok(Err(too_old)) => return Err(too_old.into()),
-                Ok(Ok(mut response)) => {
+                Ok(mut response) => {
                     if call.is_safe() {
                         read_terms(call).check_forwarded(response.headers_mut())?;
                     }
@@ -159,14 +139,13 @@ impl ClientService {
         is_led
     }
 
-    /// Sends the request to the leader. Returns the leader's answer, or an error for the client if the leader is too old for the
-    /// request.
+    /// Sends the request to the leader, and returns its answer.
     async fn forward(
         &self,
         call: &ClientRequest,
         body: Bytes,
         leader: &(u64, Member),
-    ) -> Result<Result<Response, Problem>, SendError> {
+    ) -> Result<Response, SendError> {
         let to = self.app.addressee(leader.0, &leader.1);
         let (deadline, sent) = (deadline(call), Instant::now());
         let request = request(call, body, deadline);
@@ -191,50 +170,12 @@ impl ClientService {
             head.headers.insert(header::CONTENT_LENGTH, len);
         }
         let body = match body {
-            Content::Whole(bytes) => {
-                if let Some(too_old) = too_old(leader.0, head.status, &bytes) {
-                    return Ok(Err(too_old));
-                }
-                Body::from(bytes)
-            }
+            Content::Whole(bytes) => Body::from(bytes),
             // A streamed body, such as an export, may not fit into memory, and may take longer than the timeout of the request.
             Content::Stream(body) => Body::from_stream(body.into_data_stream()),
         };
-        Ok(Ok(Response::from_parts(head, body)))
+        Ok(Response::from_parts(head, body))
     }
-}
-
-/// Returns the error for the client if the answer of the leader says that it does not know the path or one of the [`NEW_PARAMETERS`].
-/// The client would otherwise take the leader's refusal for a mistake of its own.
-fn too_old(leader: u64, status: StatusCode, answer: &[u8]) -> Option<Problem> {
-    let refusals = [
-        StatusCode::BAD_REQUEST,
-        StatusCode::NOT_FOUND,
-        StatusCode::METHOD_NOT_ALLOWED,
-    ];
-    if !refusals.contains(&status) {
-        return None;
-    }
-    let answer: Value = serde_json::from_slice(answer).ok()?;
-    let unknown = if answer["code"] == Code::NotFound.name() {
-        "this path".to_owned()
-    } else if answer["code"] == Code::MethodNotAllowed.name() {
-        "this method".to_owned()
-    } else {
-        let mut errors = answer["errors"].as_array()?.iter();
-        let is_unknown = |error: &&Value| error["code"] == Code::UnknownParameter.name();
-        let parameter = errors.find(is_unknown)?["parameter"].as_str()?;
-        let is_new = |known: &&&str| match known.ends_with('.') {
-            true => parameter.starts_with(**known),
-            false => parameter == **known,
-        };
-        NEW_PARAMETERS.iter().find(is_new)?;
-        format!("the parameter {parameter}")
-    };
-    let detail = format!(
-        "the leader, node {leader}, runs an older version that does not know {unknown}: upgrade it, or send another request"
-    );
-    Some(Problem::new(Code::MemberTooOld, detail))
 }
 
 fn request(call: &ClientRequest, body: Bytes, deadline: Instant) -> Request<Full<Bytes>> {
@@ -252,10 +193,7 @@ fn request(call: &ClientRequest, body: Bytes, deadline: Instant) -> Request<Full
     let headers = request.headers_mut();
     remove_hop_headers(headers);
     call.pass_on(headers, deadline);
-    if let Some(tag) = headers.get(header::IF_MATCH).and_then(plain_tag) {
-        headers.insert(header::IF_MATCH, tag);
-    }
-    // This node appends the end mark itself, because the leader may be too old for that.
+    // This node appends the end mark to every response, so the body would have two.
     headers.remove(END_MARK);
     if call.needs_length {
         headers.insert(LENGTH_HEADER, HeaderValue::from_static("1"));
@@ -288,8 +226,6 @@ fn remove_hop_headers(headers: &mut HeaderMap) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures_util::FutureExt;
-
     use crate::core::headers::TIMEOUT_HEADER;
     use crate::core::request::tests::call;
 
@@ -319,29 +255,5 @@ mod tests {
             left > Duration::from_secs(1) && left < Duration::from_secs(2),
             "{left:?}"
         );
-    }
-
-    #[test]
-    fn a_parameter_that_only_the_leader_does_not_know_is_no_mistake_of_the_client() {
-        let refuse = |target: &str| {
-            let call = call(Method::PUT, target, &[], "");
-            let Err(ApiError::Problem(problem)) = call.params(&["timeout"]).problems.finish()
-            else {
-                panic!("{target} has only known parameters")
-            };
-            let answer = problem.render(&call, &Value::Null);
-            let body = answer.into_body().collect().now_or_never().unwrap();
-            too_old(3, StatusCode::BAD_REQUEST, &body.unwrap().to_bytes())
-        };
-        let absent = |code: &str| {
-            let answer = format!(r#"{{"code":"{code}"}}"#);
-            too_old(3, StatusCode::NOT_FOUND, answer.as_bytes())
-        };
-        let too_old = refuse("/v1/kv/a?ack=all").unwrap();
-        assert_eq!(too_old.code, Code::MemberTooOld);
-        assert!(too_old.detail.contains("node 3"), "{}", too_old.detail);
-        assert!(refuse("/v1/kv/a?akc=all").is_none());
-        assert!(absent("not_found").is_some());
-        assert!(absent("account_not_found").is_none());
     }
 }

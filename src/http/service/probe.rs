@@ -12,7 +12,7 @@ use crate::app::Served;
 use crate::core::peers::{Addressee, Peers, Undelivered};
 use crate::core::{ClientRequest, SESSION};
 
-/// Every release serves this path without a token.
+/// This path needs no token.
 const PATH: &str = "/livez";
 
 /// This header makes a probe as large as a request with data, because a network can lose only the large packets.
@@ -44,9 +44,9 @@ async fn probe(peers: &Peers, to: &Addressee, deadline: Instant) -> Result<(), P
     let response = peers.send(to, request, deadline, false).await;
     let response = response.map_err(|why| match why {
         Undelivered::Lost(why) => ProbeError::NoMember(why.to_string()),
-        Undelivered::WrongNode(why) => ProbeError::WrongNode(why.to_string()),
+        Undelivered::WrongNode(why) => ProbeError::WrongNode(why),
     })?;
-    // A node without a cluster refuses the session token. The first release ignores it.
+    // A node without a cluster refuses the session token, if this node has one to send.
     if response.status().is_success() || response.headers().contains_key(SESSION) {
         return Ok(());
     }

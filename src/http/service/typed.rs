@@ -88,7 +88,7 @@ impl ClientService {
         self.conclude(&call, line, result)
     }
 
-    /// Serves a write. A follower forwards it as JSON, which leaders of all versions understand.
+    /// Serves a write. A follower forwards it as JSON.
     pub(crate) async fn write<W: WriteMethod>(
         &self,
         mut call: Box<ClientRequest>,

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use quorate_client::api::sums::{CloseEvent, DayTimes, ZoneEvent};
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::{KeyRange, Position, since};
+use quorate_machine::{KeyRange, Position};
 use quorate_storage::state::{At, KeyChange, NewClose, ReadFault, Reading, StateChange};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -61,9 +61,8 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
         | StateChange::Expired(row) => Some(row.clone()),
         _ => None,
     });
-    // Earlier versions have no event for the change of a dispute, so its state could become stale unnoticed.
     let details = Details {
-        disputes: reading.start_of_version(since::DISPUTES)?.is_some(),
+        disputes: true,
         ..Details::OF_EVENTS
     };
     let mut bodies = details.bodies(reading, transfers.collect())?.into_iter();

@@ -179,9 +179,9 @@ async fn feed(app: &Shared, call: &ClientRequest) -> Result {
 struct Wishes {
     /// Only events about the transfers of this author are wanted.
     author: Option<Arc<str>>,
-    /// A client must ask for closes, because a released program can fail at an unknown event.
+    /// A client must ask for closes, because a program can fail at an event that it does not expect.
     has_closes: bool,
-    /// A server-sent event has only one field for data, in which a released program expects the object.
+    /// A server-sent event has only one field for data, which has only the object unless the client asks for more.
     has_whole_events: bool,
     form: KeyForm,
 }

@@ -79,13 +79,6 @@ impl Permit {
         }
     }
 
-    /// Returns the permit for a view that the caller has found to be current.
-    #[must_use]
-    #[inline]
-    pub fn confirmed(self) -> Permit {
-        Permit::current(ReadLevel::Leader, None, self.proofs)
-    }
-
     /// Returns the permit for a view of an earlier state. For example, the second page of a list shows the same state as the
     /// first page.
     #[must_use]

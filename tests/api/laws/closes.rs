@@ -56,9 +56,7 @@ fn reports(node: &mut Node, ledger: &str, month: usize) -> Vec<(String, Value)> 
             format!("transfers?ledger={ledger}&limit=1000&by=date&from={from}&to={to}"),
         ]);
     }
-    if node.knows_version_7 {
-        paths.push(format!("accounts/{ledger}:shop?by=date&at={to}"));
-    }
+    paths.push(format!("accounts/{ledger}:shop?by=date&at={to}"));
     let mut reports = Vec::new();
     for path in paths {
         let mut report = node.must("GET", &format!("{path}&timeout=60s"), &Value::Null);

@@ -63,8 +63,8 @@ impl Step {
     }
 }
 
+#[derive(Default)]
 pub(super) struct Dealer {
-    knows_version_7: bool,
     /// For each recent payment, the references to it and to its later steps.
     threads: VecDeque<Vec<Reference>>,
     /// Set if the last steps have continued the first of the threads.
@@ -93,14 +93,6 @@ fn parts(asset: &str, random: &mut Random) -> Value {
 }
 
 impl Dealer {
-    pub(super) fn new(knows_version_7: bool) -> Dealer {
-        Dealer {
-            knows_version_7,
-            threads: VecDeque::new(),
-            continues: false,
-        }
-    }
-
     /// Lets later steps refer to the postings of one request, as they are in each world. If the request `is_whole`, it was one
     /// transaction in both.
     pub(super) fn learn(&mut self, together: &[Value], apart: &[Value], is_whole: bool) {
@@ -201,7 +193,7 @@ impl Dealer {
     fn sweep(&self, asset: &str, random: &mut Random) -> Value {
         let [debit, credit] = [&ACCOUNTS[2..5], &ACCOUNTS[..2]]
             .map(|names| format!("{asset}:{}", random.pick(names)));
-        match random.below(if self.knows_version_7 { 4 } else { 2 }) {
+        match random.below(4) {
             0 => pay(&debit, &credit, "500"),
             1 => pay(&debit, &credit, "available"),
             2 => with(pay(&debit, &credit, "owed"), json!({ "max_amount": "700" })),
@@ -246,12 +238,12 @@ impl Dealer {
         let refund = json!({ "kind": "refund", "keep_fee": payment["role"].is_null() && random.percent(50) });
         let bank_fee = json!({ "account": format!("{}:loan", asset_of(payment)), "amount": "15" });
         let more = match random.below(10) {
-            0 if self.knows_version_7 && is_one => {
+            0 if is_one => {
                 json!({ "chargeback": true, "bank_fee": bank_fee })
             }
-            1 if self.knows_version_7 => json!({ "chargeback": true }),
-            2 if self.knows_version_7 => json!({ "force": true, "chargeback": false }),
-            0..4 => json!({ "force": true }),
+            1 => json!({ "chargeback": true }),
+            2 => json!({ "force": true, "chargeback": false }),
+            0 | 3 => json!({ "force": true }),
             _ => json!({}),
         };
         with(refund, more)
@@ -260,8 +252,8 @@ impl Dealer {
     /// Draws a refund of a refund.
     fn taking_back(&self, random: &mut Random) -> Value {
         match random.below(10) {
-            0..3 if self.knows_version_7 => json!({ "kind": "refund", "dispute": "won" }),
-            0..8 => json!({ "kind": "refund", "reversal": true, "force": random.percent(50) }),
+            0..3 => json!({ "kind": "refund", "dispute": "won" }),
+            3..8 => json!({ "kind": "refund", "reversal": true, "force": random.percent(50) }),
             _ => json!({ "kind": "refund" }),
         }
     }

@@ -38,7 +38,6 @@ impl World {
 pub(super) struct Node {
     cluster: Cluster,
     connection: Connection,
-    pub(super) knows_version_7: bool,
 }
 
 pub(super) fn ask(connection: &mut Connection, method: &str, path: &str, body: &Value) -> Response {
@@ -65,11 +64,8 @@ impl Node {
         let mut node = Node {
             cluster,
             connection,
-            knows_version_7: false,
         };
         node.must("POST", "cluster/upgrade", &json!({}));
-        let probe = json!({ "id": "probe", "asset": "X", "scale": 0, "time_zone": "UTC" });
-        node.knows_version_7 = node.ask("POST", "ledgers", &probe).status == 201;
         for world in World::BOTH {
             ASSETS
                 .into_iter()
@@ -80,18 +76,9 @@ impl Node {
 
     fn create_ledger(&mut self, world: World, (asset, scale, zone): (&str, u8, &str)) {
         let id = world.id(asset);
-        let mut ledger = json!({ "id": id, "asset": asset.to_uppercase(), "scale": scale });
-        if self.knows_version_7 {
-            ledger["time_zone"] = json!(zone);
-        }
+        let ledger =
+            json!({ "id": id, "asset": asset.to_uppercase(), "scale": scale, "time_zone": zone });
         self.must("POST", "ledgers", &ledger);
-        if !self.knows_version_7 {
-            self.must(
-                "PUT",
-                &format!("ledgers/{id}/close"),
-                &json!({ "before": "1990-01-01", "time_zone": zone }),
-            );
-        }
         for name in ACCOUNTS {
             let limits = json!({ "debits_must_not_exceed_credits": name == "courier", "credits_must_not_exceed_debits": name == "loan" });
             self.must(

@@ -100,10 +100,3 @@ fn a_read_compares_weakly_and_ignores_what_is_no_tag_of_this_store() {
         assert_eq!(of(&[("if-match", tag)], false), result, "{tag}");
     }
 }
-
-#[test]
-fn an_older_leader_gets_the_tag_of_the_value() {
-    let plain = |text: &'static str| plain_tag(&HeaderValue::from_static(text));
-    assert_eq!(plain("\"40.2-json\"").unwrap(), "\"40.2\"");
-    assert_eq!(plain("\"40.2\""), None);
-}

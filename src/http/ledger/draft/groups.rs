@@ -5,11 +5,12 @@ use std::borrow::Cow;
 
 use quorate_client::api::transfers::SkippedPosting;
 use quorate_machine::id::{POSTINGS_MAX, posting, split_name};
-use quorate_machine::notes::{Label, Note, Role, Statement};
+use quorate_machine::notes::{Label, Role, Statement};
 use quorate_machine::postings::{Posting, PostingTerms, Tie};
-use quorate_machine::{Command, Position, Step, TransferResult};
+use quorate_machine::{Command, Step, TransferResult};
 
 use super::Draft;
+use super::old_data::unmarked_fees;
 use crate::access::Scope;
 use crate::core::{ApiError, ClientRequest, Code, Place, Result};
 use crate::ledger::facts::Recorded;
@@ -68,7 +69,8 @@ impl<'a> Draft<'a> {
         if count == 0 {
             return Err(wrong("keep_fee", format!("{of} is only a fee")));
         }
-        if self.keeps_fee && count > 1 && may_have_unmarked_fee(&found[0].note, &targets) {
+        let rows = targets.iter().map(|target| target.row);
+        if self.keeps_fee && count > 1 && unmarked_fees::may_be_among(rows, &found[0]) {
             let detail = format!(
                 "{of} does not mark its fees: refund only the payment, such as {}",
                 reference_to(id, found, &targets[0])
@@ -270,15 +272,6 @@ fn reference_to(id: &str, found: &[Recorded], payment: &Target<'_>) -> String {
     posting(id, payment.number) + if has_parts { WITH_PARTS } else { "" }
 }
 
-/// Returns whether a payee passes money on in `targets`, although their transaction has no terms.
-/// `first` is the note of its first posting.
-fn may_have_unmarked_fee(first: &Note, targets: &[Target<'_>]) -> bool {
-    first.request.is_none()
-        && targets
-            .windows(2)
-            .any(|two| two[1].row.debit_account == two[0].row.credit_account)
-}
-
 fn too_many_postings(id: &str) -> ApiError {
     let detail = format!("with its fees and splits, {id} has more than {POSTINGS_MAX} postings");
     ApiError::new(Code::InvalidValue, detail)
@@ -310,18 +303,6 @@ pub fn renumber(drafts: &mut [Draft<'_>]) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Returns the payments whose claims the state machine needs to decide about `drafts`: those of wins, and those of refunds that
-/// could return only a fee.
-pub fn payments_in_question(drafts: &[Draft<'_>]) -> Vec<Position> {
-    let payment = |family: &[Draft<'_>]| match (family[0].step, family[0].statement()) {
-        (_, Some(Statement::Win)) => family[0].referred.as_ref()?.step.of(),
-        (Step::Refund { of }, _) if family.len() > 1 && family[0].amount == 0 => Some(of),
-        _ => None,
-    };
-    let families = drafts.chunk_by(|_, next| next.tie() == Tie::Part);
-    families.filter_map(payment).collect()
 }
 
 /// Returns the command that posts `drafts`.

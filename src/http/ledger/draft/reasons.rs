@@ -265,10 +265,6 @@ impl Draft<'_> {
                         "{of} is a reversal, which has made its payment refundable again: refund the payment"
                     )
                 }
-                Some(Referred {
-                    repaid_by: Some(id),
-                    ..
-                }) => paid_again(of, id),
                 _ => format!("Nothing is left of {of}{after}"),
             },
             Rejection::OnlyPartsLeft { obstacle } => self.only_parts_left(*obstacle, of),

@@ -54,7 +54,8 @@ impl StatementPeriod {
         }
     }
 
-    /// Returns the text whose hash a cursor has. Nodes of all releases continue each other's lists, so it must not change.
+    /// Returns the text whose hash a cursor has. Nodes continue each other's lists during an upgrade, so it must
+    /// not change.
     pub fn fingerprint(self) -> String {
         match self.bounds {
             Bounds::Times { from, to } => format!("Period {{ from: {from:?}, to: {to:?} }}"),

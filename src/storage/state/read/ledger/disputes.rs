@@ -54,18 +54,4 @@ impl Reading<'_> {
         rows.retain(|row| row.is_posted() && row.kind() == Kind::Refund);
         Ok(rows)
     }
-
-    /// Returns a refund of a refund of `payment` of which something is left. The payer has thus paid again, although the
-    /// payment counts as refunded.
-    pub fn repayment_of(&self, payment: Position) -> Result<Option<TransferRow>, ReadFault> {
-        for refund in self.refunds_of(payment)? {
-            let rows = self.refunds_of(refund.position)?;
-            for (refunded, row) in self.refunded(&rows)?.into_iter().zip(rows) {
-                if refunded.is_some_and(|refunded| refunded < row.amount) {
-                    return Ok(Some(row));
-                }
-            }
-        }
-        Ok(None)
-    }
 }

@@ -1,29 +1,26 @@
 //! The form that fees and steps for whole transactions have up to cluster version 4: plain linked
 //! transfers, with the fee calculated by the leader, and with the steps in reverse order so that each
 //! account has the money that it gives back.
-//!
-//! A node needs this form during an upgrade, and for ever to recognize the repetition of such a request.
 
 use std::collections::BTreeSet;
 
 use quorate_machine::id::named_transfer;
 use quorate_machine::postings::{Tie, divide};
 use quorate_machine::{Fault, Position, Rejection, since};
-use quorate_storage::state::{ReadFault, Reading};
+use quorate_storage::state::ReadFault;
 
-use super::Draft;
-use super::groups::link;
-use crate::core::Cost;
-use crate::core::{Problem, Result};
+use crate::core::{Cost, Problem, Result};
+use crate::ledger::draft::Draft;
+use crate::ledger::draft::groups::link;
 use crate::ledger::facts::{Facts, History};
 
-/// Gives the transactions in `drafts` this form, as far as they need it and have one.
-pub async fn as_version4<'a>(facts: Facts<'_>, drafts: Vec<Draft<'a>>) -> Result<Vec<Draft<'a>>> {
+/// Gives this form to the transactions in `drafts` whose ids are recorded in it.
+pub async fn restore(facts: Facts<'_>, drafts: &mut Vec<Draft<'_>>) -> Result<()> {
     let chains = || drafts.split_inclusive(|draft| !draft.linked);
     let is_batch = chains().nth(1).is_some();
     let possible = chains().filter(|chain| is_possible(chain, is_batch));
     let mut ids = BTreeSet::from_iter(possible.map(|chain| chain[0].id.to_string()));
-    if !ids.is_empty() && facts.cluster_version() >= since::POSTING_TERMS {
+    if !ids.is_empty() {
         ids = facts
             .read(Cost::of_objects(ids.len()), move |history| {
                 recorded_without_terms(history, &ids)
@@ -31,7 +28,7 @@ pub async fn as_version4<'a>(facts: Facts<'_>, drafts: Vec<Draft<'a>>) -> Result
             .await?;
     }
     if ids.is_empty() {
-        return Ok(drafts);
+        return Ok(());
     }
     let mut converted = Vec::with_capacity(drafts.len());
     for chain in Vec::from_iter(chains()) {
@@ -41,7 +38,8 @@ pub async fn as_version4<'a>(facts: Facts<'_>, drafts: Vec<Draft<'a>>) -> Result
             converted.extend_from_slice(chain);
         }
     }
-    Ok(converted)
+    *drafts = converted;
+    Ok(())
 }
 
 /// Returns whether `chain` has terms that plain transfers can express.
@@ -52,7 +50,7 @@ fn is_possible(chain: &[Draft<'_>], is_batch: bool) -> bool {
     if chain.iter().any(|draft| draft.tie() == Tie::Sibling) {
         return chain[1..].iter().all(|draft| draft.tie() == Tie::Sibling);
     }
-    // The leader cannot know what other steps of the same request leave of a hold.
+    // The leader could not know what other steps of the same request would leave of a hold.
     !chain.windows(2).any(|two| {
         let is_shared = two[0]
             .referred
@@ -131,17 +129,6 @@ async fn amount_to_capture(
     hold: String,
     at: Position,
 ) -> Result<u128> {
-    let left = match facts.before(since::POSTING_TERMS) {
-        Some(upgrade) => {
-            let hold = hold.clone();
-            upgrade
-                .read(move |reading| left_of_open(reading, &hold))
-                .await?
-        }
-        // Only a request with a recorded id still gets this form.
-        None => None,
-    };
-    // The hold was read first. If it has shown the effect of this capture, this read finds the capture.
     let read = facts.read(Cost::Short, move |history| {
         // A repeated request must give the same command as the first one.
         if let Some(first) = history.transfer(&id)?
@@ -151,14 +138,8 @@ async fn amount_to_capture(
         }
         let hold = history.transfer(&hold)?;
         let hold = hold.ok_or_else(|| Fault::new("the hold of a capture is missing"))?;
-        // Without an open hold, the state machine refuses the capture and gives the reason.
-        Ok(left.unwrap_or(hold.amount))
+        // The id belongs to another request, so the state machine refuses any amount.
+        Ok(hold.amount)
     });
     read.await
-}
-
-/// Returns the amount that the hold `id` still reserves, if it is open.
-fn left_of_open(reading: &Reading<'_>, id: &str) -> Result<Option<u128>, ReadFault> {
-    let left = reading.transfer(id)?.and_then(|hold| hold.step?.left);
-    Ok(left.and_then(|left| left.ended.is_none().then_some(left.amount)))
 }

@@ -5,36 +5,31 @@ use quorate_machine::id::is_posting;
 use quorate_machine::{Step, since};
 use quorate_storage::state::ReadFault;
 
-use super::{Draft, DraftCode};
-use crate::core::Cost;
-use crate::core::Result;
+use crate::core::{Cost, Result};
+use crate::ledger::draft::{Draft, DraftCode};
 use crate::ledger::facts::{Facts, History};
 
 fn inherits(draft: &Draft<'_>) -> bool {
     matches!(draft.code, DraftCode::Inherited(_))
 }
 
-/// Takes the inherited codes from the transactions in `drafts` to which the older rule applies.
-pub async fn keep_older_codes(facts: Facts<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
+/// Takes the inherited codes from the transactions in `drafts` that are recorded without them.
+pub async fn restore(facts: Facts<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
     if !drafts.iter().any(inherits) {
         return Ok(());
     }
     let transactions = drafts.chunk_by_mut(|_, next| is_posting(&next.id));
     let transactions =
         Vec::from_iter(transactions.filter(|postings| postings.iter().any(inherits)));
-    let are_older = if facts.cluster_version() < since::INHERITED_CODES {
-        vec![true; transactions.len()]
-    } else {
-        let heirs = Vec::from_iter(
-            transactions
-                .iter()
-                .filter_map(|postings| Heir::first_in(postings)),
-        );
-        let read = facts.read(Cost::of_objects(heirs.len()), move |history| {
-            heirs.iter().map(|heir| heir.is_older(history)).collect()
-        });
-        read.await?
-    };
+    let heirs = Vec::from_iter(
+        transactions
+            .iter()
+            .filter_map(|postings| Heir::first_in(postings)),
+    );
+    let read = facts.read(Cost::of_objects(heirs.len()), move |history| {
+        heirs.iter().map(|heir| heir.is_older(history)).collect()
+    });
+    let are_older: Vec<bool> = read.await?;
     for (postings, is_older) in transactions.into_iter().zip(are_older) {
         for draft in postings
             .iter_mut()
@@ -74,7 +69,7 @@ impl Heir {
         {
             return Ok(true);
         }
-        // A request can be prepared before the end of an upgrade, and applied after it.
+        // A leader may have prepared the request before the end of an upgrade, and applied it afterwards.
         let own = history.transfer(&self.id)?;
         Ok(own.is_some_and(|own| own.code == 0 && own.step == self.step))
     }

@@ -1,17 +1,32 @@
-//! Tells the state machine of the claims that are older than its lists: see [`quorate_machine::disputes`].
+//! Up to cluster version 6, a payment has no list of its claims: see [`quorate_machine::disputes`]. The state machine is told of them
+//! when it first needs them.
 
 use std::time::Instant;
 
 use quorate_machine::disputes::DisputeCommand;
-use quorate_machine::{Command, Position, since};
+use quorate_machine::notes::Statement;
+use quorate_machine::postings::Tie;
+use quorate_machine::{Command, Position, Step, since};
 
 use crate::app::Shared;
-use crate::core::Cost;
-use crate::core::Result;
+use crate::core::{Cost, Result};
+use crate::ledger::draft::Draft;
 use crate::ledger::facts::Facts;
 
 /// Number of claims in one command. Other writes wait while it is applied.
 const CLAIMS_AT_ONCE: usize = 512;
+
+/// Returns the payments whose claims the state machine needs to decide about `drafts`: those of wins, and those of refunds that
+/// could return only a fee.
+pub fn payments_in_question(drafts: &[Draft<'_>]) -> Vec<Position> {
+    let payment = |family: &[Draft<'_>]| match (family[0].step, family[0].statement()) {
+        (_, Some(Statement::Win)) => family[0].referred.as_ref()?.step.of(),
+        (Step::Refund { of }, _) if family.len() > 1 && family[0].amount == 0 => Some(of),
+        _ => None,
+    };
+    let families = drafts.chunk_by(|_, next| next.tie() == Tie::Part);
+    families.filter_map(payment).collect()
+}
 
 /// Returns once the state machine knows all claims of these `payments`.
 pub async fn recall(app: &Shared, mut payments: Vec<Position>, deadline: Instant) -> Result<()> {
@@ -24,7 +39,7 @@ pub async fn recall(app: &Shared, mut payments: Vec<Position>, deadline: Instant
             history.start_of_version(since::DISPUTES)
         })
         .await?;
-    payments.retain(|payment| start.is_some_and(|start| payment.index < start));
+    payments.retain(|payment| start.is_none_or(|start| payment.index < start));
     payments.sort_unstable();
     payments.dedup();
     if payments.is_empty() {

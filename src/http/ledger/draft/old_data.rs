@@ -1,0 +1,69 @@
+//! What a request must know of the transfers that the releases 0.1.1 to 0.1.6 have stored. A repetition must give the same command as
+//! the first request, whichever release took that, and a payment of any release can be refunded.
+//!
+//! | File | Data | Written by | Proved by `tests/formats` |
+//! |---|---|---|---|
+//! | [`without_terms`] | fees and steps for whole transactions as plain chains | 0.1.3, 0.1.4 | `0.1.4` |
+//! | [`unmarked_fees`] | fees without a role | up to 0.1.4 | `0.1.4` |
+//! | [`codes`] | steps that have not inherited a code | 0.1.3 to 0.1.5 | `0.1.5` |
+//! | [`claims`] | chargebacks and repayments that their payment does not list | 0.1.3 to 0.1.6 | `0.1.6` |
+//!
+//! The next releases wrote the same until the end of an upgrade. A win that was stored as a forced reversal needs nothing here, because
+//! the state machine takes either for a repetition of the other.
+
+mod claims;
+mod codes;
+pub(super) mod unmarked_fees;
+mod without_terms;
+
+use std::time::Instant;
+
+use quorate_machine::{Position, since};
+use quorate_raft::ReadLevel;
+
+use super::Draft;
+use crate::app::Shared;
+use crate::core::{Cost, Result};
+use crate::ledger::facts::Facts;
+
+/// Gives each repetition in `drafts` the form in which it was recorded, and tells the state machine what it needs to decide about
+/// the others.
+pub async fn adapt(app: &Shared, drafts: &mut Vec<Draft<'_>>, deadline: Instant) -> Result<()> {
+    if !may_exist(app, deadline).await? {
+        return Ok(());
+    }
+    let facts = Facts::new(app, deadline);
+    without_terms::restore(facts, drafts).await?;
+    codes::restore(facts, drafts).await?;
+    claims::recall(app, claims::payments_in_question(drafts), deadline).await
+}
+
+/// Tells the state machine what it needs to end the disputes about these `payments` as lost.
+pub async fn recall_claims(app: &Shared, payments: Vec<Position>, deadline: Instant) -> Result<()> {
+    if may_exist(app, deadline).await? {
+        claims::recall(app, payments, deadline).await?;
+    }
+    Ok(())
+}
+
+/// Returns whether the cluster had a ledger before cluster version 7. This node has then applied all that was written in that time.
+async fn may_exist(app: &Shared, deadline: Instant) -> Result<bool> {
+    if let Some(known) = app.has_old_ledgers.get() {
+        return Ok(*known);
+    }
+    let Some(start) = Facts::new(app, deadline)
+        .read(Cost::Point, |history| {
+            history.start_of_version(since::DISPUTES)
+        })
+        .await?
+    else {
+        // A leader accepts no write before it has raised the cluster version, so only those of its predecessors can be missing.
+        app.raft.read(ReadLevel::Leader, deadline).await?;
+        return Ok(true);
+    };
+    let reader = app.state.reader();
+    let ledgers = reader.read(Cost::Short, |view| Ok(view.ledgers(None, usize::MAX)?));
+    let ledgers = ledgers.await?.value;
+    let has_any = ledgers.iter().any(|ledger| ledger.created.index < start);
+    Ok(*app.has_old_ledgers.get_or_init(|| has_any))
+}
