@@ -1,4 +1,4 @@
-//! Data of old releases that no folder of `tests/formats` can have.
+//! Data of old releases that no folder of `tests/formats` has.
 
 use std::time::Instant;
 
@@ -35,6 +35,43 @@ fn a_reply_that_is_stored_under_a_key_with_quotes_is_found() {
         let shown = nodes.get(1, "/v1/idempotency/k").await;
         assert_eq!(shown.json()["written_index"], first);
         nodes.end().await;
+    });
+}
+
+#[test]
+fn the_plain_chains_of_version_4_repeat_and_are_refunded() {
+    run(async {
+        let mut market = Market::open_at(4).await;
+        let hold = |payee| with(pay("ann", payee, "100.00"), json!({ "kind": "hold" }));
+        let capture = |more| with(step("capture", "held"), more);
+        market.post("held", &[hold("bob")]).await;
+        let part = capture(json!({ "amount": "30.00", "keep": true }));
+        market.post("part", &[part]).await;
+        // The leader has calculated the rest and its fee, and has reversed the steps for a whole transaction.
+        let rest = capture(json!({ "amount": "70.00" }));
+        market
+            .post("rest", &[rest, pay("bob", "fees", "7.00")])
+            .await;
+        market
+            .post("cart", &[hold("s:books"), hold("s:bikes")])
+            .await;
+        let reversed = ["cart/2", "cart/1"].map(|of| step("capture", of));
+        market.post("bought", &reversed).await;
+
+        market.restart().await;
+        let rest = capture(json!({ "fee": { "account": "fees", "share": "10%" } }));
+        assert_eq!(market.send("rest", &[rest]).await, "exists");
+        let whole = step("capture", "cart");
+        assert_eq!(market.send("bought", &[whole]).await, "exists");
+
+        let keeping = with(step("refund", "rest"), json!({ "keep_fee": true }));
+        let body = json!({ "id": "back", "postings": [keeping] });
+        let refused = market.ask("POST", "transactions", body).await.json();
+        let says_why = refused.to_string().contains("does not mark its fees");
+        assert!(says_why, "{refused}");
+        market.post("back", &[step("refund", "rest")]).await;
+        assert_eq!(market.balance("bob").await, "30.00");
+        market.nodes.end().await;
     });
 }
 

@@ -1,12 +1,14 @@
 //! What a request must know of the transfers that the releases 0.1.1 to 0.1.6 have stored. A repetition must give the same command as
 //! the first request, whichever release took that, and a payment of any release can be refunded.
 //!
-//! | File | Data | Written by | Proved by `tests/formats` |
+//! | File | Data | Written by | Folder in `tests/formats` |
 //! |---|---|---|---|
 //! | [`without_terms`] | fees and steps for whole transactions as plain chains | 0.1.3, 0.1.4 | `0.1.4` |
-//! | [`unmarked_fees`] | fees without a role | up to 0.1.4 | `0.1.4` |
+//! | [`unmarked_fees`] | fees without a role | up to 0.1.4 | none |
 //! | [`codes`] | steps that have not inherited a code | 0.1.3 to 0.1.5 | `0.1.5` |
 //! | [`claims`] | chargebacks and repayments that their payment does not list | 0.1.3 to 0.1.6 | `0.1.6` |
+//!
+//! `tests/api/old_data.rs` and `tests/api/chargebacks.rs` write the cases that these folders lack.
 //!
 //! The next releases wrote the same until the end of an upgrade. A win that was stored as a forced reversal needs nothing here, because
 //! the state machine takes either for a repetition of the other.
