@@ -12,7 +12,7 @@ const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
 
 /// Starts a node with `bytes` for all requests.
 async fn node_with_budget(bytes: usize) -> Nodes {
-    let nodes = Nodes::formed_with(1, |config| {
+    Nodes::formed_with(1, |config| {
         config.etcd_listen = Some("127.0.0.1:0".parse().unwrap());
         let requests = &mut config.requests;
         requests.bodies_bytes_max = bytes;
@@ -20,8 +20,7 @@ async fn node_with_budget(bytes: usize) -> Nodes {
         requests.page_bytes_max = 1 << 20;
         requests.timeout_default = requests.timeout_max;
     })
-    .await;
-    nodes
+    .await
 }
 
 /// Starts a node with 1 MiB for all requests, and stores 800 KB under `a/`.

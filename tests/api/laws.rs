@@ -269,7 +269,7 @@ impl Run {
         let count = steps.len();
         match random.below(20) {
             0 => self.lose_a_dispute(),
-            0..10 => self.in_a_transaction(steps, &date),
+            1..10 => self.in_a_transaction(steps, &date),
             // The seed does not determine the order of concurrent requests, so only the law that is about them has some.
             17.. if self.laws.contains(&Law::Order) => self.at_the_same_time(steps, &date),
             _ => self.in_a_batch(steps, &date),
