@@ -426,10 +426,7 @@ mod tests {
             line("quorum_loss_probe"),
             "quorum_loss_probe 6s derived, because it is twice election_max"
         );
-        assert_eq!(
-            line("heartbeat"),
-            "heartbeat 200ms derived, because election_max is set"
-        );
+        assert_eq!(line("heartbeat"), "heartbeat 100ms default");
         assert_eq!(line("node_id"), "node_id (must be set) default");
         assert_eq!(line("queue_bytes_max"), "queue_bytes_max 64MiB default");
         assert_eq!(shown.lines().count(), SETTINGS.len() + 2);

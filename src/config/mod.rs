@@ -3,6 +3,7 @@
 //! [`settings`] is the table of all settings. [`sources`] reads their values from files, the environment and flags.
 
 pub(crate) mod cgroup;
+mod election_times;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub mod join;

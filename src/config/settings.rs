@@ -203,7 +203,7 @@ settings! {
         "Format of the log lines; json writes one object per line, with all fields"
 
     CONSENSUS: heartbeat, Time(10, 10 * SEC), raft.heartbeat;
-        "Heartbeat interval of an idle leader; at most half of election_min. If only some of heartbeat, election_min and election_max are set, the others are 200ms, 1s and 2s"
+        "Heartbeat interval of an idle leader; at most half of election_min. Of heartbeat, election_min and election_max, one that is not set moves only as far as it must to fit the others"
     CONSENSUS: election_min, Time(50, 60 * SEC), raft.election_min;
         "Minimum time without a leader before a node starts an election"
     CONSENSUS: election_max, Time(100, 120 * SEC), raft.election_max;

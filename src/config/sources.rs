@@ -8,6 +8,7 @@ use strsim::levenshtein;
 use toml::de::{DeTable, DeValue};
 
 use super::cgroup::CgroupLimit;
+use super::election_times::ElectionTimes;
 use super::memory::Part;
 use super::settings::{ENV_PREFIX, Place, SETTINGS, find, spelling};
 use super::{Config, LogFormat};
@@ -42,14 +43,6 @@ pub const FILE_ENV: &str = "QUORATE_CONFIG";
 /// An unknown environment variable counts as a misspelt setting if its name differs from that of a setting by at most
 /// this number of letters, or a third of the letters in a short name.
 const TYPO_MAX: usize = 2;
-
-/// The times that must fit together, each with the value that it gets if it is not set and another
-/// one is. These values are far apart, so that they fit most times that a user sets.
-const ELECTION_TIMES: [(&str, &str); 3] = [
-    ("heartbeat", "200ms"),
-    ("election_min", "1s"),
-    ("election_max", "2s"),
-];
 
 /// A value that a setting has because of another setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -298,25 +291,20 @@ impl Given {
         let place_of = |name| find(name).expect("it is in the table");
         let is_unset = |place: Place| self.origins[place] == Origin::Default;
         let (mut config, mut derivations) = (self.config.clone(), Vec::new());
-        // A time that is set to its default counts too. All nodes with the same file must derive the same
-        // values, or the lease of one would outlast those of the others.
-        let set = ELECTION_TIMES
-            .iter()
-            .find(|(name, _)| !is_unset(place_of(name)));
-        if let Some((cause, _)) = set {
-            for (name, value) in ELECTION_TIMES {
-                let place = place_of(name);
-                if is_unset(place) {
-                    let assigned = SETTINGS[place].assign(&mut config, value);
-                    assigned.expect("it is within its bounds");
-                    derivations.push(Derivation {
-                        place,
-                        value: value.to_owned(),
-                        reason: format!("{cause} is set"),
-                        overrides: false,
-                    });
-                }
-            }
+        let given = |name, time| (!is_unset(place_of(name))).then_some(time);
+        let times = ElectionTimes {
+            heartbeat: given("heartbeat", config.raft.heartbeat),
+            min: given("election_min", config.raft.election_min),
+            max: given("election_max", config.raft.election_max),
+        };
+        for (name, cause) in times.complete(&mut config.raft) {
+            let place = place_of(name);
+            derivations.push(Derivation {
+                place,
+                value: SETTINGS[place].value(&config).unwrap_or_default(),
+                reason: format!("it must fit {cause}"),
+                overrides: false,
+            });
         }
         let place = place_of("quorum_loss_probe");
         let probe = config.raft.election_max * 2;

@@ -58,16 +58,31 @@ fn a_flag_wins_over_the_environment_and_that_over_the_file() {
 }
 
 #[test]
-fn a_file_that_sets_one_election_time_gets_the_others_that_fit() {
+fn an_election_time_that_is_not_set_keeps_its_default_unless_that_does_not_fit() {
     let millis = |given: Given| {
         let raft = given.finish().unwrap().raft;
         [raft.heartbeat, raft.election_min, raft.election_max].map(|time| time.as_millis())
     };
     for (line, expected) in [
         ("", [100, 500, 700]),
-        ("heartbeat = \"300ms\"", [300, 1000, 2000]),
-        ("election_min = \"800ms\"", [200, 800, 2000]),
-        ("election_max = \"3s\"", [200, 1000, 3000]),
+        ("heartbeat = \"100ms\"", [100, 500, 700]),
+        ("election_min = \"500ms\"", [100, 500, 700]),
+        ("election_max = \"700ms\"", [100, 500, 700]),
+        ("heartbeat = \"20ms\"", [20, 500, 700]),
+        ("election_max = \"3s\"", [100, 500, 3000]),
+        ("heartbeat = \"300ms\"", [300, 1500, 2100]),
+        ("election_min = \"800ms\"", [100, 800, 1120]),
+        ("election_min = \"200ms\"", [40, 200, 700]),
+        ("election_max = \"350ms\"", [50, 250, 350]),
+        (
+            "heartbeat = \"450ms\"\nelection_max = \"1100ms\"",
+            [450, 900, 1100],
+        ),
+        // The bounds of each setting.
+        ("heartbeat = \"10s\"", [10_000, 50_000, 70_000]),
+        ("election_min = \"50ms\"", [10, 50, 700]),
+        ("election_min = \"1m\"", [100, 60_000, 84_000]),
+        ("election_max = \"100ms\"", [14, 71, 100]),
     ] {
         assert_eq!(
             millis(file(&format!("{REQUIRED}\n{line}\n"))),
@@ -139,7 +154,13 @@ fn a_file_that_is_not_toml_is_refused_with_the_line() {
 #[test]
 fn settings_that_contradict_each_other_are_refused_wherever_they_come_from() {
     let mut given = file(REQUIRED);
-    env(&mut given, &[("QUORATE_HEARTBEAT", "900ms")]);
+    env(
+        &mut given,
+        &[
+            ("QUORATE_HEARTBEAT", "900ms"),
+            ("QUORATE_ELECTION_MIN", "1s"),
+        ],
+    );
     let refused = given.finish().unwrap_err();
     assert!(refused.contains("--heartbeat"), "{refused}");
 }
@@ -230,15 +251,17 @@ fn no_setting_changes_another_one_without_a_reason() {
 
 #[test]
 fn a_derived_value_has_its_reason_also_in_a_refusal() {
-    let derivations = file("heartbeat = \"200ms\"\nelection_min = \"500ms\"").derivations();
+    let derivations = file("heartbeat = \"200ms\"\nelection_min = \"1s\"").derivations();
     assert_eq!(
         Vec::from_iter(derivations.iter().map(Derivation::to_string)),
         [
-            "election_max is not set, and is 2s because heartbeat is set",
-            "quorum_loss_probe is not set, and is 4s because it is twice election_max"
+            "election_max is not set, and is 1400ms because it must fit election_min",
+            "quorum_loss_probe is not set, and is 2800ms because it is twice election_max"
         ]
     );
-    let refused = file("election_max = \"900ms\"").check().unwrap_err();
-    let note = "\nelection_min is not set, and is 1s because election_max is set";
-    assert!(refused.ends_with(note), "{refused}");
+    let refused = file("heartbeat = \"500ms\"\nelection_max = \"900ms\"")
+        .check()
+        .unwrap_err();
+    let note = "\nelection_min is not set, and is 1s because it must fit heartbeat";
+    assert!(refused.contains(note), "{refused}");
 }
