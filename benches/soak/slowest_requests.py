@@ -91,7 +91,7 @@ def batches(*flags: object) -> list[str]:
 
 def prepare(deployment: Deployment) -> None:
     deployment.administer("history", "set", "--bytes", JOURNAL_LIMIT)
-    deployment.administer("ledger", "create", "usd", "--asset", "USD")
+    deployment.administer("ledger", "create", "usd", "--asset", "USD", "--scale", "2")
     for number in range(ACCOUNTS):
         deployment.ask("POST", "/v1/accounts", {"id": f"user-{number}", "ledger": "usd"})
     deployment.administer("bench", "transfer-batch", "--leader-only", "--clients", "4", "--ops", str(FIRST_BATCHES))

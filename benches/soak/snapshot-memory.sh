@@ -168,7 +168,7 @@ total() {
 }
 
 cluster up 3 >/dev/null
-"$BIN" ledger create usd --asset USD >/dev/null
+"$BIN" ledger create usd --asset USD --scale 2 >/dev/null
 "$BIN" account create bank --ledger usd >/dev/null
 "$BIN" account create sink --ledger usd >/dev/null
 "$BIN" leader transfer --to 1 >/dev/null

@@ -333,7 +333,7 @@ fn welcome(layout: Layout, data: &Data, took: Duration) -> String {
 Data and logs: {} ({kept}). Ctrl-C stops the cluster.
 {laboratory}
 Try in another terminal:
-{endpoints}  {program} ledger create usd --asset USD --time-zone UTC
+{endpoints}  {program} ledger create usd --asset USD --scale 2 --time-zone UTC
   for id in bank alice; do {program} account create $id --ledger usd; done
   {program} transfer send --debit bank --credit alice --amount 12.50\n",
         layout.nodes,

@@ -52,8 +52,8 @@ pub enum Ledger {
         /// The asset, such as USD.
         #[arg(long)]
         asset: String,
-        /// Decimal places of the minor unit: 2 for amounts such as 12.50.
-        #[arg(long, default_value_t = 2)]
+        /// Decimal places of the minor unit: 2 for amounts such as 12.50, and 0 for yen. It can never be changed.
+        #[arg(long)]
         scale: u8,
         /// The time zone in which the days of the ledger begin, for ever [default: UTC, until the ledger gets one].
         #[arg(long, value_name = "NAME", value_parser = zone)]

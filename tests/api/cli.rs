@@ -98,7 +98,7 @@ pub(crate) async fn prepared() -> (Nodes, String) {
     let nodes = Nodes::formed(1).await;
     let url = format!("http://{}", nodes.addresses[0]);
     for args in [
-        &["ledger", "create", "usd", "--asset", "USD"][..],
+        &["ledger", "create", "usd", "--asset", "USD", "--scale", "2"][..],
         &["account", "create", "bank", "--ledger", "usd"],
         &[
             "account",
@@ -368,11 +368,28 @@ fn exit_codes_tell_not_there_taken_refused_not_applied_and_unknown_apart() {
         for (endpoint, args, code) in [
             (&url, &["account", "show", "nobody"][..], 3),
             (&url, &["kv", "get", "nothing"], 3),
-            (&url, &["ledger", "create", "usd", "--asset", "EUR"], 4),
+            (&url, &["ledger", "create", "jpy", "--asset", "JPY"], 2),
+            (
+                &url,
+                &["ledger", "create", "usd", "--asset", "EUR", "--scale", "2"],
+                4,
+            ),
             (&url, &["kv", "cas", "nothing", "40.0", "1"], 4),
             (&url, &poor, 5),
             (&url, &["account", "create", "x", "--ledger", "none"], 5),
-            (&url, &["ledger", "create", "x", "--asset", "no spaces"], 2),
+            (
+                &url,
+                &[
+                    "ledger",
+                    "create",
+                    "x",
+                    "--asset",
+                    "no spaces",
+                    "--scale",
+                    "2",
+                ],
+                2,
+            ),
             (
                 &url,
                 &["account", "create", "not an id", "--ledger", "usd"],

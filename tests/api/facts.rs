@@ -190,7 +190,7 @@ fn the_client_and_the_command_line_show_the_values_before_and_after() {
             assert_eq!(ran.code, 0, "{ran:?}");
             ran.out
         };
-        cli("ledger create usd --asset USD").await;
+        cli("ledger create usd --asset USD --scale 2").await;
         cli("account create shop --ledger usd").await;
         cli("account create ann --ledger usd --credit-limit 100.00 --metadata a=1").await;
         cli("account set ann --credit-limit 250.00 a= b==SUM(1)").await;

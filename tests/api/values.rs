@@ -54,7 +54,7 @@ fn no_csv_file_has_a_formula() {
             "a semicolon must not begin a cell: {list}"
         );
 
-        output(&url, "ledger create l --asset=-A1").await;
+        output(&url, "ledger create l --asset=-A1 --scale 2").await;
         output(&url, "account create a --ledger l").await;
         let has_text = |csv: &str, text: &str| {
             let cells = cells(csv);

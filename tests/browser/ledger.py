@@ -35,7 +35,7 @@ def test_ledger(browser):
     def fill(form, fields):
         fill_in(page, form, fields)
 
-    fill("New ledger", {"id": "shop", "asset": "EUR"})
+    fill("New ledger", {"id": "shop", "asset": "EUR", "scale": "2"})
     expect(page.locator("#ledger")).to_have_value("shop")
     for account in ["bank", "till"]:
         fill("New account", {"id": account})

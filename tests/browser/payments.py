@@ -106,7 +106,7 @@ def test_time_zone(browser: Browser) -> None:
     tab.open("ledger?ledger=zone&tab=month")
     fill_in(page, "Set the time zone", {"zone": "Asia/Tokyo"})
     expect(button(page, "Set the time zone")).to_have_count(0)
-    fill_in(page, "New ledger", {"id": "zoned", "asset": "JPY", "zone": "Asia/Tokyo"})
+    fill_in(page, "New ledger", {"id": "zoned", "asset": "JPY", "scale": "0", "zone": "Asia/Tokyo"})
     expect(page.locator("#ledger")).to_have_value("zoned")
     assert [ask("GET", f"/v1/ledgers/{ledger}")["time_zone"] for ledger in ["zone", "zoned"]] == ["Asia/Tokyo"] * 2
     tab.end()

@@ -93,7 +93,7 @@ declare -A TOOK LED
 has_ended() { ! readlink "/proc/$(cat "$WORK/cluster/node$1.pid")/exe" >/dev/null; }
 
 cluster up 3 >/dev/null
-"$BIN" ledger create usd --asset USD >/dev/null
+"$BIN" ledger create usd --asset USD --scale 2 >/dev/null
 "$BIN" account create bank --ledger usd >/dev/null
 "$BIN" account create sink --ledger usd >/dev/null
 lead 1

@@ -53,7 +53,7 @@ start_new() {
 }
 
 node "$OLD" up 1
-"$OLD" ledger create usd --asset USD --timeout 60s >/dev/null
+"$OLD" ledger create usd --asset USD --scale 2 --timeout 60s >/dev/null
 for account in bank shop; do "$OLD" account create "$account" --ledger usd --timeout 60s >/dev/null; done
 post_again "the older version" "$OLD"
 start_new

@@ -62,7 +62,7 @@ start_stopped() {
   cp --archive "$WORK/stopped" "$DIR"
   for node in 1 2 3; do [[ " $* " == *" $node "* ]] || rm --recursive "$DIR/node$node"; done
   cluster "$BIN" up
-  expect "a write that needs the newest cluster version" "$BIN" ledger create eur --asset EUR --time-zone Europe/Berlin --timeout "${PATIENCE}s"
+  expect "a write that needs the newest cluster version" "$BIN" ledger create eur --asset EUR --scale 2 --time-zone Europe/Berlin --timeout "${PATIENCE}s"
   expect "old transfers are recognized" pay "$BIN" 2 exists
   expect "new transfers are posted" pay "$BIN" 3 created
   for node in "$@"; do expect "  node $node has all data" wait_until "$PATIENCE" has_data "$node" 3; done
@@ -78,7 +78,7 @@ stop_and_verify() {
 
 say "upgrade: one new node among old ones"
 cluster "$OLD" up 3
-"$OLD" ledger create usd --asset USD "${PATIENT[@]}" >/dev/null
+"$OLD" ledger create usd --asset USD --scale 2 "${PATIENT[@]}" >/dev/null
 for account in bank sink; do "$OLD" account create "$account" --ledger usd "${PATIENT[@]}" >/dev/null; done
 "$OLD" kv put kept old "${PATIENT[@]}" >/dev/null
 pay "$OLD" 1 created

@@ -136,7 +136,7 @@ version_of() { "$1" --version | cut --delimiter=' ' --fields=2; }
 
 say "upgrade: three nodes of the older version"
 cluster "$OLD" up 3 >/dev/null
-"$OLD" ledger create usd --asset USD "${PATIENT[@]}" >/dev/null
+"$OLD" ledger create usd --asset USD --scale 2 "${PATIENT[@]}" >/dev/null
 "$OLD" account create bank --ledger usd "${PATIENT[@]}" >/dev/null
 "$OLD" account create sink --ledger usd "${PATIENT[@]}" >/dev/null
 TAG=$("$OLD" kv put kept old "${PATIENT[@]}" --output json | field mod_index)

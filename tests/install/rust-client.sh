@@ -58,7 +58,7 @@ progress "building a program with the client" 40 build
 
 export QUORATE_ENDPOINTS=http://127.0.0.1:$((PORT + 1))
 cluster up 1
-"$BIN" ledger create usd --asset USD >/dev/null
+"$BIN" ledger create usd --asset USD --scale 2 >/dev/null
 for account in bank alice; do "$BIN" account create "$account" --ledger usd >/dev/null; done
 ./payment
 alice=$("$BIN" account show alice --output json)

@@ -146,7 +146,7 @@ fn a_ledger_gets_its_time_zone_at_its_creation_or_once_later() {
     run(async {
         let (nodes, url) = prepared().await;
         let ok = async |line: &str| expect(&url, 0, line).await;
-        ok("ledger create aud --asset AUD --time-zone Australia/Sydney").await;
+        ok("ledger create aud --asset AUD --scale 2 --time-zone Australia/Sydney").await;
         ok("ledger set usd --time-zone Australia/Sydney").await;
         for ledger in ["aud", "usd"] {
             expect(&url, 4, &format!("ledger set {ledger} --time-zone UTC")).await;

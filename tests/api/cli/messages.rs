@@ -205,7 +205,7 @@ fn a_node_with_a_short_longest_deadline_serves_all_commands() {
         for args in [
             &["kv", "put", "a", "1"][..],
             &["kv", "get", "a"],
-            &["ledger", "create", "usd", "--asset", "USD"],
+            &["ledger", "create", "usd", "--asset", "USD", "--scale", "2"],
             &["node", "list"],
             &["log", "export"],
             &["backup", "save", file.to_str().unwrap()],

@@ -150,7 +150,7 @@ fn lists_and_exports_show_the_author_and_select_by_it() {
                 .await
                 .out
         };
-        ok("ledger create usd --asset USD").await;
+        ok("ledger create usd --asset USD --scale 2").await;
         ok("account create bank --ledger usd").await;
         ok("account create users:alice --ledger usd").await;
         let (_dir, other) = file("token", ok("token create shop --scope ledger:write").await);

@@ -181,7 +181,7 @@ export function NewLedger({ main, done }) {
   return may('ledger:write') && html`<${Dialog} main=${main} title="New ledger" label="Create" send=${send}>
     <div class="wide"><${Field} label="Id" name="id" placeholder="such as usd" required /></div>
     <${Field} label="Asset" name="asset" placeholder="such as USD" required />
-    <${Field} label="Decimals" name="scale" type="number" min="0" max="38" defaultValue="2" required />
+    <${Field} label="Decimals" name="scale" type="number" min="0" max="38" placeholder="2 for 12.50" required />
     <div class="wide"><${Zone} defaultValue=${ownZone()} required=${false} /><${Zones} /></div>
     <p class="quiet">The days of the ledger begin at midnight in this zone. It cannot be changed later.</p><//>`;
 }
