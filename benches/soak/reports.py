@@ -69,7 +69,7 @@ class Node(SingleNode):
         self.use_token(tokens["support"])
         self.post_rare("late")
         start = time.monotonic()
-        while not json.loads(self.ask("/v1/ledgers/usd/close", {"before": "2025-02-01"}, "PUT"))["complete"]:
+        while not json.loads(self.ask("/v1/ledgers/usd/close", {"before": "2025-02-01", "time_zone": "UTC"}, "PUT"))["complete"]:
             pass
         print(f"the close of {count} transfers took {time.monotonic() - start:.1f} s")
         assert json.loads(self.ask(f"/v1/{TARGETS[0]}"))["summed"]["debits_posted"] == str(count + FEBRUARY)

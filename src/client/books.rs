@@ -129,7 +129,7 @@ impl Client {
     }
 
     /// Closes all days before the day `before` for ever, and waits until their sums are stored. A
-    /// ledger without a time zone gets `time_zone`, by default UTC. The timeout applies to each repetition of
+    /// ledger without a time zone needs `time_zone`, and keeps it. The timeout applies to each repetition of
     /// the request, so the call lasts as long as the cluster answers.
     ///
     /// # Errors

@@ -166,7 +166,7 @@ fn a_close_is_complete_only_with_all_its_transfers() {
         market
             .must("POST", "transfers", sale("jan", "2020-01-05", "20", 1))
             .await;
-        let body = json!({ "before": "2020-02-01" });
+        let body = json!({ "before": "2020-02-01", "time_zone": "UTC" });
         for wrong in [
             json!({ "before": "2500-01-01" }),
             json!({ "before": "2020-02-30" }),
@@ -350,7 +350,11 @@ fn lists_of_the_open_days_skip_closed_transfers_but_no_hold() {
         for body in [hold, sale("feb", "2020-02-03", "300", 1)] {
             market.must("POST", "transfers", body).await;
         }
-        close(&market, json!({ "before": "2020-02-01" })).await;
+        close(
+            &market,
+            json!({ "before": "2020-02-01", "time_zone": "UTC" }),
+        )
+        .await;
         market.delete_period_files().await;
         // In the second round, the list cannot begin at the close, because another ledger has none.
         for has_open_ledger in [false, true] {
@@ -384,10 +388,14 @@ fn a_close_does_not_begin_without_the_file_of_an_open_transfer() {
         }
         let undated = with(pay("eve", "fees:eur", "7"), json!({ "id": "undated" }));
         market.must("POST", "transfers", undated).await;
-        close(&market, json!({ "before": "2020-02-01" })).await;
+        close(
+            &market,
+            json!({ "before": "2020-02-01", "time_zone": "UTC" }),
+        )
+        .await;
         market.archive().await;
         market.delete_period_files().await;
-        let february = json!({ "before": "2020-03-01" });
+        let february = json!({ "before": "2020-03-01", "time_zone": "UTC" });
         let refused = market.ask("PUT", CLOSE, february.clone()).await;
         assert_eq!(refused.problem(), (410, "history_archived".to_owned()));
         assert_eq!(market.get(CLOSE).await["before"], "2020-02-01");

@@ -151,12 +151,24 @@ fn every_write_warns_of_a_date_that_is_no_day_and_the_first_close_of_its_zone() 
                 );
             }
         }
-        for (before, warns) in [("2020-01-01", true), ("2020-02-01", false)] {
-            let response = market
-                .ask("PUT", "ledgers/usd/close", json!({ "before": before }))
-                .await;
-            assert_eq!(response.header("quorate-warning").contains("UTC"), warns);
-        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn no_close_guesses_a_time_zone() {
+    run(async {
+        let market = Market::open().await;
+        let plain = json!({ "before": "2020-02-01" });
+        let refused = market.ask("PUT", "ledgers/usd/close", plain.clone()).await;
+        assert_eq!(refused.status, 400);
+        assert_eq!(refused.json()["errors"][0]["pointer"], "/time_zone");
+        let open = market.get("ledgers/usd/close").await;
+        assert_eq!(open["has_time_zone"], false);
+        assert!(open["before"].is_null(), "{open}");
+        close(&market, "2020-01-01", "Australia/Sydney").await;
+        let later = market.must("PUT", "ledgers/usd/close", plain).await;
+        assert_eq!(later["time_zone"], "Australia/Sydney");
         market.nodes.end().await;
     });
 }

@@ -420,7 +420,12 @@ fn a_transaction_that_moves_to_a_closed_date_is_not_reversed() {
             .map(|rows| rows.replace("2026", "2020"))
         };
         assert_eq!(import(&url, &rent(20), &[]).await.code, 0);
-        expect(&url, 0, "ledger close usd --before 2020-01-10").await;
+        expect(
+            &url,
+            0,
+            "ledger close usd --before 2020-01-10 --time-zone UTC",
+        )
+        .await;
         for (day, code) in [(9, 5), (10, 0)] {
             let ran = import(&url, &rent(day), &["--edited", "replace"]).await;
             assert_eq!(

@@ -156,7 +156,7 @@ fn a_report_has_the_metadata_of_its_state_unless_a_period_file_is_missing() {
             .must(
                 "PUT",
                 "ledgers/usd/close",
-                json!({ "before": "2020-02-01" }),
+                json!({ "before": "2020-02-01", "time_zone": "UTC" }),
             )
             .await;
         set_region(&market, "ann", "us").await;

@@ -152,7 +152,7 @@ fn one_account_by_date_equals_its_closed_month() {
                         .must(
                             "PUT",
                             "ledgers/usd/close",
-                            json!({ "before": "2020-02-01" }),
+                            json!({ "before": "2020-02-01", "time_zone": "UTC" }),
                         )
                         .await["complete"]
                         == true

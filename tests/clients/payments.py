@@ -209,7 +209,6 @@ class Payments:
             (lambda: self.q.transfer(self.tid, self.wallet, self.bank, "1.00", metadata=odd), "date"),
             (lambda: self.q.transfer_batch([new("NewTransfer", id=f"{self.tid}b", posting=self.posting("1.00"), metadata=odd)]), "date"),
             (lambda: self.q.change_transfer(self.name, metadata=odd), "date"),
-            (lambda: self.q.close_ledger(self.name, "2020-02-01"), "UTC"),
         ]:
             write()
             [warning] = self.q.warnings()
@@ -286,4 +285,4 @@ class ProxiedPayments:
         ]:
             with self.subTest(script), self.fails(error):
                 self.connect(self.proxy(*script)).close_ledger(self.name, "2020-02-01")
-        self.assertTrue(self.connect(self.proxy(begun, begun, forward)).close_ledger(self.name, "2020-02-01")["complete"])
+        self.assertTrue(self.connect(self.proxy(begun, begun, forward)).close_ledger(self.name, "2020-02-01", time_zone="UTC")["complete"])

@@ -127,7 +127,7 @@ class Cases(unittest.TestCase):
             post(hledger(paid("2025-01-01", "rent", "rent", amount)), "--edited", "replace")
         name = json.loads(run(QUORATE, "transfer", "list", "--ledger", "eur", "-o", "json").stdout)["data"][-1]["id"]
         january = export("--to", "2025-02-01").stdout
-        run(QUORATE, "ledger", "close", "eur", "--before", "2025-02-01")
+        run(QUORATE, "ledger", "close", "eur", "--before", "2025-02-01", "--time-zone", "UTC")
         run(QUORATE, "transfer", "refund", name, "--id", f"{name}.reversed")
         self.assertEqual(export("--to", "2025-02-01").stdout, january)
         for period in ([], ["--from", "2025-02-01"]):

@@ -4,7 +4,6 @@ import csv
 import io
 import json
 import os
-import pty
 import random
 import signal
 import subprocess
@@ -341,22 +340,6 @@ class ClosedMonth(unittest.TestCase):
         Path(get("/v1/periods")["periods"][0]["path"]).unlink()
         wait_for("the gap", lambda: testbed.send(NODE.url, "GET", "/v1/transfers?ledger=eur", headers={"accept": "text/csv"})[0] == 410)
         self.assertEqual(quorate(f"journal export --ledger eur --from {JANUARY.first} --to {JANUARY.end}", status=1), "")
-
-    def test_a_terminal_is_asked_before_the_first_close_fixes_utc(self) -> None:
-        def close(before: str, answer: str) -> tuple[int, bool, str | None]:
-            screen, terminal = pty.openpty()
-            os.write(screen, answer.encode())
-            command = [BINARY, "ledger", "close", "chf", "--before", before]
-            status = subprocess.call(command, env=ENV, stdin=terminal, stdout=terminal, stderr=terminal, timeout=testbed.PATIENCE)
-            was_asked = b"[y/N]" in os.read(screen, 4096)
-            os.close(terminal)
-            os.close(screen)
-            return status, was_asked, get("/v1/ledgers/chf/close")["before"]
-
-        quorate("ledger create chf --asset CHF --scale 2")
-        self.assertEqual(close("2020-01-01", "\n"), (2, True, None))
-        self.assertEqual(close("2020-01-01", "y\n"), (0, True, "2020-01-01"))
-        self.assertEqual(close("2020-02-01", "\n"), (0, False, "2020-02-01"))
 
 
 if __name__ == "__main__":

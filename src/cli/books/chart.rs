@@ -323,6 +323,9 @@ fn check_ledger(row: &LedgerRow, ledger: &ChartLedger) -> Result<(), String> {
         ));
     }
     match row.closed_before {
+        Some(_) if ledger.present_zone.or(row.time_zone).is_none() => Err(format!(
+            "closed_before fixes the time zone of {id} for ever: name it in time_zone, such as Europe/Berlin or UTC"
+        )),
         Some(day) if day > zone.day(now_ns()) => {
             Err(format!("closed_before {day} has not begun yet"))
         }

@@ -1,7 +1,5 @@
 //! The command `quorate ledger close`.
 
-use std::io::{self, IsTerminal as _};
-
 use clap::Args;
 use quorate_client::books::close_ask;
 use quorate_machine::zone::Zone;
@@ -10,8 +8,8 @@ use serde_json::json;
 use crate::cli::Global;
 use crate::cli::arguments::checked_id;
 use crate::cli::format::{optional, record_lines, tell};
-use crate::cli::output::{Failure, Result, hint, note};
-use crate::cli::past::{ClosedDays, ZoneOption, has_time_zone};
+use crate::cli::output::{Failure, Result, hint};
+use crate::cli::past::{ClosedDays, ZoneOption, read_close};
 
 /// Close a ledger up to a day. This cannot be undone.
 #[derive(Debug, Args)]
@@ -19,8 +17,8 @@ use crate::cli::past::{ClosedDays, ZoneOption, has_time_zone};
   quorate ledger close usd --before 2026-02-01
 
 No money moves with an earlier date any more. The command waits until the sums of the closed days are stored, which can take longer
-than --timeout. If it is interrupted, repeat it. A ledger without a time zone gets that of --time-zone, or else UTC:
-at a terminal after a question, and otherwise with a warning. The token needs the scope ledger:freeze.")]
+than --timeout. If it is interrupted, repeat it. A ledger without a time zone needs --time-zone, and keeps it for ever.
+The token needs the scope ledger:freeze.")]
 pub struct Close {
     /// Id of the ledger.
     #[arg(value_parser = checked_id)]
@@ -36,9 +34,15 @@ impl Close {
     /// Closes the ledger, and prints its last close.
     pub async fn run(self, global: &Global) -> Result {
         let (client, zone) = (global.client()?, self.zone.time_zone.map(Zone::name));
-        let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
-        if zone.is_none() && can_ask && !has_time_zone(global, &self.id).await? {
-            confirm_utc(&self.id)?;
+        // A node of 0.1.7 would take UTC, and the node cannot name the option.
+        if zone.is_none()
+            && let Some(close) = read_close(global, &self.id).await?
+            && !close.has_time_zone
+        {
+            return Err(Failure::usage(format!(
+                "the first close of {} fixes its time zone for ever: name it, such as --time-zone Europe/Berlin or --time-zone UTC",
+                self.id
+            )));
         }
         global.explain(
             &client.endpoints()[0],
@@ -68,19 +72,5 @@ impl Close {
         ]);
         tell(global.output, &text, &json!(close.value));
         Ok(())
-    }
-}
-
-/// Fails unless the user agrees to UTC as the time zone of `ledger`.
-fn confirm_utc(ledger: &str) -> Result {
-    note(&format!(
-        "The first close fixes the time zone of {ledger} for ever. Do its days begin at midnight UTC? [y/N]"
-    ));
-    let answer = io::stdin().lines().next().and_then(io::Result::ok);
-    match answer.unwrap_or_default().trim().to_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => Err(Failure::usage(
-            "nothing was closed: name the time zone, such as --time-zone Europe/Berlin",
-        )),
     }
 }

@@ -78,7 +78,7 @@ pub fn routes() -> Routes {
                  days. Repeat the request until `complete` is true. A day that is closed already changes nothing.",
             )
             .waits()
-            .sends(&["Quorate-Index", "Quorate-Warning"])
+            .sends(&["Quorate-Index"])
             .takes(describe(read), json!({ "before": "2020-02-01", "time_zone": "Europe/Berlin" }))
             .answers::<Indexed<LedgerClose>>(200, "The close is complete.")
             .answers::<Indexed<LedgerClose>>(202, "The days are closed, but their sums are not stored yet."),
@@ -102,8 +102,7 @@ fn read(fields: &mut Fields<'_, '_>) -> (Day, Option<Zone>) {
             day_schema,
             |text| Day::parse(text).is_some(),
         );
-    let about = "The time zone of the days, by default that of the ledger. A ledger without one gets it with its first close, \
-        without this field UTC and with a warning.";
+    let about = "The time zone of the days, by default that of the ledger. The first close of a ledger without one needs this field, and fixes it.";
     (
         Day::parse(&before).unwrap_or(Day::FIRST),
         read_zone(fields.about(about)),
@@ -190,9 +189,12 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     };
     app.raft.read(ReadLevel::Leader, deadline).await?;
     let closes = closes_of(app, &id).await?;
-    let warning = (zone.is_none() && closes.zone_since.is_none()).then(|| {
-        format!("the first close named no time zone, so the days of {id} are in UTC for ever")
-    });
+    if zone.is_none() && closes.zone_since.is_none() {
+        let detail = format!(
+            "is missing: the first close of {id} fixes its time zone for ever. Name it, such as \"Europe/Berlin\" or \"UTC\""
+        );
+        return Err(wrong("time_zone", detail));
+    }
     let mut dating = Dating::clone(&closes.dating(zone));
     let zone = dating.zone();
     let days = dating.days_to_fix(closes.created_ns, before);
@@ -247,10 +249,7 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     } else {
         StatusCode::ACCEPTED
     };
-    Ok(Response::at(index, body)
-        .status(status)
-        .index(index)
-        .warn(warning))
+    Ok(Response::at(index, body).status(status).index(index))
 }
 
 /// Refuses a new close that could not be completed, as far as this is known at the time `until`.

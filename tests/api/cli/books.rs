@@ -29,7 +29,14 @@ fn a_close_keeps_statements_by_date() {
             let out = statement(period).await.out;
             open.push((period, out.replace("false", &is_final.to_string())));
         }
-        expect(&url, 2, "ledger close usd --before 2200-01-01").await;
+        expect(
+            &url,
+            2,
+            "ledger close usd --before 2200-01-01 --time-zone UTC",
+        )
+        .await;
+        let guessed = expect(&url, 2, "ledger close usd --before 2020-02-01").await;
+        assert!(guessed.err.contains("--time-zone"), "{guessed:?}");
         ok("ledger close usd --before 2020-02-01 --time-zone Europe/Berlin").await;
         ok("ledger show usd")
             .await
@@ -108,7 +115,7 @@ fn a_dry_run_agrees_with_the_cluster_on_freezes_and_closes() {
             "account create gone --ledger usd",
             "account close gone",
             "account freeze users:alice --side debits",
-            "ledger close usd --before 2020-02-01",
+            "ledger close usd --before 2020-02-01 --time-zone UTC",
         ] {
             expect(&url, 0, line).await;
         }

@@ -208,7 +208,6 @@ fn the_date_and_the_warnings_of_the_node_are_shown() {
         for line in [
             &format!("{SEND} --id t --amount 1.00 --metadata date=2020/01/31"),
             "transfer set t date=31.1.2020 --log error",
-            "ledger close usd --before 2020-01-01",
         ] {
             let err = ok(line).await.err;
             assert_eq!(err.matches("warning: ").count(), 1, "{line}: {err}");
