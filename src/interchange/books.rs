@@ -355,6 +355,11 @@ impl Row for PostingRow {
 
     fn set(draft: &mut Draft<'_, PostingRow>, name: &'static str, text: &str) {
         match name {
+            // Invoices such as INV-7/1, /2 and /3 would become the postings of one transaction INV-7.
+            "id" if text.ends_with("/1") => draft.refuse(format!(
+                "id {} has a slash, which only marks the later postings of a transaction, such as o77/2 after o77. Replace it, for example by a hyphen",
+                shown(text)
+            )),
             "id" => draft.row.id = draft.posting(name, text),
             "of" => draft.row.of = Some(draft.posting(name, text)),
             "part_of" => draft.row.part_of = Some(draft.posting(name, text)),

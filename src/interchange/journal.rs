@@ -48,6 +48,8 @@ pub struct Posting {
     pub amount: Amount,
     is_negative: bool,
     account: String,
+    /// Set for an account in round brackets, whose posting needs no counterpart.
+    is_unbalanced: bool,
     /// Set if the comment of the posting gives it a date of its own.
     pub has_date: bool,
     /// Number of the transaction in its file.
@@ -79,6 +81,19 @@ impl Posting {
             )
         })?;
         Ok(())
+    }
+
+    fn set_account(&mut self, text: &str) {
+        let name = real(text);
+        self.is_unbalanced = name != text && text.starts_with('(');
+        name.clone_into(&mut self.account);
+    }
+
+    /// Returns the signed amount in minor units.
+    fn change(&self, unit: &Unit) -> Result<i128, String> {
+        let size = i128::try_from(self.amount.minor(unit.scale)?)
+            .map_err(|_| format!("the amount {} is too large", self.amount))?;
+        Ok(if self.is_negative { -size } else { size })
     }
 
     fn set_amount(&mut self, text: &str) -> Result<(), String> {
@@ -131,6 +146,7 @@ impl Row for Posting {
             amount: Amount::Minor(0),
             is_negative: false,
             account: String::new(),
+            is_unbalanced: false,
             has_date: false,
             transaction: 0,
             head: Default::default(),
@@ -147,7 +163,7 @@ impl Row for Posting {
             "description" => text.clone_into(&mut draft.row.head.description),
             "code" => text.clone_into(&mut draft.row.head.code),
             "comment" => text.clone_into(&mut draft.row.head.comment),
-            "account" => real(text).clone_into(&mut draft.row.account),
+            "account" => draft.row.set_account(text),
             "commodity" => text.clone_into(&mut draft.row.commodity),
             "posting-comment" => draft.row.has_date = names_date(text),
             _ => draft
@@ -215,18 +231,22 @@ impl Journal {
     /// Converts `postings`, whose commodities have the ledgers `units`.
     ///
     /// # Errors
-    /// If a transaction cannot be a transaction of the ledger, or has an account whose id would belong to two accounts.
+    /// If a transaction lacks a posting, cannot be a transaction of the ledger, or has an account whose id would belong to two accounts.
     pub fn new(
         postings: &[Posting],
         units: &BTreeMap<String, Unit>,
     ) -> Result<Journal, Unreadable> {
         let (mut journal, mut wrong) = (Journal::default(), Unreadable::default());
-        for postings in by_transaction(postings) {
-            match journal.transaction(&postings, units, &mut wrong) {
+        let transactions = by_transaction(postings);
+        for postings in &transactions {
+            match journal.transaction(postings, units, &mut wrong) {
                 Ok(chain) if chain.is_empty() => {}
                 Ok(chain) => journal.transactions.push(chain),
                 Err(problem) => wrong.add(problem),
             }
+        }
+        if wrong.count == 0 {
+            missing_postings(&transactions, units).for_each(|problem| wrong.add(problem));
         }
         wrong.unless(journal)
     }
@@ -244,10 +264,7 @@ impl Journal {
             let refuse = |why: String| Problem::new(posting.line, why);
             let unit = &units[&posting.commodity];
             let account = self.account(&posting.account, unit).map_err(refuse)?;
-            let size = posting.amount.minor(unit.scale).map_err(refuse)?;
-            let size = i128::try_from(size)
-                .map_err(|_| refuse(format!("the amount {} is too large", posting.amount)))?;
-            let change = if posting.is_negative { -size } else { size };
+            let change = posting.change(unit).map_err(refuse)?;
             let (_, open) = open.entry(&unit.ledger).or_insert((unit, Open::default()));
             chain.extend(open.add(account, change, &unit.ledger));
         }
@@ -292,6 +309,38 @@ impl Journal {
             )),
         }
     }
+}
+
+/// Returns a problem for each ledger in which the transactions without an exchange do not add up to zero, as in a file that was
+/// cut. Only their sum counts, because `ledger csv` writes a posting with its own date as a transaction of its own.
+fn missing_postings(
+    transactions: &[Vec<&Posting>],
+    units: &BTreeMap<String, Unit>,
+) -> impl Iterator<Item = Problem> {
+    // For each ledger, the sum so far and the line at which it last left zero.
+    let mut sums: BTreeMap<&str, (i128, usize)> = BTreeMap::new();
+    for postings in transactions {
+        let mut own: BTreeMap<&str, i128> = BTreeMap::new();
+        for posting in postings.iter().filter(|posting| !posting.is_unbalanced) {
+            let unit = &units[&posting.commodity];
+            if let Ok(change) = posting.change(unit)
+                && change != 0
+            {
+                let sum = own.entry(&unit.ledger).or_default();
+                *sum = sum.wrapping_add(change);
+            }
+        }
+        if let (Some((ledger, change)), None) = (own.pop_first(), own.pop_first()) {
+            let (sum, line) = sums.entry(ledger).or_default();
+            if *sum == 0 {
+                *line = postings[0].line;
+            }
+            *sum = sum.wrapping_add(change);
+        }
+    }
+    let open = sums.into_values().filter(|(sum, _)| *sum != 0);
+    let detail = "the transaction does not balance: the file is cut, or a filter has left a posting out. Export whole transactions";
+    open.map(move |(_, line)| Problem::new(line, detail))
 }
 
 /// The postings of a transaction in one ledger that have no counterpart yet. They all have the same sign.

@@ -118,6 +118,39 @@ fn assert_says(ran: &Ran, words: &str) {
 }
 
 #[test]
+fn books_that_would_arrive_wrong_are_refused_before_anything_is_sent() {
+    run(async {
+        const HEADING: &str = "id,date,debit_account,credit_account,amount\n";
+        let cluster = Cluster::new().await;
+        let accounts = "id,ledger\nann,usd\nshop,usd\n";
+        let invoices = format!(
+            "{HEADING}INV-7/1,2025-01-05,ann,shop,1.00\nINV-7/2,2025-02-05,ann,shop,2.00\n"
+        );
+        for (transfers, cause) in [
+            ("", "transfers.csv is empty"),
+            (HEADING, "has no transfers"),
+            (&invoices, "\"INV-7/1\" has a slash"),
+        ] {
+            assert_says(
+                &cluster.import(2, &folder(accounts, transfers), "").await,
+                cause,
+            );
+        }
+        let books = folder(accounts, invoices.replace('/', "-"));
+        let ledgers = books.path().join("ledgers.csv");
+        std::fs::write(&ledgers, LEDGERS.replace("America/New_York", "")).unwrap();
+        assert_says(&cluster.import(2, &books, "").await, "name it in time_zone");
+        assert_eq!(cluster.get("ledgers").await["data"], json!([]));
+        std::fs::write(&ledgers, LEDGERS).unwrap();
+        assert_eq!(
+            cluster.import(0, &books, "-o json").await.json()["transactions"],
+            2
+        );
+        cluster.nodes.end().await;
+    });
+}
+
+#[test]
 fn old_books_keep_their_dates_refunds_holds_and_overdrafts() {
     run(async {
         let (cluster, books) = (Cluster::new().await, folder(ACCOUNTS, TRANSFERS));

@@ -13,7 +13,7 @@ use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::notes::Role;
 
 use super::booking::{Booking, DisputeStep, InCluster, Leg, LegTerms, Link, Rest, Stated};
-use super::chart::{CREDIT, Chart, DEBIT, keep_as_metadata};
+use super::chart::{CREDIT, Chart, ChartLedger, DEBIT, keep_as_metadata};
 use super::files::{BookFile, Folder, TRANSFERS};
 use super::request::{self, RefundedPayment};
 use super::scratch::{DiskMap, Tape};
@@ -68,6 +68,14 @@ impl Bookings {
         }
         reader.add(transaction, &mut file)?;
         file.finish()?;
+        // A close would refuse the real transfers for ever.
+        let closes = |ledger: &&ChartLedger| ledger.row.closed_before > ledger.first_open;
+        if let (0, Some(ledger)) = (bookings.ids.len(), chart.ledgers.iter().find(closes)) {
+            return Err(Failure::usage(format!(
+                "{} has no transfers, so the ledger {} is not closed: export them again, or remove its closed_before",
+                bookings.name, ledger.row.id
+            )));
+        }
         Ok(bookings)
     }
 

@@ -65,6 +65,16 @@ impl Folder {
         let wrong = |error| Failure::usage(format!("{name}: {error}"));
         let file = File::open(path).map_err(wrong)?;
         let len = file.metadata().map_err(wrong)?.len();
+        // A failed export leaves such a file. In JSON Lines, it is the only way to write no rows.
+        if len == 0
+            && path
+                .extension()
+                .is_some_and(|end| end == "csv" || end == "tsv")
+        {
+            return Err(Failure::usage(format!(
+                "{name} is empty: export it again. A file without rows needs its heading"
+            )));
+        }
         let options = Options {
             format: None,
             encoding: self.encoding.as_deref(),

@@ -41,7 +41,8 @@ pub fn read(text: &str) -> Result<Vec<Posting>, Unreadable> {
         let comment = shared_comment(postings);
         for posting in postings {
             posting.head.comment.clone_from(&comment);
-            posting.account = real(&posting.account).to_owned();
+            let marked = std::mem::take(&mut posting.account);
+            posting.set_account(&marked);
         }
     }
     wrong.unless(postings)

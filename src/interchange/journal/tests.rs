@@ -88,6 +88,27 @@ fn signed_postings_become_transfers() {
 }
 
 #[test]
+fn a_transaction_without_its_other_side_is_refused() {
+    let whole = [
+        (1, "bank", "2000", "EUR"),
+        (1, "salary", "-2000", "EUR"),
+        (2, "rent", "800", "EUR"),
+        (2, "[saved]", "-300", "EUR"),
+        (2, "bank", "-500", "EUR"),
+    ];
+    for len in [3, 4] {
+        let why = short(&whole[..len]).unwrap_err();
+        assert!(
+            why.starts_with("line 4: the transaction does not balance"),
+            "{why}"
+        );
+    }
+    assert_eq!(short(&whole).unwrap().transactions.len(), 2);
+    // The other side has a date of its own.
+    short(&[(1, "rent", "800", "EUR"), (2, "bank", "-800", "EUR")]).unwrap();
+}
+
+#[test]
 fn an_amount_of_zero_needs_no_commodity() {
     let rows = [
         (1, "a", "5", "EUR"),
@@ -205,7 +226,8 @@ proptest! {
             let (sign, size) = (if *amount < 0 { "-" } else { "" }, amount.unsigned_abs());
             let commodity = if *is_euro { "EUR" } else { "$" };
             let (whole, cents) = (size / 100, size % 100);
-            format!("{number},2026-01-31,,,,x,,{},{sign}{whole}.{cents:02},{commodity},,,,\n", names[*account])
+            // In round brackets, the postings need not balance.
+            format!("{number},2026-01-31,,,,x,,({}),{sign}{whole}.{cents:02},{commodity},,,,\n", names[*account])
         });
         let found = journal(&format!("{HEADING}{}", text.collect::<String>())).unwrap();
         let mut wanted: BTreeMap<String, i128> = BTreeMap::new();
