@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn the_framing_of_the_first_release_is_kept() {
+    fn the_stored_framing_is_kept() {
         let hash = |text: &str| blake3::hash(text.as_bytes());
         let record = TextFormat::of_record("quorate starts heard", 1).checksummed(1, "node 2 x\n");
         let text = "quorate starts heard\nformat 1\nnode 2 x\n";
