@@ -16,7 +16,7 @@ use super::revisions::Reviser;
 use crate::bytes::{DecodeError, Reader};
 use crate::mutants::{self, Mutant};
 use crate::position::{self, Position};
-use crate::{Fault, Rejection, Reply, Store, since};
+use crate::{Fault, Rejection, Reply, Store};
 
 /// Maximum length of a key in the key-value store, in bytes.
 pub const KEY_LEN_MAX: usize = 4096;
@@ -30,16 +30,6 @@ pub const LARGE_VALUE_LEN_MAX: usize = 3 << 19;
 /// state machine, it is an ordinary key.
 pub const ACCESS_KEY: &str = "\0quorate.access";
 
-/// Returns the maximum length of a value at this cluster version, in bytes.
-#[inline]
-pub fn value_len_max(cluster_version: u8) -> usize {
-    if cluster_version >= since::LARGE_VALUES {
-        LARGE_VALUE_LEN_MAX
-    } else {
-        VALUE_LEN_MAX
-    }
-}
-
 /// Returns true if `key` is too long for the cluster versions before 5.
 #[inline]
 pub(super) fn is_long_key(key: &str) -> bool {
@@ -51,7 +41,7 @@ pub(super) fn is_long_key(key: &str) -> bool {
 pub struct KvPut<'a> {
     /// The key: UTF-8 text of 1 to [`KEY_LEN_MAX`] bytes.
     pub key: &'a str,
-    /// The new value: any bytes, at most [`value_len_max`].
+    /// The new value: any bytes, at most [`LARGE_VALUE_LEN_MAX`].
     pub value: &'a [u8],
     /// Condition on the current state of the key.
     pub expect: Expect,

@@ -9,7 +9,7 @@ use crate::commands::revisions::RECORDS_MAX;
 use crate::testing::{delete, put};
 use crate::{
     COPIED_LEN_MAX, Command, KeyedCommand, LEASES_MAX, Memory, OtherLeases, Owner, Record, entry,
-    timers, value_len_max,
+    timers,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -566,7 +566,6 @@ fn a_raise_compacts_the_earlier_revisions_and_can_be_repeated() {
 
 #[test]
 fn a_value_above_1_mib_needs_version_4() {
-    assert_eq!([2, 3, 4].map(value_len_max), [1 << 20, 1 << 20, 3 << 19]);
     let txn = |len| KeyCommand::Txn(vec![get("a"), write_zeros("a", len, PLAIN)]);
     let levels = |len| {
         [
