@@ -2,7 +2,7 @@
 //!
 //! A client URL can lead to a wrong node, as after a wrong port mapping or a reused address. Each
 //! request therefore names its node in a header, and its cluster in a session token. Any other node
-//! refuses it. The sender checks who has answered, so that it does not take this refusal for one of the addressee.
+//! refuses it. The sender also checks who has answered, because a proxy can drop the header.
 
 use std::time::Instant;
 
@@ -35,15 +35,14 @@ pub struct Addressee {
 pub enum Undelivered {
     /// No node has answered.
     Lost(SendError),
-    /// Another node has refused the request.
-    WrongNode(String),
+    /// Another node has answered.
+    WrongNode(SendError),
 }
 
 impl From<Undelivered> for SendError {
     fn from(why: Undelivered) -> SendError {
         match why {
-            Undelivered::Lost(error) => error,
-            Undelivered::WrongNode(why) => SendError::NotSent(why),
+            Undelivered::Lost(error) | Undelivered::WrongNode(error) => error,
         }
     }
 }
@@ -104,13 +103,20 @@ impl Addressee {
         {
             let why =
                 format!("the client URL of node {id}, {client_url}, leads to another cluster");
-            return Err(Undelivered::WrongNode(why));
+            return Err(Undelivered::WrongNode(SendError::NotSent(why)));
         }
         if served_by == *id {
             return Ok(());
         }
         let why = format!("the client URL of node {id}, {client_url}, leads to node {served_by}");
-        Err(Undelivered::WrongNode(why))
+        // With any other status, that node may have executed the request.
+        Err(Undelivered::WrongNode(
+            if status == StatusCode::SERVICE_UNAVAILABLE {
+                SendError::NotSent(why)
+            } else {
+                SendError::NoAnswer(why)
+            },
+        ))
     }
 }
 
@@ -147,7 +153,8 @@ mod tests {
         headers.extend(lineage.map(|lineage| (SESSION, session_token(lineage, 5))));
         match to.check_origin(StatusCode::from_u16(status).unwrap(), &headers) {
             Ok(()) => "accepted",
-            Err(Undelivered::WrongNode(_)) => "not executed",
+            Err(Undelivered::WrongNode(SendError::NotSent(_))) => "not executed",
+            Err(Undelivered::WrongNode(SendError::NoAnswer(_))) => "unknown",
             Err(Undelivered::Lost(_)) => "no node",
         }
     }
@@ -160,5 +167,7 @@ mod tests {
             assert_eq!(judge(409, 1, Some(other)), "not executed");
         }
         assert_eq!(judge(503, 2, Some(OWN)), "not executed");
+        assert_eq!(judge(201, 2, Some(OWN)), "unknown");
+        assert_eq!(judge(201, 2, None), "unknown");
     }
 }

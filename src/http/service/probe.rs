@@ -44,7 +44,7 @@ async fn probe(peers: &Peers, to: &Addressee, deadline: Instant) -> Result<(), P
     let response = peers.send(to, request, deadline, false).await;
     let response = response.map_err(|why| match why {
         Undelivered::Lost(why) => ProbeError::NoMember(why.to_string()),
-        Undelivered::WrongNode(why) => ProbeError::WrongNode(why),
+        Undelivered::WrongNode(why) => ProbeError::WrongNode(why.to_string()),
     })?;
     // A node without a cluster refuses the session token, if this node has one to send.
     if response.status().is_success() || response.headers().contains_key(SESSION) {

@@ -4,7 +4,7 @@
 //! | File | Data | Written by | Folder in `tests/formats` |
 //! |---|---|---|---|
 //! | [`without_terms`] | fees and steps for whole transactions as plain chains | 0.1.3, 0.1.4 | `0.1.4` |
-//! | [`unmarked_fees`] | fees without a role | up to 0.1.4 | none |
+//! | [`unmarked_fees`] | fees without a role | up to 0.1.4 | `0.1.4/extra` |
 //! | [`codes`] | steps that have not inherited a code | 0.1.3 to 0.1.5 | `0.1.5` |
 //! | [`claims`] | chargebacks and repayments that their payment does not list | 0.1.3 to 0.1.6 | `0.1.6` |
 //!
