@@ -27,7 +27,7 @@ pub const RULES: u8 = 2;
 /// needs ([`Command::level`], [`crate::since`]). New commands add one to this
 /// number. An entry that names a higher version than the state has raises the version of the state
 /// ([`switch`]). A node that does not know this version must be upgraded to apply the entry.
-pub const CLUSTER_VERSION: u8 = 7;
+pub const CLUSTER_VERSION: u8 = 8;
 /// Lowest cluster version at which this release accepts writes. It is the highest one of the previous release, beside whose
 /// nodes this one must work. A leader raises a lower version at once.
 pub const CLUSTER_VERSION_MIN: u8 = 7;
