@@ -119,7 +119,7 @@ fn lines(fact: &Fact) -> Vec<Line> {
     lines
 }
 
-/// Returns the fields that `change` has set. Of a new object, these are the amount and the values that can change later.
+/// Returns the fields that `change` has set. Of a new object, these are the amount and its credit limit, dispute and metadata.
 pub fn differences(change: &ObjectChange, unknown: &[String]) -> Vec<Difference> {
     let texts = |values| texts(values, change.scale);
     let before = change.before.as_ref().map(texts).unwrap_or_default();
@@ -147,11 +147,14 @@ pub fn differences(change: &ObjectChange, unknown: &[String]) -> Vec<Difference>
     changed.map(describe).collect()
 }
 
-/// Returns the text of each field, with decimal amounts and a field for each name of metadata.
+/// Returns the text of each field, with decimal amounts and a field for each limit and each name of metadata.
 fn texts(values: &FieldValues, scale: u8) -> BTreeMap<String, String> {
     let mut texts: BTreeMap<String, Value> =
         serde_json::from_value(json!(values)).unwrap_or_default();
     texts.remove("metadata");
+    if let Some(Value::Object(limits)) = texts.remove("limits") {
+        texts.extend(limits);
+    }
     let amounts = [
         ("amount", values.amount),
         ("remaining", values.remaining),

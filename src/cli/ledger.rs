@@ -11,8 +11,8 @@ mod sum;
 mod transaction;
 mod transfer;
 
-use clap::{Subcommand, ValueEnum};
-use quorate_client::accounts::{AccountTerms, Freeze, freeze_ask};
+use clap::{Args, Subcommand, ValueEnum};
+use quorate_client::accounts::{AccountTerms, Freeze, NormalSide, freeze_ask};
 use quorate_client::api::ledgers::LedgerBody;
 use quorate_client::books::{LedgerClose, time_zone_ask};
 use quorate_client::ledgers::{Change, Limits, NewLedger, path};
@@ -149,6 +149,7 @@ impl Ledger {
 pub enum Account {
     /// Create an account. Repeating the command is harmless.
     #[command(after_help = "Examples:
+  quorate account create bank --ledger usd --normal-side debit
   quorate account create users:bob --ledger usd --credit-limit 500.00
   quorate account create users:alice --ledger usd --debits-must-not-exceed-credits --metadata customer=9")]
     Create {
@@ -161,12 +162,12 @@ pub enum Account {
         /// A number of your choice, such as the account's number in a chart of accounts.
         #[arg(long, default_value_t = 0)]
         code: u32,
-        /// Refuse transfers that overdraw the account, as for a wallet.
-        #[arg(long)]
-        debits_must_not_exceed_credits: bool,
-        /// Refuse credits beyond the debits, as for a loan.
-        #[arg(long)]
-        credits_must_not_exceed_debits: bool,
+        /// The side on which the balance grows, for ever: debit for a bank account or an expense. The default is credit, unless the
+        /// only limit is --credits-must-not-exceed-debits.
+        #[arg(long, value_name = "SIDE", value_parser = normal_side)]
+        normal_side: Option<NormalSide>,
+        #[command(flatten)]
+        limits: LimitOptions,
         /// The amount by which the balance may go below zero, holds included.
         #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
         credit_limit: Option<Number>,
@@ -174,17 +175,20 @@ pub enum Account {
         #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
         metadata: Vec<(String, String)>,
     },
-    /// Change the metadata or the credit limit of an account.
+    /// Change the metadata or the credit limit of an account, or add a limit. No limit can be removed.
     #[command(after_help = "Examples:
   quorate account set users:alice customer=9 coupon=
-  quorate account set users:alice --credit-limit 500.00")]
+  quorate account set users:alice --credit-limit 500.00
+  quorate account set shop --debits-must-not-exceed-credits")]
     Set {
         /// Id of the account.
         #[arg(value_parser = checked_id)]
         id: String,
         /// Metadata to set. Without a value, as in `coupon=`, it is removed.
-        #[arg(required_unless_present = "credit_limit", value_name = "KEY=VALUE", value_parser = pair)]
+        #[arg(required_unless_present_any = ["credit_limit", "LimitOptions"], value_name = "KEY=VALUE", value_parser = pair)]
         pairs: Vec<(String, String)>,
+        #[command(flatten)]
+        limits: LimitOptions,
         /// The amount by which the balance may go below zero, holds included.
         #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
         credit_limit: Option<Number>,
@@ -261,7 +265,7 @@ pub enum Account {
         #[command(flatten)]
         past: Past,
     },
-    /// List who changed the credit limit, the freeze or the metadata of an account, or closed it.
+    /// List who changed the limits, the freeze or the metadata of an account, or closed it.
     #[command(after_help = "Example:\n  quorate account history users:alice --newest-first")]
     History {
         /// Id of the account.
@@ -283,6 +287,30 @@ pub enum Account {
     },
 }
 
+/// The limits on the balance of an account.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct LimitOptions {
+    /// Refuse transfers that overdraw the account, as for a wallet.
+    #[arg(long)]
+    debits_must_not_exceed_credits: bool,
+    /// Refuse credits beyond the debits, as for a loan.
+    #[arg(long)]
+    credits_must_not_exceed_debits: bool,
+}
+
+impl From<LimitOptions> for Limits {
+    fn from(options: LimitOptions) -> Limits {
+        Limits {
+            debits_must_not_exceed_credits: options.debits_must_not_exceed_credits,
+            credits_must_not_exceed_debits: options.credits_must_not_exceed_debits,
+        }
+    }
+}
+
+fn normal_side(name: &str) -> Result<NormalSide, &'static str> {
+    NormalSide::parse(name).ok_or("write debit or credit")
+}
+
 /// The sides of an account.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Side {
@@ -299,17 +327,18 @@ impl Account {
                 id,
                 ledger,
                 code,
-                debits_must_not_exceed_credits,
-                credits_must_not_exceed_debits,
+                normal_side,
+                limits,
                 credit_limit,
                 metadata,
             } => {
                 check_once("metadata", metadata.iter().map(|(name, _)| name))?;
-                let limits = Limits {
-                    debits_must_not_exceed_credits,
-                    credits_must_not_exceed_debits,
-                };
-                let mut terms = AccountTerms::new(&id, &ledger).code(code).limits(limits);
+                let mut terms = AccountTerms::new(&id, &ledger)
+                    .code(code)
+                    .limits(limits.into());
+                if let Some(side) = normal_side {
+                    terms = terms.normal_side(side);
+                }
                 for (name, value) in &metadata {
                     terms = terms.metadata(name, value);
                 }
@@ -325,10 +354,11 @@ impl Account {
             Account::Set {
                 id,
                 pairs,
+                limits,
                 credit_limit,
             } => {
                 let change = Pairs { pairs }.into_change()?;
-                change_account(global, &id, &change, credit_limit.as_ref()).await
+                change_account(global, &id, &change, limits.into(), credit_limit.as_ref()).await
             }
             Account::Sum(sum) => sum.run(global).await,
             Account::Close { id } => close(global, &id, true).await,
@@ -392,13 +422,14 @@ async fn close(global: &Global, id: &str, is_closed: bool) -> Result {
         closed: Some(is_closed),
         ..Change::default()
     };
-    change_account(global, id, &change, None).await
+    change_account(global, id, &change, Limits::default(), None).await
 }
 
 async fn change_account(
     global: &Global,
     id: &str,
     change: &Change,
+    limits: Limits,
     credit_limit: Option<&Number>,
 ) -> Result {
     #[derive(Serialize)]
@@ -406,10 +437,13 @@ async fn change_account(
         #[serde(flatten)]
         change: &'a Change,
         #[serde(skip_serializing_if = "Option::is_none")]
+        limits: Option<Limits>,
+        #[serde(skip_serializing_if = "Option::is_none")]
         credit_limit: Option<Amount>,
     }
     let mut body = Body {
         change,
+        limits: (limits != Limits::default()).then_some(limits),
         credit_limit: None,
     };
     if let Some(limit) = credit_limit {

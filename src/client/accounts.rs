@@ -14,7 +14,7 @@ use super::pages::Rows;
 use super::paths::path;
 use super::request::{Ask, Key, Repeat};
 use super::time::{AsOf, Time};
-pub use crate::api::ledgers::{AccountState, Freeze};
+pub use crate::api::ledgers::{AccountState, Freeze, NormalSide};
 use crate::api::ledgers::{Ledger, Limits, TrialBalance};
 pub use crate::api::sums::{Group, PrefixSums};
 use crate::api::transfers::StatementLine;
@@ -29,6 +29,8 @@ pub struct AccountTerms {
     #[serde(skip_serializing_if = "Option::is_none")]
     credit_limit: Option<Amount>,
     limits: Limits,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    normal_side: Option<NormalSide>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     metadata: BTreeMap<String, String>,
 }
@@ -42,6 +44,7 @@ impl AccountTerms {
             code: 0,
             credit_limit: None,
             limits: Limits::default(),
+            normal_side: None,
             metadata: BTreeMap::new(),
         }
     }
@@ -54,6 +57,13 @@ impl AccountTerms {
     /// Sets the balance limits.
     pub fn limits(mut self, limits: Limits) -> AccountTerms {
         self.limits = limits;
+        self
+    }
+
+    /// Names the side on which the balance grows, for ever. The default is the debit side if the only limit is
+    /// `credits_must_not_exceed_debits`, and otherwise the credit side.
+    pub fn normal_side(mut self, side: NormalSide) -> AccountTerms {
+        self.normal_side = Some(side);
         self
     }
 
@@ -201,6 +211,21 @@ impl Client {
         change: &Change,
     ) -> Result<Written<AccountState>, Error> {
         self.write(&change.ask("accounts", id)).await
+    }
+
+    /// Gives an account these `limits`, which must include its present ones. Its normal side stays. If it is beyond a new limit, it
+    /// cannot go further.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn set_limits(
+        &self,
+        id: &str,
+        limits: Limits,
+    ) -> Result<Written<AccountState>, Error> {
+        let (body, repeat) = (json!({ "limits": limits }), Repeat::ByKey(Key::make()));
+        self.write(&Ask::patch(path("accounts", id, ""), &body, repeat))
+            .await
     }
 
     /// Changes the credit limit of an account that has exactly one of the two balance limits.

@@ -364,8 +364,8 @@ impl Caller {
             Command::Dispute(_) => self.check(FORCE_LEDGER),
             Command::Change(change) => match change.of {
                 ChangeOf::Account { id, .. } => ledger(id),
-                // A token that may spend from an account must not give credit to that account.
-                ChangeOf::CreditLimit { .. } => ledger(""),
+                // A token that may spend from an account must not give credit to that account, or limit it for ever.
+                ChangeOf::CreditLimit { .. } | ChangeOf::Limits { .. } => ledger(""),
                 // The endpoint has checked both accounts of the transfer.
                 ChangeOf::Transfer { .. } => self.check(WRITE_LEDGER),
             },

@@ -91,3 +91,8 @@ pub const OWED_AMOUNTS: u8 = 7;
 pub const LEDGER_ZONES: u8 = 7;
 /// The authors of all ledger records outlast the journal, and the index of changes has the values that were replaced.
 pub const FACTS: u8 = 7;
+
+/// An account can have another normal side than its limits imply.
+pub const NAMED_SIDES: u8 = 8;
+/// An existing account can get a limit.
+pub const ADDED_LIMITS: u8 = 8;

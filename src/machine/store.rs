@@ -36,7 +36,7 @@ pub struct Account {
     pub ledger: LedgerNumber,
     /// Kind of account, chosen by the client.
     pub code: u32,
-    /// Limits on the balance of the account.
+    /// The limits with which the account was created, and its normal side. With [`HAS_ADDED_LIMITS`], it has more limits now.
     pub limits: Limits,
     /// Total debits and total credits of the account.
     pub balance: Balance,
@@ -58,6 +58,8 @@ pub const HAS_CHANGES: u8 = 8;
 pub const HAS_CREDIT_LIMIT: u8 = 16;
 /// Mark of an account that is frozen. The auxiliary row contains the sides.
 pub const FROZEN: u8 = 32;
+/// Mark of an account that has got limits after its creation. The auxiliary row contains them: see [`Limits::at`].
+pub const HAS_ADDED_LIMITS: u8 = 64;
 
 /// First byte of the keys of auxiliary rows that mark an account.
 const MARK: u8 = b'm';

@@ -113,6 +113,7 @@ fn limits() -> impl Strategy<Value = Limits> {
     (prop::bool::weighted(0.2), prop::bool::weighted(0.2)).prop_map(|(debits, credits)| Limits {
         debits_must_not_exceed_credits: debits,
         credits_must_not_exceed_debits: credits,
+        ..Limits::default()
     })
 }
 

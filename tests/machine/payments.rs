@@ -46,6 +46,7 @@ pub(crate) fn open(rules: Rules) -> Memory {
         let limits = Limits {
             debits_must_not_exceed_credits: limit == Some(Side::Debits),
             credits_must_not_exceed_debits: limit == Some(Side::Credits),
+            ..Limits::default()
         };
         execute(
             &mut store,

@@ -94,6 +94,7 @@ fn prepared() -> Memory {
         let limits = Limits {
             debits_must_not_exceed_credits: debits,
             credits_must_not_exceed_debits: credits,
+            ..Limits::default()
         };
         Command::CreateAccount(NewAccount {
             id,

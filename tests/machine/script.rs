@@ -236,6 +236,7 @@ fn parse_command<'a>(verb: &str, words: &[&'a str]) -> Command<'a> {
                 Some(which) => Limits {
                     debits_must_not_exceed_credits: matches!(which, "debits" | "both"),
                     credits_must_not_exceed_debits: matches!(which, "credits" | "both"),
+                    ..Limits::default()
                 },
             },
             metadata: "",
@@ -309,7 +310,8 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
         Command::Change(change) => match change.of {
             ChangeOf::Account { id, .. }
             | ChangeOf::Transfer { id, .. }
-            | ChangeOf::CreditLimit { id, .. } => id,
+            | ChangeOf::CreditLimit { id, .. }
+            | ChangeOf::Limits { id, .. } => id,
         },
         Command::Window(_) | Command::Cut { .. } => "journal",
         Command::Keys(_) | Command::KeysFrom(_) | Command::SkipRevisions { .. } => "keys",

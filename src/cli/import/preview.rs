@@ -298,10 +298,7 @@ impl Books {
         let mut books = Books(Memory::new());
         books.0.begin(1);
         for account in accounts.all() {
-            let limits = Limits {
-                debits_must_not_exceed_credits: account.limits.debits_must_not_exceed_credits,
-                credits_must_not_exceed_debits: account.limits.credits_must_not_exceed_debits,
-            };
+            let limits = Limits::from(account.limits);
             books.account(&account.id, &account.ledger, limits)?;
         }
         for transfer in known {

@@ -91,12 +91,14 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
         .unwrap_or_default()
         .fields;
     // This name stands for other postings or another force, which only the node can describe. The
-    // same holds for the code that a step takes over.
+    // same holds for the first limits of an account with its side, and for the code that a step takes over.
     let inherits_code = sent["code"].is_null() && !sent["of"].is_null();
-    if names
-        .iter()
-        .any(|name| name == "linked" || name == "time_zone" || (name == "code" && inherits_code))
-    {
+    if names.iter().any(|name| {
+        name == "linked"
+            || name == "limits"
+            || name == "time_zone"
+            || (name == "code" && inherits_code)
+    }) {
         return String::new();
     }
     let differing = names.iter().filter(|name| !existing[name].is_null());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_client::answer::{Created, Existence};
-use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits};
+use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits, NormalSide};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::decimal;
 use quorate_machine::kinds::Kind;
@@ -117,6 +117,10 @@ pub fn account(body: &AccountState) -> String {
         ]);
     }
     lines.extend([
+        (
+            "normal side",
+            optional(account.named_side().map(NormalSide::name)),
+        ),
         ("limit", limits(account.limits)),
         ("credit limit", credit_limit(body)),
         (
@@ -152,6 +156,10 @@ pub fn new_account(created: &Created<AccountState>) -> String {
         ("account", account.id.clone()),
         ("result", result(created.existence)),
         ("ledger", account.ledger.clone()),
+        (
+            "normal side",
+            optional(account.named_side().map(NormalSide::name)),
+        ),
         ("limit", limits(account.limits)),
         ("credit limit", credit_limit(&created.row)),
         ("code", nonzero(account.code)),

@@ -83,6 +83,10 @@ pub struct FieldValues {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closed_before: Option<String>,
+    /// The normal side of an account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub normal_side: Option<String>,
     /// The limits of an account.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Deref;
 
+pub use quorate_machine::NormalSide;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::rows::{self, LedgerRow};
 use serde::{Deserialize, Serialize};
@@ -131,6 +132,26 @@ pub struct Limits {
     pub credits_must_not_exceed_debits: bool,
 }
 
+impl From<quorate_machine::Limits> for Limits {
+    fn from(limits: quorate_machine::Limits) -> Limits {
+        Limits {
+            debits_must_not_exceed_credits: limits.debits_must_not_exceed_credits,
+            credits_must_not_exceed_debits: limits.credits_must_not_exceed_debits,
+        }
+    }
+}
+
+/// The result has the normal side that the limits imply.
+impl From<Limits> for quorate_machine::Limits {
+    fn from(limits: Limits) -> quorate_machine::Limits {
+        quorate_machine::Limits {
+            debits_must_not_exceed_credits: limits.debits_must_not_exceed_credits,
+            credits_must_not_exceed_debits: limits.credits_must_not_exceed_debits,
+            is_side_reversed: false,
+        }
+    }
+}
+
 /// An account with its limits and its balance.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Account {
@@ -157,6 +178,14 @@ pub struct Account {
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
     pub created_index: u64,
+}
+
+impl Account {
+    /// Returns the normal side if it is not the one that the limits imply, so that a copy of the account must name it.
+    pub fn named_side(&self) -> Option<NormalSide> {
+        let implied = quorate_machine::Limits::from(self.limits).normal_side();
+        NormalSide::parse(&self.normal_side).filter(|side| *side != implied)
+    }
 }
 
 fn freezes() -> utoipa::openapi::Object {

@@ -1,4 +1,4 @@
-//! The endpoints that change accounts, transfers and transactions: their metadata, a credit limit,
+//! The endpoints that change accounts, transfers and transactions: their metadata, limits,
 //! and whether an account is closed.
 
 use std::borrow::Cow;
@@ -8,8 +8,8 @@ use quorate_client::api::ledgers::AccountState;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::{
-    ALL_POSTINGS, Change, ChangeOf, Command, METADATA_LEN_MAX, METADATA_PAIRS_MAX, Rejection,
-    Reply, TRANSACTION_METADATA_MAX, id,
+    ALL_POSTINGS, Change, ChangeOf, Command, Limits, METADATA_LEN_MAX, METADATA_PAIRS_MAX,
+    Rejection, Reply, TRANSACTION_METADATA_MAX, id,
 };
 use quorate_raft::Written;
 use quorate_storage::state::{At, ReadFault, TransferRow};
@@ -24,7 +24,7 @@ use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::dates;
 use crate::ledger::ledgers::{
-    ACCOUNTS, NEEDS_ONE_LIMIT, account_after, account_body, resolve_credit_limit,
+    ACCOUNTS, NEEDS_ONE_LIMIT, account_after, account_body, limits, resolve_credit_limit,
 };
 use crate::ledger::references::{RowDetail, postings, read_named};
 use crate::ledger::scales;
@@ -49,7 +49,7 @@ pub fn routes() -> Routes {
                 "changeAccount",
                 "accounts",
                 "Change an account",
-                format!("Changes metadata and the credit limit, and closes the account or opens it again. {repeat}"),
+                format!("Changes metadata and the credit limit, adds a limit, and closes the account or opens it again. {repeat}"),
             )
             .writes()
             .path("id", "The account.", schema::id())
@@ -103,6 +103,7 @@ fn of_transfer<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {
 pub struct AccountChange<'a> {
     pub metadata: Cow<'a, str>,
     pub closed: Option<bool>,
+    limits: Option<Limits>,
     credit_limit: Option<SentAmount>,
 }
 
@@ -113,6 +114,12 @@ pub fn of_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountChange<'a> {
             "True closes the account for new transfers, holds and refunds. False opens it again.",
         )
         .optional_flag("closed");
+    let limits = fields
+        .about(
+            "All limits that the account has afterwards. None can be removed, and the normal side stays. An account that is beyond \
+             a new limit cannot go further. A token needs `ledger:write` without a prefix.",
+        )
+        .object("limits", |fields| Some(limits(fields)));
     let credit_limit = fields
         .about(
             "How far the balance may go below zero, such as `50.00`. It can be less than the present debt. The account needs \
@@ -122,6 +129,7 @@ pub fn of_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountChange<'a> {
     AccountChange {
         metadata,
         closed,
+        limits,
         credit_limit,
     }
 }
@@ -133,13 +141,20 @@ async fn change_account(app: &Shared, call: &ClientRequest) -> Result {
     let AccountChange {
         metadata,
         closed,
+        limits,
         credit_limit,
     } = read_object(&call.body, of_account)?;
     call.check_access(Scope::Ledger, Access::Write, &id)?;
     let scale = scales::of_account(app, &id, terms.deadline);
-    let of = match resolve_credit_limit(credit_limit, scale).await? {
-        None => ChangeOf::Account { id: &id, closed },
-        Some(credit_limit) => ChangeOf::CreditLimit {
+    let of = match (limits, resolve_credit_limit(credit_limit, scale).await?) {
+        (None, None) => ChangeOf::Account { id: &id, closed },
+        (Some(limits), credit_limit) => ChangeOf::Limits {
+            id: &id,
+            closed,
+            limits,
+            credit_limit,
+        },
+        (None, Some(credit_limit)) => ChangeOf::CreditLimit {
             id: &id,
             closed,
             credit_limit,
@@ -262,7 +277,10 @@ async fn change(
         Reply::Rejected(Rejection::WrongKind)
             if matches!(change.of, ChangeOf::CreditLimit { .. }) =>
         {
-            NEEDS_ONE_LIMIT.to_owned()
+            format!("{NEEDS_ONE_LIMIT}. The same request can add it")
+        }
+        Reply::Rejected(Rejection::WrongKind) if matches!(change.of, ChangeOf::Limits { .. }) => {
+            format!("No limit can be removed, so name the present ones too. {NEEDS_ONE_LIMIT}")
         }
         Reply::Rejected(Rejection::WrongKind) => {
             "The transfer was refused, so its metadata cannot be changed".to_owned()

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use quorate_client::api::history::{self, FieldValues, ObjectChange};
-use quorate_client::api::ledgers::Limits;
 use quorate_client::api::transfers::ArchivedIn;
 use quorate_machine::Freeze;
 use quorate_machine::calendar::rfc3339;
@@ -56,6 +55,7 @@ pub fn event_name(fact: &Fact) -> &'static str {
         Effect::Archived(_) if fact.at == fact.object.origin => ACCOUNT,
         Effect::AccountChanged { .. }
         | Effect::CreditLimit { .. }
+        | Effect::Limits { .. }
         | Effect::Freeze { .. }
         | Effect::Archived(_) => "account_changed",
         Effect::NewTransfer(posting) => posting.row.kind().name(),
@@ -105,10 +105,8 @@ impl Draft {
                 credit_limit,
                 metadata,
             } => {
-                after.limits = Some(Limits {
-                    debits_must_not_exceed_credits: limits.debits_must_not_exceed_credits,
-                    credits_must_not_exceed_debits: limits.credits_must_not_exceed_debits,
-                });
+                after.limits = Some(limits.into());
+                after.normal_side = Some(limits.normal_side().name().to_owned());
                 (after.code, after.credit_limit) = (Some(code), credit_limit);
                 (after.closed, after.frozen) = (Some(false), Some(freeze_name(None)));
                 after.metadata = Some(metadata_pairs(&metadata));
@@ -134,6 +132,13 @@ impl Draft {
             } => {
                 before.credit_limit = self.known("before.credit_limit", old).flatten();
                 after.credit_limit = Some(new);
+                ACCOUNT
+            }
+            Effect::Limits {
+                before: old,
+                after: new,
+            } => {
+                (before.limits, after.limits) = (Some(old.into()), Some(new.into()));
                 ACCOUNT
             }
             Effect::Freeze {

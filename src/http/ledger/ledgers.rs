@@ -8,8 +8,8 @@ use quorate_client::api::{ledgers, schema};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::zone::Zone;
 use quorate_machine::{
-    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, Rejection, Reply,
-    SCALE_MAX, decimal, reply,
+    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, NormalSide, Rejection,
+    Reply, SCALE_MAX, decimal, reply,
 };
 use quorate_raft::Written;
 use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, Reading, View};
@@ -85,7 +85,7 @@ fn account_routes() -> Routes {
             about(
                 "createAccount",
                 "Create an account",
-                "The limits of an account apply to every transfer, and only `credit_limit` can change. Because of the id, the \
+                "The normal side never changes, and a limit can be added later but not removed. Because of the id, the \
                  request can be repeated safely.",
             )
             .writes()
@@ -259,29 +259,19 @@ async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
 
 pub const ACCOUNTS: &str = "/v1/accounts/";
 
-/// Returns the side of an account that increases its balance. The result is `debit` if the only limit of the account is that its
-/// credits must not exceed its debits, as for a loan or a cash box. For all other accounts, the result is `credit`.
-fn normal_side(limits: Limits) -> &'static str {
-    if limits.has_debit_as_normal_side() {
-        "debit"
-    } else {
-        "credit"
-    }
-}
-
 /// Returns the sign and the absolute value of a balance. `side` is the side of the account that increases its balance. The
 /// absolute value can be up to 2^128 - 1, which does not fit into an `i128`.
-fn signed(side: &str, sums: Balance) -> (&'static str, u128) {
+fn signed(side: NormalSide, sums: Balance) -> (&'static str, u128) {
     let (plus, minus) = match side {
-        "debit" => (sums.debits, sums.credits),
-        _ => (sums.credits, sums.debits),
+        NormalSide::Debit => (sums.debits, sums.credits),
+        NormalSide::Credit => (sums.credits, sums.debits),
     };
     (if plus < minus { "-" } else { "" }, plus.abs_diff(minus))
 }
 
 /// Returns `balance` on the normal side of the account `row`, as a decimal number.
 pub fn balance_text(row: &AccountRow, balance: Balance) -> String {
-    let (sign, size) = signed(normal_side(row.limits), balance);
+    let (sign, size) = signed(row.limits.normal_side(), balance);
     format!("{sign}{}", decimal::format(size, row.scale))
 }
 
@@ -293,16 +283,16 @@ pub fn account_body(
         freeze,
     }: AccountWithCredit,
 ) -> AccountState {
-    let side = normal_side(row.limits);
+    let side = row.limits.normal_side();
     let (sign, size) = signed(side, row.balance);
     // Held money is missing on the normal side, so it counts on the other one.
     let Balance { debits, credits } = row.balance;
     let counted = match side {
-        "debit" => Balance {
+        NormalSide::Debit => Balance {
             debits,
             credits: credits.saturating_add(row.pending.credits),
         },
-        _ => Balance {
+        NormalSide::Credit => Balance {
             debits: debits.saturating_add(row.pending.debits),
             credits,
         },
@@ -321,11 +311,8 @@ pub fn account_body(
         id: row.id,
         ledger: row.ledger,
         code: row.code,
-        normal_side: side.to_owned(),
-        limits: ledgers::Limits {
-            debits_must_not_exceed_credits: row.limits.debits_must_not_exceed_credits,
-            credits_must_not_exceed_debits: row.limits.credits_must_not_exceed_debits,
-        },
+        normal_side: side.name().to_owned(),
+        limits: row.limits.into(),
         balance: ledgers::Balance {
             sums: row.balance.into(),
             balance: format!("{sign}{size}"),
@@ -387,6 +374,7 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
             if existence == reply::Existence::Created {
                 // The request describes a new account completely, so a repetition always gets the first answer.
                 let row = AccountRow {
+                    limits,
                     balance: Balance::default(),
                     pending: Balance::default(),
                     metadata: metadata.to_string(),
@@ -456,8 +444,10 @@ fn differences(
 ) -> String {
     let limits = new.limits;
     let sent = credit_limit.map_or_else(|| "absent".to_owned(), |limit| limit.to_string());
-    // The request is compared with the first credit limit, which reads do not show.
-    let is_other = fields & reply::fields::LIMITS != 0 && row.limits == limits;
+    // The request is compared with the first limits and the first credit limit, which reads do not show.
+    let differs = fields & reply::fields::LIMITS != 0;
+    let present = if differs { row.limits } else { limits };
+    let is_other = differs && present == limits;
     let first = if is_other { "different" } else { &sent };
     describe_differences(
         "Account",
@@ -467,15 +457,20 @@ fn differences(
             ("code", &row.code, &new.code),
             (
                 "limits.debits_must_not_exceed_credits",
-                &row.limits.debits_must_not_exceed_credits,
+                &present.debits_must_not_exceed_credits,
                 &limits.debits_must_not_exceed_credits,
             ),
             (
                 "limits.credits_must_not_exceed_debits",
-                &row.limits.credits_must_not_exceed_debits,
+                &present.credits_must_not_exceed_debits,
                 &limits.credits_must_not_exceed_debits,
             ),
-            ("the original credit_limit", &first, &sent),
+            (
+                "normal_side",
+                &present.normal_side().name(),
+                &limits.normal_side().name(),
+            ),
+            ("the original credit_limit or limits", &first, &sent),
             (
                 "metadata",
                 &original_metadata(&row.metadata, new.metadata, fields),
@@ -509,24 +504,30 @@ pub fn new_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountDraft<'a> {
         credit_limit: fields
             .about(
                 "How far the balance may go below zero, holds included, such as `50.00`. It implies \
-                 `debits_must_not_exceed_credits`, unless the other limit is set.",
+                 `debits_must_not_exceed_credits`, or the other limit if the normal side is `debit`.",
             )
             .amount("credit_limit"),
         metadata: read_metadata(fields),
     };
-    if draft.credit_limit.is_some() {
-        let limits = &mut draft.limits;
-        if limits.debits_must_not_exceed_credits && limits.credits_must_not_exceed_debits {
-            fields.wrong("credit_limit", NEEDS_ONE_LIMIT);
-        }
-        limits.debits_must_not_exceed_credits = !limits.credits_must_not_exceed_debits;
+    const SIDES: [&str; 2] = [NormalSide::Debit.name(), NormalSide::Credit.name()];
+    let side = fields
+        .about(
+            "The side that increases the balance, for ever: `debit` for cash, a bank account or an expense. The default is `debit` if \
+             the only limit is `credits_must_not_exceed_debits`, and otherwise `credit`.",
+        )
+        .choice("normal_side", &SIDES, NormalSide::parse);
+    match draft
+        .limits
+        .of_new_account(side, draft.credit_limit.is_some())
+    {
+        Some(limits) => draft.limits = limits,
+        None => fields.wrong("credit_limit", NEEDS_ONE_LIMIT),
     }
     draft
 }
 
 /// Description of the refusal of a credit limit that does not fit the limits of its account.
-pub const NEEDS_ONE_LIMIT: &str =
-    "A credit limit needs an account with exactly one of the two limits";
+pub const NEEDS_ONE_LIMIT: &str = "A credit limit needs an account with exactly one of the two limits: the one that keeps its balance from going below zero";
 
 /// Converts the field `credit_limit` to minor units. Only a decimal amount awaits `scale`.
 pub async fn resolve_credit_limit(
@@ -541,7 +542,8 @@ pub async fn resolve_credit_limit(
     }
 }
 
-fn limits(fields: &mut Fields<'_, '_>) -> Limits {
+/// Reads the object `limits` of a request.
+pub fn limits(fields: &mut Fields<'_, '_>) -> Limits {
     Limits {
         debits_must_not_exceed_credits: fields
             .about("For a wallet that must not be overdrawn.")
@@ -549,6 +551,7 @@ fn limits(fields: &mut Fields<'_, '_>) -> Limits {
         credits_must_not_exceed_debits: fields
             .about("For a loan or a cash box.")
             .flag("credits_must_not_exceed_debits"),
+        is_side_reversed: false,
     }
 }
 
@@ -600,20 +603,15 @@ mod tests {
     #[test]
     fn a_balance_is_counted_on_the_normal_side_and_never_overflows() {
         let sums = |debits, credits| Balance { debits, credits };
-        assert_eq!(signed("credit", sums(10, 50)), ("", 40));
-        assert_eq!(signed("debit", sums(10, 50)), ("-", 40));
-        assert_eq!(signed("debit", sums(u128::MAX, 0)), ("", u128::MAX));
-        assert_eq!(signed("credit", sums(u128::MAX, 0)), ("-", u128::MAX));
-        let wallet = Limits {
-            debits_must_not_exceed_credits: true,
-            ..Limits::default()
-        };
-        let loan = Limits {
-            credits_must_not_exceed_debits: true,
-            ..Limits::default()
-        };
-        assert_eq!(normal_side(Limits::default()), "credit");
-        assert_eq!(normal_side(wallet), "credit");
-        assert_eq!(normal_side(loan), "debit");
+        assert_eq!(signed(NormalSide::Credit, sums(10, 50)), ("", 40));
+        assert_eq!(signed(NormalSide::Debit, sums(10, 50)), ("-", 40));
+        assert_eq!(
+            signed(NormalSide::Debit, sums(u128::MAX, 0)),
+            ("", u128::MAX)
+        );
+        assert_eq!(
+            signed(NormalSide::Credit, sums(u128::MAX, 0)),
+            ("-", u128::MAX)
+        );
     }
 }

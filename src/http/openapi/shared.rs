@@ -433,7 +433,7 @@ const FIELDS: &[(&str, &str)] = &[
     ),
     (
         "normal_side",
-        "The side that increases the balance: `debit` if the only limit is `credits_must_not_exceed_debits`, otherwise `credit`.",
+        "The side that increases the balance. It never changes.",
     ),
     ("refusal", "The code of the refusal."),
     (

@@ -6,6 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Limits;
 use super::changes::{ChangeRecord, is_original};
 use super::credit::{self, CreditLimitRecord};
 use super::ledgers::{bit, unless_different};
@@ -27,44 +28,6 @@ pub struct NewAccount<'a> {
     pub limits: Limits,
     /// Metadata in the form of [`super::NewTransfer::metadata`].
     pub metadata: &'a str,
-}
-
-/// Limits on the balance of an account.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Limits {
-    /// Refuse a transfer that would make the account's total debits exceed its total credits. A wallet needs this
-    /// limit.
-    pub debits_must_not_exceed_credits: bool,
-    /// Refuse a transfer that would make the account's total credits exceed its total debits. A loan needs this limit.
-    pub credits_must_not_exceed_debits: bool,
-}
-
-impl Limits {
-    /// Returns true if the balance of an account with these limits is debits minus credits.
-    #[inline]
-    pub fn has_debit_as_normal_side(self) -> bool {
-        self.credits_must_not_exceed_debits && !self.debits_must_not_exceed_credits
-    }
-
-    /// Encodes the limits as a number: bit 0 is [`Limits::debits_must_not_exceed_credits`], and bit 1 is
-    /// [`Limits::credits_must_not_exceed_debits`].
-    #[inline]
-    pub fn to_bits(self) -> u8 {
-        u8::from(self.debits_must_not_exceed_credits)
-            | u8::from(self.credits_must_not_exceed_debits) << 1
-    }
-
-    /// Decodes the result of [`Limits::to_bits`]. Fails if `bits` contains an unknown bit.
-    #[inline]
-    pub fn from_bits(bits: u8) -> Result<Limits, String> {
-        if bits & !3 != 0 {
-            return Err(format!("unknown limits {bits:#x}"));
-        }
-        Ok(Limits {
-            debits_must_not_exceed_credits: bits & 1 != 0,
-            credits_must_not_exceed_debits: bits & 2 != 0,
-        })
-    }
 }
 
 /// Total debits and total credits of an account, in minor units of the asset.
@@ -165,7 +128,7 @@ impl<'a> NewAccount<'a> {
         let Some(ledger) = ledger else {
             return Ok(Reply::Rejected(Rejection::LedgerNotFound));
         };
-        if credit_limit.is_some() && !credit::is_possible(limits) {
+        if credit_limit.is_some() && !limits.allow_credit_limit() {
             return Ok(Reply::Rejected(Rejection::WrongKind));
         }
         let number = store.account_count().checked_add(1);

@@ -10,7 +10,7 @@
 //! |---|---|
 //! | `G`, position of a transfer, position of a change | empty |
 //! | `H`, account u64, position of a change | 1 if the account was closed before it, or else empty |
-//! | `W`, account u64, position of a credit limit or a freeze | the row that it has replaced, or else empty |
+//! | `W`, account u64, position of a credit limit, added limits or a freeze | the row that it has replaced, or else empty |
 //! | `X`, position of a refund, position of a change of its dispute | the same |
 //! | `f`, the first 8 bytes of the BLAKE3 hash of a pair, id of an account | empty; the account once had this pair |
 

@@ -1,7 +1,7 @@
 //! Changes: new metadata for an account or a transfer, and the end and the new beginning of an account.
 //!
-//! A change sets some pairs of the metadata, and removes others. It can also set a credit limit:
-//! see `commands/credit.rs`. No other field of an account or a transfer ever changes. A *closed*
+//! A change sets some pairs of the metadata, and removes others. It can also set a credit limit or add a limit:
+//! see `commands/credit.rs` and `commands/limits.rs`. No other field of an account or a transfer ever changes. A *closed*
 //! account takes part in no new transfer, hold or refund. Its open holds can still be captured and voided.
 //!
 //! The possible refusals are `account_not_found` or `transfer_not_found`, `wrong_kind` for a refused transfer or for other
@@ -53,7 +53,7 @@ use super::change_index::{self, IndexedChange, Subject};
 use super::credit::{self, CreditLimitRecord};
 use super::holds::{parse_position, position_bytes};
 use super::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX, account};
-use super::{Past, closes, cluster_version};
+use super::{Limits, Past, closes, cluster_version, limits};
 use crate::bytes::{DecodeError, Reader};
 use crate::id::{self, AccountNumber};
 use crate::metadata::pairs;
@@ -103,6 +103,28 @@ pub enum ChangeOf<'a> {
         /// Credit limit in minor units of the asset.
         credit_limit: u128,
     },
+    /// An account that also gets more limits.
+    Limits {
+        /// Id of the account.
+        id: &'a str,
+        /// True closes the account, and false opens it again.
+        closed: Option<bool>,
+        /// The two limits afterwards, which must include the present ones. Their side is ignored.
+        limits: Limits,
+        /// A new credit limit in minor units of the asset.
+        credit_limit: Option<u128>,
+    },
+}
+
+impl ChangeOf<'_> {
+    /// Returns the credit limit that the change sets.
+    pub fn credit_limit(&self) -> Option<u128> {
+        match *self {
+            ChangeOf::CreditLimit { credit_limit, .. } => Some(credit_limit),
+            ChangeOf::Limits { credit_limit, .. } => credit_limit,
+            ChangeOf::Account { .. } | ChangeOf::Transfer { .. } => None,
+        }
+    }
 }
 
 /// Record of a change. It contains the new state of the object, so reading it again is harmless.
@@ -203,22 +225,28 @@ pub(super) fn is_original<S: Store>(
 
 /// Bit in the object of an encoded change. It is set if a credit limit follows the id.
 const WITH_CREDIT_LIMIT: u8 = 8;
+/// The same for limits, which come before a credit limit.
+const WITH_LIMITS: u8 = 16;
 
 impl<'a> Change<'a> {
     /// Returns the id of the transaction, if the change is for all of its postings.
     pub(crate) fn transaction(&self) -> Option<&'a str> {
         match self.of {
             ChangeOf::Transfer { id, .. } => id.strip_suffix(ALL_POSTINGS),
-            ChangeOf::Account { .. } | ChangeOf::CreditLimit { .. } => None,
+            ChangeOf::Account { .. } | ChangeOf::CreditLimit { .. } | ChangeOf::Limits { .. } => {
+                None
+            }
         }
     }
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let account = |closed: Option<bool>| closed.map_or(0, |closed| if closed { 3 } else { 2 });
         let (object, id, id_len) = match self.of {
-            ChangeOf::Account { id, closed } => (account(closed), id, id::encoded_len(id)),
-            ChangeOf::CreditLimit { id, closed, .. } => {
-                (account(closed) | WITH_CREDIT_LIMIT, id, id::encoded_len(id))
+            ChangeOf::Account { id, closed } | ChangeOf::CreditLimit { id, closed, .. } => {
+                (account(closed), id, id::encoded_len(id))
+            }
+            ChangeOf::Limits { id, closed, .. } => {
+                (account(closed) | WITH_LIMITS, id, id::encoded_len(id))
             }
             ChangeOf::Transfer { id, .. } => match self.transaction() {
                 Some(transaction) => {
@@ -228,9 +256,16 @@ impl<'a> Change<'a> {
                 None => (1, id, id::encoded_transfer_len(id)),
             },
         };
-        out.extend_from_slice(&[object, id_len]);
+        let credit_limit = self.of.credit_limit();
+        out.extend_from_slice(&[
+            object | credit_limit.map_or(0, |_| WITH_CREDIT_LIMIT),
+            id_len,
+        ]);
         out.extend_from_slice(id.as_bytes());
-        if let ChangeOf::CreditLimit { credit_limit, .. } = self.of {
+        if let ChangeOf::Limits { limits, .. } = self.of {
+            out.push(limits.limit_bits());
+        }
+        if let Some(credit_limit) = credit_limit {
             out.extend_from_slice(&credit_limit.to_le_bytes());
         }
         if let ChangeOf::Transfer { original, .. } = self.of {
@@ -247,6 +282,19 @@ impl<'a> Change<'a> {
         let has_credit_limit = object & WITH_CREDIT_LIMIT != 0;
         let mut account = |closed| {
             let id = reader.id(len, "account id")?;
+            if object & WITH_LIMITS != 0 {
+                let limits = Limits::from_bits(reader.u8("limits")?).map_err(DecodeError::new)?;
+                if limits.is_side_reversed {
+                    return Err(DecodeError::new("the limits of a change have a side"));
+                }
+                let credit_limit = has_credit_limit.then(|| reader.u128("credit limit"));
+                return Ok(ChangeOf::Limits {
+                    id,
+                    closed,
+                    limits,
+                    credit_limit: credit_limit.transpose()?,
+                });
+            }
             if has_credit_limit {
                 let credit_limit = reader.u128("credit limit")?;
                 return Ok(ChangeOf::CreditLimit {
@@ -257,9 +305,9 @@ impl<'a> Change<'a> {
             }
             Ok::<_, DecodeError>(ChangeOf::Account { id, closed })
         };
-        let of = match object & !WITH_CREDIT_LIMIT {
+        let of = match object & !(WITH_CREDIT_LIMIT | WITH_LIMITS) {
             0 => account(None)?,
-            1 | 4 if !has_credit_limit => {
+            plain @ (1 | 4) if plain == object => {
                 let id = match object {
                     1 => reader.transfer_id(len)?,
                     _ => decode_all_postings(reader, len)?,
@@ -282,24 +330,37 @@ impl<'a> Change<'a> {
         })
     }
 
-    pub(super) fn execute<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
-        let ChangeOf::CreditLimit {
-            id, credit_limit, ..
-        } = self.of
-        else {
-            return self.change_targets(store);
+    /// Executes the change in the log entry at `index`.
+    pub(super) fn execute<S: Store>(&self, store: &mut S, index: u64) -> Result<Reply, Fault> {
+        let (id, wanted) = match self.of {
+            ChangeOf::CreditLimit { id, .. } => (id, None),
+            ChangeOf::Limits { id, limits, .. } => (id, Some(limits)),
+            ChangeOf::Account { .. } | ChangeOf::Transfer { .. } => {
+                return self.change_targets(store);
+            }
         };
         let Some(number) = store.find_account(id)? else {
             return Ok(Reply::Rejected(Rejection::AccountNotFound));
         };
         let account = account(store, number)?;
-        if !credit::is_possible(account.limits) {
-            return Ok(Reply::Rejected(Rejection::WrongKind));
-        }
-        // The metadata can still be refused, so the credit limit comes last.
-        let reply = self.change_targets(store)?;
+        let before = limits::present(store, number, &account)?;
         let old = credit::limit(store, number, &account)?;
-        if reply == Reply::Changed && old != Some(credit_limit) {
+        let credit_limit = self.of.credit_limit().or(old);
+        let after = before.changed_to(wanted.unwrap_or(before));
+        let Some(after) =
+            after.filter(|after| credit_limit.is_none() || after.allow_credit_limit())
+        else {
+            return Ok(Reply::Rejected(Rejection::WrongKind));
+        };
+        // The metadata can still be refused, so the limits come last.
+        let reply = self.change_targets(store)?;
+        if reply != Reply::Changed {
+            return Ok(reply);
+        }
+        if after != before {
+            limits::add(store, number, after, index)?;
+        }
+        if let Some(credit_limit) = credit_limit.filter(|new| Some(*new) != old) {
             let record = Record::CreditLimit(CreditLimitRecord {
                 account: number,
                 credit_limit,
@@ -314,9 +375,12 @@ impl<'a> Change<'a> {
     /// Changes the metadata, and closes or opens an account.
     fn change_targets<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
         let found = match (self.of, self.transaction()) {
-            (ChangeOf::Account { id, closed } | ChangeOf::CreditLimit { id, closed, .. }, _) => {
-                find_account(store, id, closed)?
-            }
+            (
+                ChangeOf::Account { id, closed }
+                | ChangeOf::CreditLimit { id, closed, .. }
+                | ChangeOf::Limits { id, closed, .. },
+                _,
+            ) => find_account(store, id, closed)?,
             (ChangeOf::Transfer { id, original }, None) => {
                 find_transfers(store, [id.to_owned()], original)?
             }
@@ -595,7 +659,7 @@ mod tests {
     use super::*;
     use crate::entry::RULES;
     use crate::testing::{account, ledger, transfer};
-    use crate::{AccountRef, Command, Limits, Memory, TransferResult, entry};
+    use crate::{AccountRef, Command, Memory, TransferResult, entry};
 
     fn set(metadata: &str) -> Command<'_> {
         let of = ChangeOf::Account {

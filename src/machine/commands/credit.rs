@@ -1,7 +1,7 @@
 //! Credit limits: how far the balance of an account may go below zero, holds included.
 //!
-//! A credit limit widens one of the two [`Limits`], so the account must have exactly one of them.
-//! Otherwise, the refusal is `wrong_kind`. The credit limit can be lowered below the present debt.
+//! A credit limit widens the limit that keeps the balance from going below zero, so the account must have this one and no other:
+//! see [`allow_credit_limit`](super::Limits::allow_credit_limit). Otherwise, the refusal is `wrong_kind`. The credit limit can be lowered below the present debt.
 //! The debt then cannot grow, but open holds can still be captured and voided.
 //!
 //! A repeated create command is compared with the credit limit that the account got first. A change
@@ -15,7 +15,6 @@
 //! | `m`, [`HAS_CREDIT_LIMIT`], account u64 | credit limit u128 |
 //! | `O`, account u64 | credit limit with which the account was created u128 |
 
-use super::Limits;
 use crate::bytes::{DecodeError, Reader};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
@@ -31,11 +30,6 @@ pub struct CreditLimitRecord {
     pub credit_limit: u128,
     /// True if the command has created the account.
     pub is_new: bool,
-}
-
-/// Returns true if an account with these limits can have a credit limit.
-pub(super) fn is_possible(limits: Limits) -> bool {
-    limits.debits_must_not_exceed_credits != limits.credits_must_not_exceed_debits
 }
 
 /// Returns the present credit limit of `account`, which has this `number`.
@@ -113,8 +107,8 @@ mod tests {
     use super::*;
     use crate::testing::{account, ledger, transfer};
     use crate::{
-        AccountRef, Change, ChangeOf, Command, Memory, NewAccount, NewTransfer, Rejection, Reply,
-        Step, TransferResult, entry,
+        AccountRef, Change, ChangeOf, Command, Limits, Memory, NewAccount, NewTransfer, Rejection,
+        Reply, Step, TransferResult, entry,
     };
 
     fn card(credit_limit: u128) -> Command<'static> {

@@ -10,7 +10,7 @@
 //! | put | 1, expectation (13), key length u16, key, value |
 //! | delete | 2, expectation (13), key length u16, key |
 //! | create a ledger | 3, scale u8, id length u8, asset length u8, id, asset |
-//! | create an account | 4, limits u8 (1 debits, 2 credits), code u32, id length u8, ledger id length u8, id, ledger id |
+//! | create an account | 4, limits u8 (1 debits, 2 credits, 8 reversed side), code u32, id length u8, ledger id length u8, id, ledger id |
 //! | the same with metadata | as above, with 4 added to the limits, and the metadata at the end |
 //! | transfers | 5, then a count u32, rows of 64 bytes and a heap of texts: see `commands/transfers.rs` |
 //! | any of these, once | 6, key length u8, key, fingerprint (32), then the bytes of the command |
@@ -29,6 +29,7 @@
 //! | create a ledger with a time zone | 19, length of the zone's name u8, name, then as after kind 3 |
 //! | command about disputes | 20, then the [`DisputeCommand`], encoded with `postcard` |
 //! | change with a credit limit | as a change of an account, with 8 added to the object, and the credit limit u128 after the id |
+//! | change with limits | as a change of an account, with 16 added to the object, and the limits u8 after the id, before a credit limit |
 //!
 //! A command borrows its strings: from the request body when it is encoded, and from the bytes of the log entry when it
 //! is applied. The strings of a large batch of transfers are therefore never copied one by one.
@@ -52,6 +53,7 @@ mod keys;
 pub mod kinds;
 mod leases;
 mod ledgers;
+mod limits;
 pub mod notes;
 mod owners;
 pub mod postings;
@@ -76,6 +78,7 @@ pub use key_range::{KeyRange, leading_text};
 pub use keys::*;
 pub use leases::*;
 pub use ledgers::*;
+pub use limits::{Limits, NormalSide};
 pub use owners::*;
 pub use retention::*;
 pub use revisions::*;
@@ -111,7 +114,7 @@ pub enum Command<'a> {
     /// unless it is [linked](NewTransfer::linked) to them.
     Transfers(Vec<NewTransfer<'a>>),
     /// Change the metadata of an account or a transfer, close or reopen an account, or set its
-    /// credit limit.
+    /// limits or its credit limit.
     Change(Change<'a>),
     /// Set the retention limits of the journal.
     Window(Window),
@@ -134,7 +137,7 @@ pub enum Command<'a> {
     Keyed(KeyedCommand<'a>),
     /// Create an account whose balance may go below zero by a stated amount.
     CreateAccountWithCredit {
-        /// The account. It must have exactly one of the two [`Limits`].
+        /// The account. Its limits must [allow that](Limits::allow_credit_limit).
         account: NewAccount<'a>,
         /// Credit limit in minor units of the asset.
         credit_limit: u128,
@@ -333,7 +336,7 @@ impl<'a> Command<'a> {
                 return ledger.create_in_zone(store, time_zone, at.index);
             }
             Command::Dispute(command) => return command.execute(store),
-            Command::Change(change) => return change.execute(store),
+            Command::Change(change) => return change.execute(store, at.index),
             Command::Window(retention) => (Some(Record::Window(*retention)), Reply::Changed),
             Command::Cut { last } => return truncate(store, reviser, *last),
             Command::Keyed(_) => {
@@ -380,6 +383,15 @@ impl<'a> Command<'a> {
                     since::HOLDS_AND_POSTINGS
                 }
             }
+            Command::CreateAccount(account) | Command::CreateAccountWithCredit { account, .. }
+                if account.limits.is_side_reversed =>
+            {
+                since::NAMED_SIDES
+            }
+            Command::Change(Change {
+                of: ChangeOf::Limits { .. },
+                ..
+            }) => since::ADDED_LIMITS,
             Command::CreateAccountWithCredit { .. }
             | Command::Change(Change {
                 of: ChangeOf::CreditLimit { .. },

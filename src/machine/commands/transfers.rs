@@ -85,12 +85,12 @@ use super::holds::{self, Step, StepRecord};
 use super::ledgers::bit;
 use super::notes::{Note, Source};
 use super::step_plan::{self, Plan};
-use super::{Balance, Past, closes, disputes, sweeps};
+use super::{Balance, Past, closes, disputes, limits, sweeps};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::{self, AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
 use crate::reply::fields;
-use crate::store::{CLOSED, FROZEN, HAS_CREDIT_LIMIT, HELD};
+use crate::store::{CLOSED, FROZEN, HAS_ADDED_LIMITS, HAS_CREDIT_LIMIT, HELD};
 use crate::{Account, Fault, Position, Record, Rejection, Store, TransferResult};
 
 /// Maximum number of transfers in one command.
@@ -490,14 +490,21 @@ fn decide<'a, S: Store>(
     {
         return refuse(rejection);
     }
-    // This is the only test that an ordinary transfer needs because of holds, credit limits and
+    // This is the only test that an ordinary transfer needs because of holds, credit limits, added limits and
     // closed or frozen accounts.
-    let marks = (debit.marks | credit.marks) & (HELD | CLOSED | FROZEN | HAS_CREDIT_LIMIT);
+    let marks = (debit.marks | credit.marks)
+        & (HELD | CLOSED | FROZEN | HAS_CREDIT_LIMIT | HAS_ADDED_LIMITS);
     let (numbers, accounts) = ([debit_number, credit_number], [&debit, &credit]);
     let totals = [ledger.debits, ledger.credits];
     if transfer.step == Step::Transfer && marks == 0 && circumstances.is_none() {
         return Ok(settle(transfer, numbers, accounts, totals, None));
     }
+    let mut with_present_limits = |number, account: Account| {
+        limits::present(store, number, &account).map(|limits| Account { limits, ..account })
+    };
+    let debit = with_present_limits(debit_number, debit)?;
+    let credit = with_present_limits(credit_number, credit)?;
+    let accounts = [&debit, &credit];
     let circumstances = circumstances.copied().unwrap_or_default();
     Ok(
         match step_plan::plan(store, transfer, numbers, &circumstances, time_ns)? {

@@ -54,6 +54,7 @@ fn the_layout_of_an_entry_is_fixed() {
             limits: Limits {
                 debits_must_not_exceed_credits: false,
                 credits_must_not_exceed_debits: true,
+                ..Limits::default()
             },
             metadata: "",
         }),
@@ -241,7 +242,7 @@ fn texts_that_break_their_grammar_are_refused() {
         ("asset is not valid", b"\x03\x02\x01\0a"),
         ("asset is not valid", b"\x03\x02\x01\x01a:"),
         ("asset is not valid", b"\x03\x02\x01\x11aABCDEFGHIJKLMNOPQ"),
-        ("unknown limits", b"\x04\x08\0\0\0\0\x01\x01ab"),
+        ("unknown limits", b"\x04\x10\0\0\0\0\x01\x01ab"),
         (
             "metadata of the account is missing",
             b"\x04\x04\0\0\0\0\x01\x01ab",

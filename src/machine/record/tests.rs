@@ -50,6 +50,7 @@ fn the_layout_of_every_record_is_fixed() {
     let limits = Limits {
         debits_must_not_exceed_credits: true,
         credits_must_not_exceed_debits: false,
+        ..Limits::default()
     };
     for (record, wanted) in [
         (

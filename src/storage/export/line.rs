@@ -461,8 +461,11 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
             ("ledger", new.id, value, None)
         }
         Command::CreateAccount(new) | Command::CreateAccountWithCredit { account: new, .. } => {
-            let limits = new.limits.to_bits();
+            let limits = new.limits.limit_bits();
             let mut value = json!({ "ledger": new.ledger, "code": new.code, "limits": limits });
+            if new.limits.is_side_reversed {
+                value["normal_side"] = json!(new.limits.normal_side());
+            }
             if !new.metadata.is_empty() {
                 value["metadata"] = metadata(new.metadata);
             }
@@ -473,7 +476,9 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
         }
         Command::Change(change) => {
             let (id, mut value) = match change.of {
-                ChangeOf::Account { id, closed } | ChangeOf::CreditLimit { id, closed, .. } => {
+                ChangeOf::Account { id, closed }
+                | ChangeOf::CreditLimit { id, closed, .. }
+                | ChangeOf::Limits { id, closed, .. } => {
                     (id, json!({ "of": "account", "closed": closed }))
                 }
                 ChangeOf::Transfer { id, .. } => (id, json!({ "of": "transfer" })),
@@ -481,7 +486,10 @@ fn described(command: &Command<'_>, blank: &Line) -> Line {
             if !change.metadata.is_empty() {
                 value["metadata"] = metadata(change.metadata);
             }
-            if let ChangeOf::CreditLimit { credit_limit, .. } = change.of {
+            if let ChangeOf::Limits { limits, .. } = change.of {
+                value["limits"] = json!(limits.limit_bits());
+            }
+            if let Some(credit_limit) = change.of.credit_limit() {
                 value["credit_limit"] = json!(credit_limit.to_string());
             }
             ("change", id, value, None)

@@ -5,7 +5,7 @@
 
 use quorate_machine::Fault;
 use quorate_machine::row_write::RowValue;
-use quorate_machine::store::{HAS_CREDIT_LIMIT, HELD, parse_mark};
+use quorate_machine::store::{HAS_ADDED_LIMITS, HAS_CREDIT_LIMIT, HELD, parse_mark};
 
 use super::accounts::Accounts;
 use super::cache::BoundedCache;
@@ -59,7 +59,7 @@ impl StoredRows {
     /// Takes over a row of the overlay, after the overlay was written to the tables.
     pub fn update(&mut self, key: &[u8], row: &AuxiliaryRowState) {
         // The pending sums have a cache of their own, because index flushes also write them.
-        if let Some((_, HAS_CREDIT_LIMIT)) = parse_amount_key(key) {
+        if let Some((_, HAS_CREDIT_LIMIT | HAS_ADDED_LIMITS)) = parse_amount_key(key) {
             match &row.value {
                 Some(value) => self.amounts.set(key, value.clone()),
                 None => self.amounts.remove(key),
@@ -70,9 +70,9 @@ impl StoredRows {
     }
 }
 
-/// Returns the account and the mark if `key` is that of pending sums or of a credit limit.
+/// Returns the account and the mark if `key` is that of pending sums, a credit limit or added limits.
 fn parse_amount_key(key: &[u8]) -> Option<(u64, u8)> {
-    parse_mark(key).filter(|(_, mark)| matches!(*mark, HELD | HAS_CREDIT_LIMIT))
+    parse_mark(key).filter(|(_, mark)| matches!(*mark, HELD | HAS_CREDIT_LIMIT | HAS_ADDED_LIMITS))
 }
 
 /// An auxiliary row in the overlay.

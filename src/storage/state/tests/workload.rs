@@ -285,6 +285,7 @@ impl Workload {
         let limits = Limits {
             debits_must_not_exceed_credits: self.below(6) == 0,
             credits_must_not_exceed_debits: self.below(12) == 0,
+            ..Limits::default()
         };
         self.accounts.push(id);
         let mut new = account(id, ledger, limits);

@@ -12,7 +12,7 @@ use quorate_machine::day::Day;
 use quorate_machine::id::LedgerNumber;
 use quorate_machine::notes::ByPosition;
 use quorate_machine::rows::LedgerRow;
-use quorate_machine::store::{FROZEN, parse_mark, parse_row};
+use quorate_machine::store::{FROZEN, HAS_ADDED_LIMITS, parse_mark, parse_row};
 use quorate_machine::zone::Zone;
 use quorate_machine::{Changed, Position, Record};
 
@@ -187,7 +187,7 @@ impl Reading<'_> {
                 chargeback.flatten().map(StateChange::TransferChanged)
             }
             Record::LedgerRow(key, _) => match parse_mark(key) {
-                Some((number, FROZEN)) => {
+                Some((number, FROZEN | HAS_ADDED_LIMITS)) => {
                     account(&self.core.fixed(number)?.id)?.map(StateChange::AccountChanged)
                 }
                 _ => None,

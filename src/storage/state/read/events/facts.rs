@@ -9,7 +9,7 @@ use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::kinds::Dispute;
 use quorate_machine::notes::{ByPosition, Note};
-use quorate_machine::store::{FROZEN, parse_amount, parse_mark, parse_row};
+use quorate_machine::store::{FROZEN, HAS_ADDED_LIMITS, parse_amount, parse_mark, parse_row};
 use quorate_machine::{
     AccountRecord, ChangeRecord, Changed, Ending, Freeze, Left, Limits, Position, Record, Step,
     StepRecord, original_limit_key, original_metadata_key, since,
@@ -98,6 +98,13 @@ pub enum Effect {
         before: Known<Option<u128>>,
         /// The new limit.
         after: u128,
+    },
+    /// An account has got more limits.
+    Limits {
+        /// The limits until then.
+        before: Limits,
+        /// The limits afterwards.
+        after: Limits,
     },
     /// An account was frozen or thawed.
     Freeze {
@@ -378,6 +385,15 @@ impl Reading<'_> {
         let Some(value) = value else {
             return Ok(None);
         };
+        if let Some((number, HAS_ADDED_LIMITS)) = parse_mark(key) {
+            let first = self.core.fixed(number)?.limits;
+            let old = self.fixed_row(&Subject::Account(number).replaced_key(at))?;
+            let effect = Effect::Limits {
+                before: first.at(at.index, &old.unwrap_or_default())?,
+                after: first.at(at.index, value)?,
+            };
+            return Ok(Some((self.account_object(number)?, effect)));
+        }
         if let Some(ledger) = parse_zone_key(key) {
             let zone = self.zone_fixed_at(ledger, at)?.map(Effect::TimeZone);
             return Ok(Some(self.ledger_object(ledger)?).zip(zone));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::id::AccountNumber;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::store::{
-    CLOSED, FROZEN, HAS_CREDIT_LIMIT, HAS_METADATA, parse_amount, parse_row,
+    CLOSED, FROZEN, HAS_ADDED_LIMITS, HAS_CREDIT_LIMIT, HAS_METADATA, parse_amount, parse_row,
 };
 use quorate_machine::{Balance, Freeze, parse_metadata};
 
@@ -153,13 +153,14 @@ impl Reading<'_> {
         mark: impl Fn(&Locked<'s>, u8, AccountNumber) -> Result<Option<Vec<u8>>, ReadFault>,
     ) -> Result<ListedAccount, ReadFault> {
         let ledger = ledger_of(self.core, state.present(), &fixed)?.fixed;
+        let added = state.present_mark(HAS_ADDED_LIMITS, number)?;
         let row = AccountRow {
             id: fixed.id,
             ledger: ledger.id,
             asset: ledger.asset,
             scale: ledger.scale,
             code: fixed.code,
-            limits: fixed.limits,
+            limits: fixed.limits.at(self.index, &added.unwrap_or_default())?,
             balance: Balance::default(),
             pending: Balance::default(),
             metadata: parse_metadata(mark(state, HAS_METADATA, number)?)?.unwrap_or_default(),
