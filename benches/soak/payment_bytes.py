@@ -34,7 +34,7 @@ def pay(node: SingleNode, accounts: list[str], seed: int) -> None:
         hold, (payer, payee) = new_id(dice), dice.sample(accounts, 2)
         metadata = {"order": new_id(dice), "customer": new_id(dice), "channel": "web"}
         client.ask("/v1/transfers", {
-            "id": hold, "kind": "hold", "debit_account": payer, "credit_account": payee, "amount": str(dice.randrange(1_000, 100_000)),
+            "id": hold, "kind": "hold", "debit_account": payer, "credit_account": payee, "amount_minor": str(dice.randrange(1_000, 100_000)),
             "expires_in": "7d", "metadata": metadata,
         })
         capture = {"kind": "capture", "of": hold, "fee": {"account": "fees", "share": "3%"}}

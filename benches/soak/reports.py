@@ -36,7 +36,7 @@ class Node(SingleNode):
         self.ask("/v1/transfers/batch?timeout=60s", {"transfers": transfers})
 
     def post_rare(self, tag: str) -> None:
-        hold = {"kind": "hold", "debit_account": "bank", "credit_account": "users:ann", "amount": "5", "metadata": {"customer": "ann"}}
+        hold = {"kind": "hold", "debit_account": "bank", "credit_account": "users:ann", "amount": "0.05", "metadata": {"customer": "ann"}}
         for n in (f"{tag}{number}" for number in range(RARE)):
             self.post(*({**hold, "id": f"{n}-{end}"} for end in "abc"), {**hold, "id": f"{n}-d", "expires_in": "1ms"})
             self.post({"id": f"{n}-paid", "kind": "capture", "of": f"{n}-a"}, {"id": f"{n}-void", "kind": "void", "of": f"{n}-b"})
@@ -48,7 +48,7 @@ class Node(SingleNode):
 
     def post_month(self, month: str, count: int) -> None:
         for first in range(0, count, BATCH):
-            common = {"debit_account": "bank", "amount": "1", "metadata": {"date": f"{month}-{1 + first * 28 // count:02}"}}
+            common = {"debit_account": "bank", "amount": "0.01", "metadata": {"date": f"{month}-{1 + first * 28 // count:02}"}}
             self.post(*({"id": f"{month}-{n}", "credit_account": f"c:{n % CUSTOMERS}", **common} for n in range(first, first + BATCH)))
 
     def fill(self, count: int) -> None:

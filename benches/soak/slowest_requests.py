@@ -77,7 +77,7 @@ def latency(samples: Sequence[Sample], share: float) -> float:
 
 def transfer(number: int) -> tuple[str, str, bytes]:
     debit, credit = random.sample(range(ACCOUNTS), 2)
-    body = {"id": f"single-{number:08}", "debit_account": f"user-{debit}", "credit_account": f"user-{credit}", "amount": "1"}
+    body = {"id": f"single-{number:08}", "debit_account": f"user-{debit}", "credit_account": f"user-{credit}", "amount": "0.01"}
     return "POST", "/v1/transfers", json.dumps(body).encode()
 
 

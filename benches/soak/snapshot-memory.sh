@@ -108,7 +108,7 @@ post() {
   while [[ ! -f $WORK/stop ]]; do
     round=$((round + 1))
     awk -v round="$round" -v batch="$BATCH" 'BEGIN {
-      print "id,debit_account,credit_account,amount"
+      print "id,debit_account,credit_account,amount_minor"
       for (n = 1; n <= batch; n++) printf "e%d-%d,bank,sink,1\n", round, n
     }' >"$WORK/batch.csv"
     said=$("$BIN" transfer batch "$WORK/batch.csv" --output json 2>&1) || echo "batch $round: $said" >>"$WORK/failed"

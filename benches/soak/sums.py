@@ -23,7 +23,7 @@ class Node(SingleNode):
                 self.wait_for(f"/v1/accounts/bench:{number * others // SELLERS:08}")
                 self.ask("/v1/accounts", {"id": f"sellers:{number}", "ledger": "bench"})
         assert bench.returncode == 0, "quorate bench has failed"
-        payment = {"debit_account": "bench:00000000", "amount": "1"}
+        payment = {"debit_account": "bench:00000000", "amount": "0.01"}
         transfers = [{"id": f"pay{number}", "credit_account": f"sellers:{number}", **payment} for number in range(SELLERS)]
         self.ask("/v1/transfers/batch", {"transfers": transfers})
 

@@ -4,9 +4,10 @@ use std::fmt::Write as _;
 use std::num::NonZeroU64;
 
 use clap::ValueEnum;
+use quorate_client::api::transfers::{LAST_COLUMNS, TransferBody};
 use quorate_client::{Answer, Error};
 use quorate_interchange::record;
-use quorate_machine::{decimal, id};
+use quorate_machine::decimal;
 use quorate_storage::state::LedgerSummary;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -31,9 +32,6 @@ pub enum Format {
 
 /// Maximum length of a table cell, in characters. The other formats print the whole value.
 const CELL_MAX: usize = 60;
-
-/// The column of CSV that keeps a forced transfer from being posted again as an ordinary one.
-pub const FORCED: &str = "forced";
 
 /// Prints one JSON value in the given format.
 pub fn show(format: Format, value: &Value) {
@@ -245,43 +243,56 @@ fn flat(value: &Value) -> Cells {
     rows
 }
 
-/// Returns the fields of `value` that are columns of its CSV. Columns are sorted by name and
-/// programs may read them by position, so a further one would shift the others.
+/// The columns of a transfer before [`LAST_COLUMNS`].
+const TRANSFER_COLUMNS: [&str; 18] = [
+    "amount",
+    "balances_after.credit.credits_posted",
+    "balances_after.credit.debits_posted",
+    "balances_after.debit.credits_posted",
+    "balances_after.debit.debits_posted",
+    "code",
+    "created_at",
+    "created_index",
+    "credit_account",
+    "debit_account",
+    "id",
+    "index",
+    "ledger",
+    "linked",
+    "metadata",
+    "result",
+    "seq",
+    "status",
+];
+/// Fields that a response has for all its rows or for none.
+const OF_RESPONSE: [&str; 2] = ["index", "result"];
+
+/// Returns the cells of `value` in CSV. Fields that only some rows have come last and are never left out, so that the columns do not
+/// depend on the rows. The others are sorted by name.
 fn csv_cells(value: &Value) -> Cells {
-    let left_out = [
-        "refunded",
-        "refundable",
-        "credit_limit",
-        "spendable",
-        "author",
-        "frozen",
-        FORCED,
-        "keep",
-        "of_id",
-        "part_of",
-        "skipped",
-    ];
     let mut cells = flat(value);
-    cells.retain(|(name, _)| !left_out.contains(&name.as_str()));
-    // The time zone is a column of a close, but not of a ledger.
-    if value.get("scale").is_some() {
-        cells.retain(|(name, _)| name != "time_zone");
+    let mut take = |name: &str| {
+        let place = cells.iter().position(|(known, _)| known == name);
+        (name.to_owned(), place.map(|place| cells.remove(place).1))
+    };
+    if value.get("debit_account").is_some()
+        && let Ok(transfer) = TransferBody::deserialize(value)
+    {
+        let first = TRANSFER_COLUMNS.into_iter().map(take);
+        let first = first.filter(|(name, cell)| cell.is_some() || !OF_RESPONSE.contains(&&**name));
+        let first = first.map(|(name, cell)| (name, cell.unwrap_or_default()));
+        return first.chain(cells_of(LAST_COLUMNS, &transfer)).collect();
     }
-    // Some of these fields are columns of other objects than transfers.
-    if value.get("debit_account").is_some() {
-        cells.retain(|(name, _)| {
-            !["name", "role", "date", "dispute", "chargeback", "reversal"].contains(&name.as_str())
-        });
-        // The column must equal an `id`, or a join would find nothing.
-        if let Some((_, of)) = cells.iter_mut().find(|(name, _)| name == "of") {
-            *of = id::named_transfer(of).to_owned();
-        }
-        // At the end, this column shifts no other one.
-        if value[FORCED] == true {
-            cells.push((FORCED.to_owned(), true.to_string()));
-        }
-    }
-    cells
+    let optional: &[&str] = if value.get("limits").is_some() {
+        &["frozen", "credit_limit", "spendable"]
+    } else if value.get("scale").is_some() {
+        &["time_zone"]
+    } else {
+        &[]
+    };
+    let last = optional.iter().map(|name| take(name));
+    let last = Vec::from_iter(last.map(|(name, cell)| (name, cell.unwrap_or_default())));
+    [cells, last].concat()
 }
 
 fn flatten(name: &str, value: &Value, rows: &mut Cells) {
@@ -411,11 +422,7 @@ impl Csv {
             let found = cells.iter().find(|(known, _)| known == name);
             found.map_or("", |(_, value)| value)
         };
-        // A forced transfer can be posted while the columns are chosen. Its row is then too long to
-        // be posted again, instead of passing for an ordinary transfer.
-        let names = cells.iter().map(|(name, _)| name);
-        let lost = names.filter(|name| name.as_str() == FORCED && !columns.contains(name));
-        header + &csv_line(columns.iter().chain(lost).map(cell))
+        header + &csv_line(columns.iter().map(cell))
     }
 }
 

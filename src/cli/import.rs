@@ -5,6 +5,7 @@
 //! file refers to. Only then does it send anything.
 
 mod accounts;
+mod dates;
 mod edits;
 mod file;
 mod journal;
@@ -16,17 +17,13 @@ mod transactions;
 mod units;
 mod whole;
 
-use std::collections::BTreeMap;
-
 use clap::Args;
 use quorate_client::ledgers::NewTransfer;
-use quorate_interchange::journal::{DATE, is_day};
-use quorate_interchange::{Amount, Transfer};
+use quorate_interchange::{Amount, Transfer, read_transfers, read_transfers_in_minor_units};
 use quorate_machine::{BATCH_LEN_MAX, SCALE_MAX};
 
 use super::Global;
-use super::amount::Number;
-use super::output::{Exit, Failure, Result, note};
+use super::output::{Exit, Failure, Result};
 use accounts::Accounts;
 pub use accounts::find_accounts;
 pub use file::message;
@@ -45,13 +42,12 @@ pub use whole::{AT_ONCE, Pages, each, find, list as whole_list};
   quorate transfer batch from-a-spreadsheet.csv --decimal
   generate | quorate transfer batch - -o jsonl >results.jsonl
 
-A CSV file has a heading with the columns id, debit_account, credit_account and amount, and optionally code, linked and
+A CSV file has a heading with the columns id, debit_account, credit_account and amount, and optionally code, linked, date and
 metadata.NAME. Each line of a JSONL file is a transfer as the API takes it. Files from `transfer list -o csv` and `-o jsonl` can be
-posted too, unless they contain transactions, holds, captures, voids, refunds, names or forced transfers. Their dates are not kept:
-`quorate books import` moves old books whole.
+posted too, unless they contain transactions, holds, captures, voids, refunds, names or forced transfers. Their rows keep their dates.
 
-An amount with a decimal point, such as 12.50, is in the unit of the asset. Whole numbers are read as minor units, with a warning,
-unless --decimal or --minor-units names their unit.
+An amount such as 12.50 is in the unit of the asset, and needs its point unless the scale is 0. For a file with whole numbers, name
+their unit: --decimal if 12 means 12.00, and --minor-units or the column amount_minor if it means 0.12.
 
 Nothing is sent if a row cannot be read or an account does not exist. Batches follow each other in order, and linked transfers stay
 in one batch. The command stops at the first batch that fails. It is safe to run it again: transfers that were posted are found by
@@ -109,14 +105,15 @@ impl Import {
     /// Reads the file, sends its transfers, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
         let read = if self.minor_units {
-            quorate_interchange::read_transfers
+            read_transfers_in_minor_units
         } else {
-            quorate_interchange::read_any_transfers
+            read_transfers
         };
-        let file = self.source.read(self.decimal.is_some(), read)?;
-        file.warn_of_repeated_ids();
-        file.warn_of_dates();
-        file.warn(file.dropped.of_transfers());
+        let mut file = self
+            .source
+            .read(self.decimal.is_some(), |bytes, options, _| {
+                read(bytes, options)
+            })?;
         let client = global.client()?;
         let accounts = Accounts::of(&file.rows, global, &client).await?;
         // The scale of a decimal amount is found through its accounts, so they must then exist even
@@ -135,10 +132,10 @@ impl Import {
         if let Some(Scale::Given(places)) = self.decimal {
             accounts.check_places(places)?;
         }
+        dates::keep_dates(global, &client, &accounts, &mut file.rows)
+            .await
+            .map_err(|failure| failure.within("nothing was sent"))?;
         let transfers = self.in_minor_units(&file, &accounts)?;
-        if !self.minor_units {
-            file.warn_of_whole_numbers(&accounts);
-        }
         let max = usize::try_from(self.batch).expect("bounded above");
         let ends = post::ends(&transfers, max)
             .map_err(|why| Failure::usage(format!("nothing was sent\n{}: {why}", file.name)))?;
@@ -171,68 +168,18 @@ impl Import {
         };
         let mut new = Vec::with_capacity(file.rows.len());
         file.check(|transfer| {
-            new.push(sent(transfer, transfer.amount.minor(scale(transfer))?));
+            let amount = transfer.amount.minor(scale(transfer)).map_err(|why| {
+                if transfer.amount.lacks_point() {
+                    format!("{why}. --decimal or --minor-units names the unit of the whole file")
+                } else {
+                    why
+                }
+            })?;
+            new.push(sent(transfer, amount));
             Ok(())
         })
         .map_err(|why| Failure::usage(format!("nothing was sent\n{why}")))?;
         Ok(new)
-    }
-}
-
-impl File<Transfer> {
-    /// Warns about ids that stand in several rows, because only one transfer is posted for each id.
-    fn warn_of_repeated_ids(&self) {
-        let mut lines: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for transfer in &self.rows {
-            lines.entry(&transfer.id).or_default().push(transfer.line);
-        }
-        let mut repeated = lines.iter().filter(|(_, lines)| lines.len() > 1);
-        if let Some((id, lines)) = repeated.next() {
-            let (first, second, count) = (lines[0], lines[1], lines.len());
-            let others = match repeated.count() {
-                0 => String::new(),
-                more => format!(", and {more} more ids are repeated"),
-            };
-            note(&format!(
-                "warning: {}: the id {id} stands in {count} rows, first in lines {first} and {second}{others}. Only one transfer is posted for each id. Different payments need different ids",
-                self.name
-            ));
-        }
-    }
-
-    /// Shows how the first misleading whole number was read.
-    fn warn_of_whole_numbers(&self, accounts: &Accounts) {
-        for row in &self.rows {
-            let Amount::Minor(minor) = row.amount else {
-                continue;
-            };
-            let (number, unit) = (Number::Whole(minor), accounts.unit(&row.debit_account));
-            if number.misleads(unit.as_ref()) {
-                let place = format!("{}, line {}: amount", self.name, row.line);
-                number.warn(&place, unit.as_ref());
-                return note(
-                    "--minor-units or --decimal names the unit of all amounts in the file",
-                );
-            }
-        }
-    }
-
-    /// Warns about dates that statements do not read, such as those that a spreadsheet has formatted.
-    fn warn_of_dates(&self) {
-        let mut unread = self.rows.iter().filter_map(|transfer| {
-            let mut pairs = transfer.metadata.iter();
-            let exact = transfer.metadata.get_key_value(DATE);
-            let (name, value) =
-                exact.or_else(|| pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(DATE)))?;
-            (name != DATE || !is_day(value)).then_some((transfer.line, name, value))
-        });
-        if let Some((line, name, value)) = unread.next() {
-            note(&format!(
-                "warning: {}, line {line}: metadata.{name} is {value:?}. Statements read only metadata.date, in lower case and as YYYY-MM-DD, so {} transfers count on the day of posting",
-                self.name,
-                1 + unread.count()
-            ));
-        }
     }
 }
 

@@ -16,7 +16,7 @@ use quorate_client::accounts::{AccountTerms, Freeze, NormalSide, freeze_ask};
 use quorate_client::api::ledgers::LedgerBody;
 use quorate_client::books::{LedgerClose, time_zone_ask};
 use quorate_client::ledgers::{Change, Limits, NewLedger, path};
-use quorate_client::{Amount, Answer, Ask, Key, Repeat};
+use quorate_client::{Ask, Key, Repeat};
 use quorate_machine::zone::Zone;
 use serde::Serialize;
 
@@ -24,14 +24,14 @@ use super::Global;
 use super::amount::Number;
 use super::arguments::{check_once, checked_id};
 use super::changes::{Pairs, pair};
-use super::format::{Format, decode, footer, print_record, record_lines};
+use super::format::{Format, WithJson, decode, footer, print_record, record_lines};
 use super::history::HistoryOptions;
 use super::import::CreateAll;
 use super::list::{Length, list, list_with};
 use super::output::{Result, hint};
 use super::past::{ClosedDays, Past, zone};
 use super::statement::Statement;
-use super::unit::{Unit, account_unit, ledger_unit};
+use super::unit::{account_unit, ledger_unit};
 use close::Close;
 use create::create;
 use sum::Sum;
@@ -347,7 +347,6 @@ impl Account {
                         terms.credit_limit(limit.to_amount(ledger_unit(global, &ledger)).await?);
                 }
                 let answer = create(global, ("account", &id), &terms, &terms.ask()).await?;
-                warn_of_limit(credit_limit.as_ref(), &answer);
                 print_record(global.output, &answer, layout::new_account);
                 Ok(())
             }
@@ -379,13 +378,13 @@ impl Account {
                 let ask = accounts(global, ledger.as_deref(), prefix.as_deref());
                 let ask = ask.metadata(&metadata.into_iter().collect());
                 let ask = past.of(ask.param("status", status.as_deref()));
-                let (cells, all) = (layout::account_cells, async |row| Some(row));
+                let (cells, all) = (WithJson::cells, async |row| Some(row));
                 list_with(
                     global,
                     &ask,
                     layout::ACCOUNTS,
                     cells,
-                    &["STATUS", "frozen"],
+                    &["STATUS"],
                     amount,
                     all,
                 )
@@ -433,13 +432,13 @@ async fn change_account(
     credit_limit: Option<&Number>,
 ) -> Result {
     #[derive(Serialize)]
-    struct Body<'a> {
+    struct Body<'a, L> {
         #[serde(flatten)]
         change: &'a Change,
         #[serde(skip_serializing_if = "Option::is_none")]
         limits: Option<Limits>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        credit_limit: Option<Amount>,
+        #[serde(flatten)]
+        credit_limit: Option<L>,
     }
     let mut body = Body {
         change,
@@ -447,20 +446,13 @@ async fn change_account(
         credit_limit: None,
     };
     if let Some(limit) = credit_limit {
-        body.credit_limit = Some(limit.to_amount(account_unit(global, id)).await?);
+        let limit = limit.to_amount(account_unit(global, id)).await?;
+        body.credit_limit = Some(limit.field("credit_limit"));
     }
     let ask = Ask::patch(path("accounts", id, ""), &body, Repeat::ByKey(Key::make()));
     let answer = global.ask(&ask).await?;
-    warn_of_limit(credit_limit, &answer);
     print_record(global.output, &answer, layout::account);
     Ok(())
-}
-
-/// Shows how a whole number was read as the credit limit of the account in `answer`.
-fn warn_of_limit(limit: Option<&Number>, answer: &Answer) {
-    if let (Some(limit), Ok(account)) = (limit, decode(answer)) {
-        limit.warn("--credit-limit", Some(&Unit::of_account(&account)));
-    }
 }
 
 pub fn accounts(global: &Global, ledger: Option<&str>, prefix: Option<&str>) -> Ask {

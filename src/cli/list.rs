@@ -80,8 +80,8 @@ pub async fn list<T: DeserializeOwned>(
 }
 
 /// Prints a list as [`list`] does, but replaces each row by the rows that `change` returns, and
-/// prints their `cells` as CSV. `rare` names cells or `columns` that only some rows have. They are
-/// left out if it is certain that no row has them. Returns the log index of the last page.
+/// prints their `cells` as CSV. `rare` names `columns` that only some rows fill. A table
+/// leaves them out if it is certain that no row has them. Returns the log index of the last page.
 pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R>>>(
     global: &Global,
     ask: &Ask,
@@ -101,9 +101,6 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
     }
     let mut left = length.rows_max(std::io::stdout().is_terminal());
     let (mut table, mut csv) = (Table::default(), Csv::default());
-    let (rare_columns, rare_cells): (Vec<&str>, Vec<&str>) = rare
-        .iter()
-        .partition(|name| columns.iter().any(|(heading, _)| heading == *name));
     let mut shown: Option<Vec<Column<R>>> = None;
     let (mut separator, mut cursor, mut all_omitted) = ("{\"data\":[", None, 0_u64);
     loop {
@@ -136,9 +133,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         print(&match global.output {
             Format::Jsonl => rows.iter().map(|row| format!("{}\n", row.json)).collect(),
             Format::Csv | Format::Spreadsheet => {
-                let mut page: Vec<Cells> = rows.iter().map(cells).collect();
-                add_rare_cells(&mut page, &rare_cells, has_more);
-                page.iter().map(|cells| csv.row(cells)).collect()
+                rows.iter().map(|row| csv.row(&cells(row))).collect()
             }
             Format::Json => {
                 let mut text = String::new();
@@ -152,7 +147,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
                 let rows: Vec<_> = rows.into_iter().map(|row| row.value).collect();
                 let is_needed = |(heading, cell): &Column<R>| {
                     has_more
-                        || !rare_columns.contains(heading)
+                        || !rare.contains(heading)
                         || rows.iter().any(|row| !cell(row).is_empty())
                 };
                 let shown = shown
@@ -192,20 +187,6 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
         }
         footer(&answer);
         return Ok(index);
-    }
-}
-
-/// Appends each of the `rare` cells to the first row of `page`, unless it is certain that no row of
-/// the list has it. The first row of a list decides its columns.
-fn add_rare_cells(page: &mut [Cells], rare: &[&str], has_more: bool) {
-    for name in rare {
-        let has_it = |cells: &Cells| cells.iter().any(|(known, _)| known == name);
-        if (has_more || page.iter().any(has_it))
-            && let Some(first) = page.first_mut()
-            && !has_it(first)
-        {
-            first.push(((*name).to_owned(), String::new()));
-        }
     }
 }
 

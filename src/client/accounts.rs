@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Client;
-use super::amount::Amount;
+use super::amount::{Amount, as_credit_limit};
 use super::answer::{Created, Error, Read, Written};
 use super::change::Change;
 use super::pages::Rows;
@@ -26,7 +26,7 @@ pub struct AccountTerms {
     id: String,
     ledger: String,
     code: u32,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(flatten, serialize_with = "as_credit_limit")]
     credit_limit: Option<Amount>,
     limits: Limits,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -237,7 +237,7 @@ impl Client {
         id: &str,
         limit: &Amount,
     ) -> Result<Written<AccountState>, Error> {
-        let (body, repeat) = (json!({ "credit_limit": limit }), Repeat::ByKey(Key::make()));
+        let (body, repeat) = (limit.field("credit_limit"), Repeat::ByKey(Key::make()));
         self.write(&Ask::patch(path("accounts", id, ""), &body, repeat))
             .await
     }

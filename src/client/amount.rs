@@ -1,19 +1,26 @@
 //! The amounts of requests. Each constructor names its unit, so a number cannot be misread.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 
 use quorate_machine::decimal;
-use serde::Serialize;
-use serde::ser::{SerializeMap as _, Serializer};
+use serde::{Serialize, Serializer};
 
 use super::answer::Error;
 
 /// An exact amount of money, zero or greater. `"12.50".parse()` creates one.
 ///
 /// A node refuses an amount that is finer than the minor unit of its ledger, and never rounds it.
-#[derive(Clone, Debug, Serialize)]
-pub struct Amount(String);
+#[derive(Clone, Debug)]
+pub struct Amount(Spelling);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Spelling {
+    /// A number with a point.
+    Text(String),
+    MinorUnits(u128),
+}
 
 impl Amount {
     /// Creates an amount in the unit of the asset from a decimal type: 12 is twelve dollars.
@@ -21,22 +28,37 @@ impl Amount {
     /// # Errors
     /// If `number` is displayed with anything but digits and one decimal point between them.
     pub fn decimal(number: &impl Display) -> Result<Amount, Error> {
-        let mut text = number.to_string();
-        if decimal::split(&text).is_err() {
-            let why = format!("{text:?} is not an amount such as 12.50");
-            return Err(Error::Invalid(why));
-        }
-        // A node reads a number without a point as minor units.
-        if !text.contains('.') {
-            text.push_str(".0");
-        }
-        Ok(Amount(text))
+        let text = number.to_string();
+        let (whole, fraction) = digits(&text)?;
+        // A node refuses `12` and `12.500` as text, but a number has only one meaning.
+        let fraction = match fraction.trim_end_matches('0') {
+            "" => "0",
+            needed => needed,
+        };
+        Ok(Amount(Spelling::Text(format!("{whole}.{fraction}"))))
     }
 
     /// Creates an amount in minor units: 1250 is 12.50 in a ledger with scale 2.
     pub fn minor_units(count: u128) -> Amount {
-        Amount(count.to_string())
+        Amount(Spelling::MinorUnits(count))
     }
+
+    /// Returns an object that has the amount as the field `name` of a request, or under that name with `_minor`.
+    #[doc(hidden)]
+    pub fn field(&self, name: &str) -> impl Serialize + use<> {
+        BTreeMap::from([match &self.0 {
+            Spelling::Text(text) => (name.to_owned(), text.clone()),
+            Spelling::MinorUnits(count) => (format!("{name}{MINOR}"), count.to_string()),
+        }])
+    }
+}
+
+/// The end of the name of a field in minor units.
+pub(super) const MINOR: &str = "_minor";
+
+fn digits(text: &str) -> Result<(&str, &str), Error> {
+    decimal::split(text)
+        .map_err(|_| Error::Invalid(format!("{text:?} is not an amount such as 12.50")))
 }
 
 /// The text needs a decimal point, because a whole number could be in either unit.
@@ -44,14 +66,32 @@ impl FromStr for Amount {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Amount, Error> {
-        let amount = Amount::decimal(&text)?;
-        if !text.contains('.') {
+        if digits(text)?.1.is_empty() {
             return Err(Error::Invalid(format!(
                 "the amount {text} has no decimal point: write {text}.0, or use Amount::minor_units"
             )));
         }
-        Ok(amount)
+        Ok(Amount(Spelling::Text(text.to_owned())))
     }
+}
+
+/// Writes the flattened field `amount`.
+pub(super) fn as_amount<S: Serializer>(amount: &Option<Amount>, to: S) -> Result<S::Ok, S::Error> {
+    amount
+        .as_ref()
+        .map(|amount| amount.field("amount"))
+        .serialize(to)
+}
+
+/// Writes the flattened field `credit_limit`.
+pub(super) fn as_credit_limit<S: Serializer>(
+    limit: &Option<Amount>,
+    to: S,
+) -> Result<S::Ok, S::Error> {
+    limit
+        .as_ref()
+        .map(|limit| limit.field("credit_limit"))
+        .serialize(to)
 }
 
 /// The money that a transfer moves, or that a hold reserves.
@@ -81,25 +121,23 @@ impl From<Amount> for Quantity {
 /// Writes the fields `amount` and `max_amount` of a request.
 impl Serialize for Quantity {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let mut fields = to.serialize_map(None)?;
-        match self {
-            Quantity::Exact(amount) => fields.serialize_entry("amount", amount)?,
-            Quantity::Available => fields.serialize_entry("amount", "available")?,
-            Quantity::AvailableUpTo(max) => {
-                fields.serialize_entry("amount", "available")?;
-                fields.serialize_entry("max_amount", max)?;
-            }
-            Quantity::Owed => fields.serialize_entry("amount", "owed")?,
-            Quantity::OwedUpTo(max) => {
-                fields.serialize_entry("amount", "owed")?;
-                fields.serialize_entry("max_amount", max)?;
-            }
-            Quantity::AvailableUpToOwed => {
-                fields.serialize_entry("amount", "available")?;
-                fields.serialize_entry("max_amount", "owed")?;
-            }
+        let word = |word: &str| Amount(Spelling::Text(word.to_owned()));
+        let (amount, max) = match self {
+            Quantity::Exact(amount) => return amount.field("amount").serialize(to),
+            Quantity::Available => ("available", None),
+            Quantity::AvailableUpTo(max) => ("available", Some(max.clone())),
+            Quantity::Owed => ("owed", None),
+            Quantity::OwedUpTo(max) => ("owed", Some(max.clone())),
+            Quantity::AvailableUpToOwed => ("available", Some(word("owed"))),
+        };
+        #[derive(Serialize)]
+        struct Sweep<M> {
+            amount: &'static str,
+            #[serde(flatten)]
+            max: Option<M>,
         }
-        fields.end()
+        let max = max.map(|max| max.field("max_amount"));
+        Sweep { amount, max }.serialize(to)
     }
 }
 
@@ -109,9 +147,14 @@ mod tests {
 
     #[test]
     fn a_whole_number_needs_the_name_of_its_unit() {
-        assert_eq!(Amount::decimal(&12).unwrap().0, "12.0");
-        assert_eq!(Amount::minor_units(12).0, "12");
-        assert_eq!("12.50".parse::<Amount>().unwrap().0, "12.50");
+        let sent = |amount: Amount| serde_json::to_string(&Quantity::from(amount)).unwrap();
+        assert_eq!(sent(Amount::decimal(&12).unwrap()), r#"{"amount":"12.0"}"#);
+        assert_eq!(
+            sent(Amount::decimal(&"1.500").unwrap()),
+            r#"{"amount":"1.5"}"#
+        );
+        assert_eq!(sent(Amount::minor_units(12)), r#"{"amount_minor":"12"}"#);
+        assert_eq!(sent("12.50".parse().unwrap()), r#"{"amount":"12.50"}"#);
         for bad in ["12", "", "-1.0", "1e3", "12,50", "available"] {
             assert!(bad.parse::<Amount>().is_err(), "{bad}");
         }

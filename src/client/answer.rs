@@ -189,7 +189,7 @@ pub struct Problem {
     pub code: String,
     /// Human-readable description of the error.
     pub detail: String,
-    /// Outcome of the request: `not_applied` or `unknown`.
+    /// Outcome of the request: `not_applied`, `unknown`, or for a batch `partly_applied`.
     pub outcome: String,
     /// Set if a retry of the request may succeed.
     pub retryable: bool,

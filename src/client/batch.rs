@@ -22,7 +22,7 @@ pub struct NewTransfer {
     /// Id of the account to credit.
     pub credit_account: String,
     /// Amount in minor units.
-    #[serde(with = "text")]
+    #[serde(with = "text", rename = "amount_minor")]
     pub amount: u128,
     /// The kind of the transfer, as a number that the caller chooses.
     #[serde(default)]
@@ -82,7 +82,7 @@ impl Batch {
             transfers: &self.transfers,
         };
         let repeat = Repeat::ByKey(self.idempotency_key.clone());
-        Ok(Ask::post("/v1/transfers/batch", &body, repeat))
+        Ok(Ask::batch("transfers", &body, repeat))
     }
 }
 
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn an_amount_travels_as_text() {
         let text = serde_json::to_string(&transfer("t")).unwrap();
-        assert!(text.contains(&format!("\"amount\":\"{}\"", u128::MAX)));
+        assert!(text.contains(&format!("\"amount_minor\":\"{}\"", u128::MAX)));
         assert!(!text.contains("linked"), "{text}");
         let back: NewTransfer = serde_json::from_str(&text).unwrap();
         assert_eq!(back, transfer("t"));

@@ -21,6 +21,7 @@ use tokio::time::timeout_at;
 use super::answer::{Answer, Error, OF_A_NODE, Read, Unavailable, Unknown, Written};
 use super::attempt::{Attempt, Fate, Step, judge};
 use super::balancer::Contact;
+use super::bare_digits;
 use super::client::{CALLS_MAX, Client, Options};
 use super::cluster::view_ask;
 use super::end_mark::{END_MARK, EndMark};
@@ -70,8 +71,9 @@ impl Client {
         let mut keyless = (needs_key && !self.options.keys).then(|| ask.without_key());
         self.meet(ask.place(), deadline).await;
         let mut earliest = Instant::now();
+        let mut bare = None;
         loop {
-            let asked = keyless.as_ref().unwrap_or(ask);
+            let asked = bare.as_ref().or(keyless.as_ref()).unwrap_or(ask);
             let Some(address) = self.next(asked, &fate, earliest, deadline).await else {
                 return Err(fate.end(asked));
             };
@@ -96,6 +98,15 @@ impl Client {
                 _ => self.whom.avoid(&address, begun.elapsed()),
             }
             let mut attempt = judge(asked, &address, sent);
+            // The refusal of one spelling of an amount says nothing about the request.
+            if bare.is_some() && bare_digits::are_refused(&attempt) {
+                bare = None;
+                continue;
+            }
+            if let Some(other) = bare_digits::instead(asked, &attempt) {
+                bare = Some(other);
+                continue;
+            }
             if Instant::now() >= deadline && deadline < begun + share {
                 fate.keep_cause(&mut attempt);
             }
@@ -109,7 +120,7 @@ impl Client {
                     return over.map(|response| (response, address, fate.attempts()));
                 }
                 Step::Again => {}
-                Step::WithoutKey => keyless = Some(ask.without_key()),
+                Step::WithoutKey => (keyless, bare) = (Some(ask.without_key()), None),
             }
         }
     }

@@ -73,6 +73,7 @@ pub mod answer;
 pub mod api;
 mod attempt;
 mod balancer;
+mod bare_digits;
 mod batch;
 pub mod books;
 mod call;

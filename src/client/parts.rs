@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 
-use super::amount::Amount;
+use super::amount::{Amount, as_amount};
 
 /// The fields that a fee and a split share.
 #[derive(Clone, Debug, Default, Serialize)]
 struct Part {
     account: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(flatten, serialize_with = "as_amount")]
     amount: Option<Amount>,
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<String>,

@@ -9,6 +9,7 @@ use http_body_util::Full;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request};
 use serde::Serialize;
+use serde_json::Value;
 
 use super::answer::Error;
 use super::pool::url;
@@ -131,6 +132,15 @@ impl Ask {
         Ask::json(Method::POST, target.into(), body, repeat)
     }
 
+    /// Builds a batch of `transfers` or `transactions`, whose refusals are results.
+    pub fn batch(resource: &str, body: &impl Serialize, repeat: Repeat) -> Ask {
+        Ask::post(
+            format!("/v1/{resource}/batch?on_refusal=result"),
+            body,
+            repeat,
+        )
+    }
+
     /// Builds a change of an existing object with a JSON body.
     pub fn patch(target: impl Into<String>, body: &impl Serialize, repeat: Repeat) -> Ask {
         Ask::json(Method::PATCH, target.into(), body, repeat)
@@ -174,7 +184,7 @@ impl Ask {
         self
     }
 
-    /// Asks for the fields that a response has only on request: refunds, authors, dates and disputes.
+    /// Asks for the fields that a node of 0.1.7 sends only on request: refunds, authors, dates and disputes.
     #[must_use]
     pub fn with_details(self) -> Ask {
         self.header("prefer", "refunds, authors, dates, disputes")
@@ -220,6 +230,15 @@ impl Ask {
         let mut ask = self.clone();
         ask.repeat = Repeat::Never;
         ask
+    }
+
+    /// Returns a copy of the request whose JSON body is changed by `edit`. Returns `None` unless that returns true.
+    pub(super) fn edited(&self, edit: impl FnOnce(&mut Value) -> bool) -> Option<Ask> {
+        let mut body = serde_json::from_slice(&self.body).ok()?;
+        edit(&mut body).then(|| Ask {
+            body: body.to_string().into(),
+            ..self.clone()
+        })
     }
 
     /// Returns the idempotency key, if the request has one.

@@ -741,8 +741,7 @@ impl Client {
             transactions: &'a [TransactionTerms],
         }
         let (body, repeat) = (Body { transactions }, Repeat::ByKey(Key::make()));
-        self.write(&Ask::post("/v1/transactions/batch", &body, repeat))
-            .await
+        self.write(&Ask::batch("transactions", &body, repeat)).await
     }
 
     /// Reads a posted or refused transaction. Returns `None` if no transaction has this id.

@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use quorate_machine::amount::{check_whole, may_group_thousands};
 use quorate_machine::decimal::{self, DecimalError};
 use quorate_machine::id::is_digits;
 
@@ -29,6 +30,18 @@ pub struct Decimal {
     is_ambiguous: bool,
     /// The number as it was written in the file.
     text: String,
+    /// What shows that the number is in the unit of the asset.
+    proof: Proof,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Proof {
+    /// Its point, or an option of the reader.
+    Given,
+    /// The same amount in minor units, from another column.
+    Twin(u128),
+    /// Nothing, so it is valid only where both units agree.
+    Missing,
 }
 
 /// The reason why a value is not a valid amount.
@@ -83,8 +96,37 @@ impl Amount {
                 places: 0,
                 is_ambiguous: false,
                 text,
+                proof: Proof::Given,
             });
         }
+    }
+
+    /// Says that no option has named the unit. [`Amount::minor`] then refuses a number without a point, unless the scale is 0.
+    pub(super) fn demand_point(&mut self) {
+        let has_point = self.has_point();
+        if let Amount::Major(decimal) = self
+            && !has_point
+            && decimal.proof == Proof::Given
+        {
+            decimal.proof = Proof::Missing;
+        }
+    }
+
+    /// Returns true if the amount needs an option or another column to name its unit, unless the scale is 0.
+    pub fn lacks_point(&self) -> bool {
+        matches!(self, Amount::Major(decimal) if decimal.proof == Proof::Missing)
+    }
+
+    /// Says that the row has this amount in `minor` units too. [`Amount::minor`] then checks that both agree.
+    pub(super) fn set_twin(&mut self, minor: u128) {
+        if let Amount::Major(decimal) = self {
+            decimal.proof = Proof::Twin(minor);
+        }
+    }
+
+    /// Returns true if only the form of the number can show its unit.
+    pub(super) fn stands_alone(&self) -> bool {
+        matches!(self, Amount::Major(decimal) if !matches!(decimal.proof, Proof::Twin(_)))
     }
 
     /// Returns true if the decimal mark of the amount is a point.
@@ -189,10 +231,30 @@ impl Decimal {
             places: u8::try_from(fraction.len()).map_err(|_| "has too many decimal places")?,
             is_ambiguous,
             text: text.to_owned(),
+            proof: Proof::Given,
         })
     }
 
     fn minor(&self, scale: u8) -> Result<u128, String> {
+        let text = &self.text;
+        match self.proof {
+            Proof::Missing if self.places == 0 => check_whole(self.digits, scale)?,
+            Proof::Missing if self.digits > 0 => {
+                let pointed = decimal::format(self.digits, self.places);
+                return Err(format!("{text:?} has no decimal point: write {pointed}"));
+            }
+            Proof::Missing | Proof::Given | Proof::Twin(_) => {}
+        }
+        let units = self.rescaled(scale)?;
+        match self.proof {
+            Proof::Twin(twin) if twin != units => Err(format!(
+                "decimal_amount is {text}, but amount has {twin} minor units: keep only one of the two columns"
+            )),
+            _ => Ok(units),
+        }
+    }
+
+    fn rescaled(&self, scale: u8) -> Result<u128, String> {
         let text = &self.text;
         let (mut digits, mut places) = (self.digits, self.places);
         // Trailing zeros are removed until the number has at most `scale` decimal places, so 12.5000 becomes 12.50 at
@@ -222,8 +284,7 @@ impl Decimal {
         let grouped: String = text.chars().filter(char::is_ascii_digit).collect();
         Wrong {
             detail: format!(
-                "{text:?} may be {grouped} or a decimal number. Write it without a mark for thousands: {grouped}.00 is in the \
-                 unit of the asset, and {grouped} in minor units"
+                "{text:?} may be {grouped} or a decimal number. Write it without a mark for thousands, such as {grouped}.00"
             ),
             remedy: None,
         }
@@ -280,7 +341,7 @@ fn split(text: &str) -> Option<(String, &str, bool)> {
         return None;
     }
     let is_single = points + commas == 1;
-    let may_group = fraction.len() == 3 && (1..=3).contains(&whole.len()) && whole != "0";
+    let may_group = may_group_thousands(whole, fraction);
     Some((ungrouped(whole)?, fraction, is_single && may_group))
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::amount::Amount;
+use super::dated::Dated;
 
 /// The format of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +46,8 @@ pub struct Transfer {
     pub metadata: BTreeMap<String, String>,
     /// Id of the ledger that both accounts must belong to, if the file names one.
     pub ledger: Option<String>,
+    /// The day on which the transfer must count, unless its metadata has it.
+    pub dated: Option<Dated>,
     /// Position of the transfer in the log, if the file is an export: the index of the log entry, and the position
     /// within the entry.
     pub position: Option<(u64, u32)>,

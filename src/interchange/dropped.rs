@@ -1,23 +1,10 @@
-//! The columns of a file that matter, but that a new transfer or account cannot have. They are accepted, so that a list can be
+//! The columns of a file that matter, but that a new account cannot have. They are accepted, so that a list can be
 //! posted again, but never without a warning.
 
 use std::collections::BTreeSet;
 
 /// The names of these columns. The others that are ignored follow from the rest of the books, or describe only the log.
-const MATTERING: [&str; 12] = [
-    "created_at",
-    "date",
-    "author",
-    "refusal",
-    "refunded",
-    "dispute",
-    "keep",
-    "remaining",
-    "expires_at",
-    "balance",
-    "debits_pending",
-    "credits_pending",
-];
+const MATTERING: [&str; 4] = ["created_at", "balance", "debits_pending", "credits_pending"];
 
 /// The columns of a file whose values were left out.
 #[derive(Clone, Debug, Default)]
@@ -33,16 +20,6 @@ impl Dropped {
         if MATTERING.contains(&name) && !is_nothing(value.trim()) {
             self.0.insert(name);
         }
-    }
-
-    /// Returns the warning for a file of transfers.
-    pub fn of_transfers(&self) -> Option<String> {
-        let has_dates = self.0.contains("created_at") || self.0.contains("date");
-        self.warning(if has_dates {
-            ", so a new transfer without metadata.date counts on the day of posting"
-        } else {
-            ""
-        })
     }
 
     /// Returns the warning for a file of accounts.

@@ -2,7 +2,10 @@
 
 use quorate_machine::fuzzing::FuzzTarget;
 
-use super::{Dropped, Format, Options, Transfer, metadata_json, read_transfers, record};
+use super::{
+    Amount, Format, Options, Transfer, metadata_json, read_transfers,
+    read_transfers_in_minor_units, record,
+};
 
 /// The fuzz targets of this crate.
 pub const READERS: &[FuzzTarget] = &[
@@ -41,7 +44,12 @@ fn file(bytes: &[u8], format: Format) {
         encoding: ENCODINGS[usize::from(first >> 1 & 7)],
         major_units: first & 16 != 0,
     };
-    let Ok(transfers) = read_transfers(bytes, &options, &mut Dropped::default()) else {
+    let read = if first & 32 == 0 {
+        read_transfers_in_minor_units
+    } else {
+        read_transfers
+    };
+    let Ok(transfers) = read(bytes, &options) else {
         return;
     };
     for transfer in &transfers {
@@ -49,18 +57,19 @@ fn file(bytes: &[u8], format: Format) {
             let _ = transfer.amount.minor(scale);
         }
     }
-    if options.major_units || transfers.is_empty() {
+    if transfers.is_empty()
+        || transfers
+            .iter()
+            .any(|row| matches!(row.amount, Amount::Major(_)))
+    {
         return;
     }
-    let again = read_transfers(
-        written(&transfers).as_bytes(),
-        &Options::default(),
-        &mut Dropped::default(),
-    );
+    let again = read_transfers_in_minor_units(written(&transfers).as_bytes(), &Options::default());
     let again = again.expect("a written file can be read");
     let plain = |transfers: Vec<Transfer>| -> Vec<Transfer> {
         let plain = |transfer| Transfer {
             line: 0,
+            dated: None,
             ..transfer
         };
         transfers.into_iter().map(plain).collect()

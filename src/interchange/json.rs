@@ -9,9 +9,6 @@ use super::problem::Problem;
 use super::row::{Draft, Field, Found, Row, fields, shown};
 use super::text::{Piece, line_ends};
 
-/// Largest integer that programs can store exactly if they treat every JSON number as floating point.
-const EXACT_MAX: u64 = (1 << 53) - 1;
-
 const ONE_ARRAY: &str = "the file is one JSON array. Write one object on each line, without [ ] and commas between them";
 
 /// Reads the objects in `text`, such as transfers, and adds the results to `found`.
@@ -88,15 +85,18 @@ fn text_of(field: &Field, raw: &str) -> Result<Option<String>, String> {
             .map(Some)
             .map_err(|error| reason(&error));
     }
+    // JavaScript writes 12.00 as 12, and rounds large numbers.
+    if matches!(
+        field,
+        Field::Named("amount" | "amount_minor" | "decimal_amount" | "credit_limit")
+    ) {
+        return Err(format!(
+            "must be a string, such as \"12.50\", not {}",
+            shown(raw)
+        ));
+    }
     if is_name {
         return Err(format!("must be a string, not {}", shown(raw)));
-    }
-    let digits = raw.bytes().filter(u8::is_ascii_digit).count();
-    let is_exact = digits <= 15 || raw.parse().is_ok_and(|number: u64| number <= EXACT_MAX);
-    if *field == Field::Named("amount") && !is_exact {
-        return Err(format!(
-            "{raw} is above 2^53 - 1: write it as a string, \"{raw}\""
-        ));
     }
     Ok(Some(raw.to_owned()))
 }

@@ -9,8 +9,9 @@
 //! | bytes to text: byte-order marks, UTF-8, UTF-16, named encodings; packed files, such as workbooks, are refused | `text` |
 //! | CSV text to records and columns | `table` |
 //! | JSON Lines to objects | `json`, `object` |
-//! | values to a [`Transfer`] or an [`Account`], for both formats | `row` |
-//! | the columns that these leave out | `dropped` |
+//! | values to a [`Transfer`] or an [`Account`], for both formats | `row`, `transfer` |
+//! | the date of a transfer | `dated` |
+//! | the columns that an account leaves out | `dropped` |
 //! | values to the rows of whole books | `books` |
 //! | a file of any size, piece by piece | `stream` |
 //! | postings of a journal to transfers | `journal` |
@@ -25,6 +26,7 @@ mod api;
     reason = "most fields are columns, which docs/reference/books.md describes"
 )]
 pub mod books;
+mod dated;
 mod dropped;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
@@ -38,60 +40,70 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod text;
+mod transfer;
 
 use std::collections::HashMap;
 
 pub use amount::Amount;
 pub use api::{Account, Format, Options, Transfer, metadata_json};
+pub use dated::{Dated, keep_date};
 pub use dropped::Dropped;
 pub use problem::{Problem, Remedy, Unreadable};
 use row::{Found, Row};
 pub use text::decode;
 use text::format_of;
 
-/// Reads all transfers of a file, and returns them in posting order. Notes in `dropped` what they lack.
+/// Reads all transfers of a file, and returns them in posting order. The column `amount` is in the unit of the asset.
+///
+/// # Errors
+/// If any part of the file is wrong or ambiguous. Unless [`Options::major_units`] is set, [`Amount::minor`] refuses more.
+pub fn read_transfers(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unreadable> {
+    let major = Options {
+        major_units: true,
+        ..*options
+    };
+    let mut transfers = check(rows(bytes, &major, &mut Dropped::default())?)?;
+    if options.major_units {
+        return Ok(transfers);
+    }
+    // Some programs save minor units as 1250.0.
+    let mut alone = transfers
+        .iter()
+        .filter(|row| row.amount.stands_alone())
+        .peekable();
+    if let Some(&first) = alone.peek()
+        && alone.all(|row| row.amount.is_whole_float())
+    {
+        let detail = format!(
+            "every amount ends in .0, so the unit is unclear: write \"{}0\", or call the column amount_minor",
+            first.amount
+        );
+        let remedy = Some(Remedy::MajorUnits);
+        return Err(Problem {
+            remedy,
+            ..Problem::new(first.line, detail)
+        }
+        .into());
+    }
+    for transfer in &mut transfers {
+        transfer.amount.demand_point();
+    }
+    Ok(transfers)
+}
+
+/// Does the same as [`read_transfers`] for a file whose column `amount` is in minor units.
 ///
 /// # Errors
 /// If any part of the file is wrong or ambiguous.
-pub fn read_transfers(
+pub fn read_transfers_in_minor_units(
     bytes: &[u8],
     options: &Options<'_>,
-    dropped: &mut Dropped,
 ) -> Result<Vec<Transfer>, Unreadable> {
-    check(rows(bytes, options, dropped)?)
-}
-
-/// Does the same as [`read_transfers`], but also accepts a file in which every amount has a decimal point.
-/// These amounts are in major units.
-///
-/// # Errors
-/// As for [`read_transfers`], and if only some amounts have a point. Spreadsheets save 12.00 as `12`, which
-/// must not become 12 minor units. Also if all end in `.0`, because they may be minor units.
-pub fn read_any_transfers(
-    bytes: &[u8],
-    options: &Options<'_>,
-    dropped: &mut Dropped,
-) -> Result<Vec<Transfer>, Unreadable> {
-    let refusal = match read_transfers(bytes, options, dropped) {
-        Err(refusal) if !options.major_units => refusal,
-        result => return result,
+    let minor = Options {
+        major_units: false,
+        ..*options
     };
-    let transfers = read_transfers(
-        bytes,
-        &Options {
-            major_units: true,
-            ..*options
-        },
-        &mut Dropped::default(),
-    )?;
-    if !transfers.iter().any(|row| row.amount.has_point()) {
-        return Err(refusal);
-    }
-    check_one_unit(
-        "amount",
-        transfers.iter().map(|row| (row.line, &row.amount)),
-    )?;
-    Ok(transfers)
+    check(rows(bytes, &minor, &mut Dropped::default())?)
 }
 
 /// Checks that the form of `amounts` shows their unit. Each comes with its line, and is in the column `name`.
@@ -127,7 +139,7 @@ fn check_one_unit<'a>(
     .into())
 }
 
-/// Reads all accounts of a file, with the rules of [`read_any_transfers`] for the credit limits.
+/// Reads all accounts of a file.
 ///
 /// # Errors
 /// If any part of the file is wrong or ambiguous.
@@ -217,7 +229,8 @@ pub fn check(mut transfers: Vec<Transfer>) -> Result<Vec<Transfer>, Unreadable> 
     wrong.unless(transfers)
 }
 
-/// Checks that all rows with the same id are equal. If they differed, the ledger would post only the first of them.
+/// Checks that each id has one row, because the ledger would post only the first. Only the exports of two accounts can both have a
+/// transfer, which its position proves.
 fn check_ids(transfers: &[Transfer], wrong: &mut Unreadable) {
     let mut first_by_id: HashMap<&str, &Transfer> = HashMap::new();
     for transfer in transfers {
@@ -234,6 +247,11 @@ fn check_ids(transfers: &[Transfer], wrong: &mut Unreadable) {
             })
         {
             let detail = format!("the id {id} stands in line {line} with other values");
+            wrong.add(Problem::new(transfer.line, detail));
+        } else if transfer.position.is_none() {
+            let detail = format!(
+                "the id {id} stands in line {line} too: give each payment its own id, or remove the row"
+            );
             wrong.add(Problem::new(transfer.line, detail));
         }
     }

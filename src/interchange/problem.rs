@@ -58,7 +58,10 @@ impl Unreadable {
     }
 
     /// Returns `value` if there was no problem, and the problems as an error otherwise.
-    pub(super) fn unless<T>(self, value: T) -> Result<T, Unreadable> {
+    ///
+    /// # Errors
+    /// If there was a problem.
+    pub fn unless<T>(self, value: T) -> Result<T, Unreadable> {
         match self.count {
             0 => Ok(value),
             _ => Err(self),

@@ -7,7 +7,7 @@ use quorate_machine::{
 };
 
 use super::amount::Amount;
-use super::api::{Account, Transfer, metadata_json};
+use super::api::{Account, metadata_json};
 use super::dropped::Dropped;
 use super::object::Object;
 use super::problem::{Problem, Remedy, Unreadable};
@@ -64,8 +64,11 @@ pub trait Row: Sized {
     const NEEDED: &'static [&'static str];
     /// The names of fields that only exports contain. They can be objects.
     const EXPORTED: &'static [&'static str];
-    /// The names of fields that are ignored only beside the log index of an export. In another file, the user means them to count.
-    const DERIVED: &'static [&'static str] = &[];
+
+    /// Returns the required field whose place the field `name` can take.
+    fn stands_for(name: &'static str) -> &'static str {
+        name
+    }
 
     /// Returns an object without values, which begins on line `line`.
     fn new(line: usize) -> Self;
@@ -86,17 +89,8 @@ pub trait Row: Sized {
 }
 
 /// Returns the field of `R` for each of the `names` in a heading or an object.
-pub fn fields<'a, R: Row>(names: impl Iterator<Item = &'a String> + Clone) -> Vec<Option<Field>> {
-    let is_export = names.clone().any(|name| is_same(name, "created_index"));
-    let derived = |name| {
-        let known = R::DERIVED
-            .iter()
-            .find(|known| is_export && is_same(name, known));
-        known.map(|known| Field::Exported(known))
-    };
-    names
-        .map(|name| field::<R>(name).or_else(|| derived(name)))
-        .collect()
+pub fn fields<'a, R: Row>(names: impl Iterator<Item = &'a String>) -> Vec<Option<Field>> {
+    names.map(|name| field::<R>(name)).collect()
 }
 
 /// Returns the field of `R` that is called `name`. Ignores spaces, hyphens, underscores and letter case, except in the name of a
@@ -144,12 +138,8 @@ fn letters(name: &str) -> impl Iterator<Item = char> {
 pub struct Draft<'a, R> {
     pub(super) row: R,
     major_units: bool,
-    /// Index of the log entry that contains the exported transfer.
-    index: Option<u64>,
-    /// Position of the exported transfer in its log entry.
-    seq: Option<u32>,
-    /// Set once the row was refused as no ordinary transfer, which several of its fields can show.
-    is_step: bool,
+    /// The values that only [`Row::check`] can read, because they depend on other fields.
+    deferred: Vec<(&'static str, String)>,
     line: usize,
     /// The fields that have a value.
     found: Vec<&'static str>,
@@ -163,9 +153,7 @@ impl<'a, R: Row> Draft<'a, R> {
         Draft {
             row: R::new(line),
             major_units,
-            index: None,
-            seq: None,
-            is_step: false,
+            deferred: Vec::new(),
             line,
             found: Vec::with_capacity(R::FIELDS.len()),
             is_good: true,
@@ -176,6 +164,22 @@ impl<'a, R: Row> Draft<'a, R> {
     /// Adds a problem with this object. [`Draft::finish`] then returns `None`.
     pub fn refuse(&mut self, detail: impl Into<String>) {
         self.refuse_with(detail, None);
+    }
+
+    /// Returns true if the object has had no problem so far.
+    pub(super) fn is_good(&self) -> bool {
+        self.is_good
+    }
+
+    /// Keeps the value of the field `name` for [`Draft::deferred`].
+    pub(super) fn defer(&mut self, name: &'static str, text: &str) {
+        self.deferred.push((name, text.to_owned()));
+    }
+
+    /// Takes the value that [`Draft::defer`] has kept.
+    pub(super) fn deferred(&mut self, name: &str) -> Option<String> {
+        let place = self.deferred.iter().position(|(known, _)| *known == name)?;
+        Some(self.deferred.swap_remove(place).1)
     }
 
     fn refuse_with(&mut self, detail: impl Into<String>, remedy: Option<Remedy>) {
@@ -190,7 +194,7 @@ impl<'a, R: Row> Draft<'a, R> {
     pub fn set(&mut self, field: &Field, value: &str) {
         match field {
             Field::Named(name) if !value.trim().is_empty() => {
-                self.found.push(name);
+                self.found.push(R::stands_for(name));
                 R::set(self, name, value.trim());
             }
             Field::MetadataOf(name) if !value.is_empty() => R::add_metadata(self, name, value),
@@ -243,7 +247,17 @@ impl<'a, R: Row> Draft<'a, R> {
 
     /// Parses an amount. Adds a problem and returns `None` if it is not valid.
     pub(super) fn amount(&mut self, name: &str, text: &str) -> Option<Amount> {
-        let amount = Amount::parse(text, self.major_units);
+        self.amount_in(name, text, self.major_units)
+    }
+
+    /// Does the same for a field whose name says whether it is in `major_units`.
+    pub(super) fn amount_in(
+        &mut self,
+        name: &str,
+        text: &str,
+        major_units: bool,
+    ) -> Option<Amount> {
+        let amount = Amount::parse(text, major_units);
         amount
             .map_err(|wrong| self.refuse_with(format!("{name} {}", wrong.detail), wrong.remedy))
             .ok()
@@ -289,7 +303,7 @@ impl<'a, R: Row> Draft<'a, R> {
     }
 
     /// Parses `true` or `false`. Adds a problem if the text is neither.
-    fn flag(&mut self, name: &str, text: &str) -> bool {
+    pub(super) fn flag(&mut self, name: &str, text: &str) -> bool {
         let is_true = text.eq_ignore_ascii_case("true");
         if !is_true && !text.eq_ignore_ascii_case("false") {
             self.refuse(format!("{name} {} is neither true nor false", shown(text)));
@@ -303,119 +317,6 @@ pub fn shown(text: &str) -> String {
     match text.char_indices().nth(SHOWN_MAX) {
         None => format!("{text:?}"),
         Some((end, _)) => format!("{:?}...", &text[..end]),
-    }
-}
-
-/// A row cannot become a step, because an export lacks a part of the request, such as whether a
-/// capture keeps the rest. As an ordinary transfer, it would leave the money to be taken again.
-const ONLY_TRANSFERS: &str = "a file contains only ordinary transfers, so send holds and steps as JSON, \
-    or with `quorate transfer send|hold|capture|void|refund`, and likewise forced transfers. `quorate books import` moves old books whole";
-
-impl Row for Transfer {
-    const VALID: &'static str =
-        "id, debit_account, credit_account, amount, code, linked, metadata.NAME";
-    const FIELDS: &'static [&'static str] = &[
-        "id",
-        "debit_account",
-        "credit_account",
-        "amount",
-        "code",
-        "linked",
-        "metadata",
-        "ledger",
-        "status",
-        "kind",
-        "of",
-        "of_id",
-        "force",
-        "forced",
-        "reversal",
-        "created_index",
-        "seq",
-    ];
-    const NEEDED: &'static [&'static str] = &["id", "debit_account", "credit_account", "amount"];
-    const EXPORTED: &'static [&'static str] = &[
-        "created_at",
-        "result",
-        "refusal",
-        "index",
-        "refunded",
-        "refundable",
-        "dispute",
-        "author",
-        "keep",
-        "remaining",
-        "expires_at",
-        "balances_after",
-        "debit_debits_posted",
-        "debit_credits_posted",
-        "credit_debits_posted",
-        "credit_credits_posted",
-    ];
-    const DERIVED: &'static [&'static str] = &["date"];
-
-    fn new(line: usize) -> Transfer {
-        Transfer {
-            line,
-            id: String::new(),
-            debit_account: String::new(),
-            credit_account: String::new(),
-            amount: Amount::Minor(0),
-            code: 0,
-            linked: false,
-            metadata: BTreeMap::new(),
-            ledger: None,
-            position: None,
-        }
-    }
-
-    fn set(draft: &mut Draft<'_, Transfer>, name: &'static str, text: &str) {
-        match name {
-            "id" => draft.row.id = draft.id(name, text),
-            "debit_account" => draft.row.debit_account = draft.id(name, text),
-            "credit_account" => draft.row.credit_account = draft.id(name, text),
-            "ledger" => draft.row.ledger = Some(draft.id(name, text)),
-            "amount" => draft.row.amount = draft.amount(name, text).unwrap_or(Amount::Minor(0)),
-            "code" => draft.row.code = draft.number(name, text).unwrap_or_default(),
-            "linked" => draft.row.linked = draft.flag(name, text),
-            "metadata" => draft.metadata(text),
-            // Only transfers that were posted are accepted. The exports of other systems have statuses of their own, and only
-            // the user knows which of them are final.
-            "status" if !text.eq_ignore_ascii_case("posted") => {
-                let remedy = match text.eq_ignore_ascii_case("refused") {
-                    true => "remove the row",
-                    false => {
-                        "remove the rows that must not be posted, and then the status from all others"
-                    }
-                };
-                draft.refuse(format!(
-                    "status {} is not \"posted\": {remedy}",
-                    shown(text)
-                ));
-            }
-            "force" | "forced" | "reversal" if text.eq_ignore_ascii_case("false") => {}
-            "kind" | "of" | "of_id" | "force" | "forced" | "reversal" if !draft.is_step => {
-                draft.is_step = true;
-                draft.refuse(format!(
-                    "the row has {name} {}: {ONLY_TRANSFERS}",
-                    shown(text)
-                ));
-            }
-            "created_index" => draft.index = draft.number(name, text),
-            "seq" => draft.seq = draft.number(name, text),
-            _ => {}
-        }
-    }
-
-    fn add_metadata(draft: &mut Draft<'_, Transfer>, name: &str, value: &str) {
-        draft.add_pair(|row| &mut row.metadata, name, value);
-    }
-
-    fn check(draft: &mut Draft<'_, Transfer>) {
-        draft.row.position = draft.index.zip(draft.seq);
-        if let Err(why) = check_metadata(&draft.row.metadata) {
-            draft.refuse(why);
-        }
     }
 }
 

@@ -156,9 +156,12 @@ fn heading<R: Row>(records: Records<'_>) -> (usize, usize) {
 /// Returns the required fields that `fields` lacks.
 fn missing<R: Row>(fields: &[Field]) -> Vec<&'static str> {
     let needed = R::NEEDED.iter().copied();
-    needed
-        .filter(|name| !fields.contains(&Field::Named(name)))
-        .collect()
+    let has = |wanted| {
+        fields
+            .iter()
+            .any(|field| matches!(field, Field::Named(name) if R::stands_for(name) == wanted))
+    };
+    needed.filter(|name| !has(*name)).collect()
 }
 
 /// Returns the field of each column, or `None` for a column without a name.

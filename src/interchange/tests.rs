@@ -7,7 +7,11 @@ const PLAIN: &str = "id,debit_account,credit_account,amount,code,linked,metadata
     t2,bank,shop,99,,,\n";
 
 fn read(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unreadable> {
-    read_transfers(bytes, options, &mut Dropped::default())
+    if options.major_units {
+        read_transfers(bytes, options)
+    } else {
+        read_transfers_in_minor_units(bytes, options)
+    }
 }
 
 fn read_as(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, String> {
@@ -408,20 +412,15 @@ fn decimal_points_need_no_option_if_every_amount_has_one() {
     let amounts = |first: &str, second: &str| {
         let text =
             format!("id;debit_account;credit_account;amount\nt;a;b;{first}\nu;a;b;{second}\n");
-        let rows = read_any_transfers(
-            text.as_bytes(),
-            &Options::default(),
-            &mut Dropped::default(),
-        )
-        .ok()?;
+        let rows = read_transfers(text.as_bytes(), &Options::default()).ok()?;
         rows.iter()
             .map(|row| row.amount.minor(2).ok())
             .collect::<Option<Vec<_>>>()
     };
     assert_eq!(amounts("12.5", "1,000.00"), Some(vec![1250, 100_000]));
-    assert_eq!(amounts("1250", "12"), Some(vec![1250, 12]));
     assert_eq!(amounts("12.0", "0.5"), Some(vec![1200, 50]));
     for (first, second) in [
+        ("1250", "12"),
         ("1250.0", "12.0"),
         ("12.50", "12"),
         ("12,50", "1,00"),
@@ -440,15 +439,61 @@ fn a_credit_limit_is_read() {
 }
 
 #[test]
-fn a_date_is_ignored_only_in_an_export() {
-    let fields =
-        r#""id":"t","debit_account":"a","credit_account":"b","amount":"1","date":"2026-01-31""#;
-    let why = rows(&format!("{{{fields}}}")).unwrap_err();
-    assert!(why.contains("unknown field \"date\""), "{why}");
-    for export in [
-        &format!(r#"{{{fields},"created_index":"7"}}"#),
-        "id,debit_account,credit_account,amount,date,dispute,reversal,created_index\nt,a,b,1,2026-01-31,,false,7",
+fn each_column_of_an_amount_has_one_unit() {
+    let minor = |columns: &str, cells: &str, scale| {
+        let text = format!("id,debit_account,credit_account,{columns}\nt,a,b,{cells}\n");
+        let rows = read_transfers(text.as_bytes(), &Options::default()).ok()?;
+        rows[0].amount.minor(scale).ok()
+    };
+    let printed = "amount,decimal_amount";
+    for (columns, cells, scale, wanted) in [
+        ("amount", "1200", 2, None),
+        ("amount", "1200", 0, Some(1200)),
+        ("amount_minor", "1200", 2, Some(1200)),
+        ("amount_minor", "12.00", 2, None),
+        ("amount,amount_minor", "12.00,1200", 2, None),
+        ("decimal_amount", "12.50", 2, Some(1250)),
+        ("decimal_amount", "12", 2, None),
+        (printed, "1200,12.00", 2, Some(1200)),
+        // A spreadsheet has saved the list again.
+        (printed, "1200,12", 2, Some(1200)),
+        (printed, "1200,13.00", 2, None),
+        (printed, "13.00,12.00", 2, None),
+        (printed, "1200,12.00", 3, None),
     ] {
-        assert!(rows(export).unwrap()[0].metadata.is_empty());
+        assert_eq!(
+            minor(columns, cells, scale),
+            wanted,
+            "{columns}: {cells} at {scale}"
+        );
+    }
+}
+
+#[test]
+fn a_date_is_read_or_refused() {
+    let day = |columns: &str, cells: &str| {
+        let rows = rows(&format!(
+            "id,debit_account,credit_account,amount,{columns}\nt,a,b,1,{cells}"
+        ))?;
+        let zone = quorate_machine::zone::Zone::parse("Pacific/Auckland").unwrap();
+        Ok::<_, String>(rows[0].dated.map(|dated| dated.day(zone).to_string()))
+    };
+    let found = |text: &str| Ok(Some(text.to_owned()));
+    assert_eq!(day("date", "2026-01-31"), found("2026-01-31"));
+    assert_eq!(
+        day("created_at", "2026-01-31T20:00:00Z"),
+        found("2026-02-01")
+    );
+    assert_eq!(
+        day("date,created_at", "2026-01-05,2026-01-31T20:00:00Z"),
+        found("2026-01-05")
+    );
+    assert_eq!(day("date,metadata.date", "2026-01-05,2026-01-05"), Ok(None));
+    for (columns, cells) in [
+        ("date", "31.01.2026"),
+        ("created_at", "31.01.2026 10:00"),
+        ("date,metadata.date", "2026-01-05,2026-01-06"),
+    ] {
+        assert!(day(columns, cells).is_err(), "{cells}");
     }
 }

@@ -19,6 +19,7 @@
     clippy::wildcard_enum_match_arm
 )]
 
+pub mod amount;
 mod apply;
 pub mod authors;
 mod bytes;

@@ -41,7 +41,7 @@ fn changes_name_their_token_on_request() {
             .await;
         }
         // The batch fills several chunks of the journal.
-        let transfer = |n| json!({ "id": format!("t{n}"), "debit_account": "a", "credit_account": "b", "amount": "1" });
+        let transfer = |n| json!({ "id": format!("t{n}"), "debit_account": "a", "credit_account": "b", "amount": "0.01" });
         let batch = json!({ "transfers": Vec::from_iter((0..200).map(transfer)) });
         send(1, &shop, "POST", "/v1/transfers/batch", batch).await;
         // Two of these are forwarded.

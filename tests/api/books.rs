@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use futures_util::future::{join, join_all};
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::nodes::{Nodes, run};
@@ -82,7 +83,7 @@ async fn with_books(nodes: &Nodes) {
     ] {
         open_account(nodes, account.to_owned()).await;
         let transfer = json!({
-            "id": id, "debit_account": "bank", "credit_account": account, "amount": amount, "metadata": metadata,
+            "id": id, "debit_account": "bank", "credit_account": account, "amount": cents(amount), "metadata": metadata,
         });
         post(nodes, "/v1/transfers", transfer).await;
     }
@@ -102,7 +103,7 @@ fn a_sum_equals_its_accounts_at_the_same_index_under_load() {
             for round in (writer..).step_by(3).take_while(|_| !is_done.get()) {
                 let transfers = (round * 20..(round + 1) * 20).map(|number| {
                     json!({
-                        "id": format!("load{number}"), "amount": (number + 1).to_string(),
+                        "id": format!("load{number}"), "amount": cents(number + 1),
                         "debit_account": seller(number * 37), "credit_account": seller(number * 37 + 3),
                     })
                 });

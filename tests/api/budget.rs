@@ -86,7 +86,7 @@ fn a_stalled_download_keeps_its_memory_until_its_client_leaves() {
         }
         // Two sorted lists of these transfers exceed a quarter of the budget, and their text exceeds the buffers of a socket.
         let metadata = json!({ "date": "2020-01-31", "text": "t".repeat(100) });
-        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "a", "credit_account": "b", "amount": 1, "metadata": metadata });
+        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "a", "credit_account": "b", "amount": "0.01", "metadata": metadata });
         for batch in 0..BATCHES {
             let numbers = batch * BATCH_LEN..(batch + 1) * BATCH_LEN;
             let body = json!({ "transfers": Vec::from_iter(numbers.map(transfer)) });
@@ -152,7 +152,7 @@ fn a_duration_can_have_days_and_its_error_names_the_units() {
         assert_eq!(lease.json()["ttl"], "604800s");
         let hold = async |expires_in: &str| {
             let hold = json!({
-                "id": "h", "kind": "hold", "debit_account": "a", "credit_account": "b", "amount": "1", "expires_in": expires_in,
+                "id": "h", "kind": "hold", "debit_account": "a", "credit_account": "b", "amount": "0.01", "expires_in": expires_in,
             });
             nodes
                 .ask(1, "POST", "/v1/transfers", &JSON, hold.to_string())

@@ -1,5 +1,6 @@
 //! Changes of metadata, searches for accounts, and closed accounts.
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::cli::quorate;
@@ -16,7 +17,7 @@ async fn patch(nodes: &Nodes, path: &str, body: &Value) -> Answer {
 
 fn paid(id: &str, metadata: &Value) -> Value {
     json!({
-        "id": id, "debit_account": "alice", "credit_account": "shop", "amount": "100", "metadata": metadata,
+        "id": id, "debit_account": "alice", "credit_account": "shop", "amount": "1.00", "metadata": metadata,
     })
 }
 
@@ -59,7 +60,7 @@ fn changed_metadata_is_in_every_answer_and_a_repetition_still_exists() {
             "{other:?}"
         );
         let mut amount = first.clone();
-        amount["amount"] = json!("101");
+        amount["amount"] = json!("1.01");
         let detail = send(&nodes, &amount).await.json()["detail"].to_string();
         assert!(
             detail.contains("amount") && !detail.contains("metadata"),
@@ -68,7 +69,7 @@ fn changed_metadata_is_in_every_answer_and_a_repetition_still_exists() {
 
         let unknown = patch(&nodes, "/v1/transfers/t2", &change).await;
         assert_eq!(unknown.problem(), (404, "transfer_not_found".to_owned()));
-        let refused = json!({ "id": "t3", "debit_account": "alice", "credit_account": "shop", "amount": "99999" });
+        let refused = json!({ "id": "t3", "debit_account": "alice", "credit_account": "shop", "amount": "999.99" });
         assert_eq!(send(&nodes, &refused).await.status, 422);
         let refused = patch(&nodes, "/v1/transfers/t3", &change).await;
         assert_eq!(refused.problem(), (422, "wrong_kind".to_owned()));
@@ -173,7 +174,7 @@ fn a_closed_account_keeps_its_promises_and_takes_part_in_nothing_new() {
         assert_eq!(send(&nodes, &hold("h1", "5000")).await.status, 201);
         let close = patch(&nodes, "/v1/accounts/alice", &json!({ "closed": true })).await;
         assert_eq!((close.status, &close.json()["closed"]), (200, &json!(true)));
-        let refund = json!({ "id": "r1", "kind": "refund", "of": "pay", "amount": "1" });
+        let refund = json!({ "id": "r1", "kind": "refund", "of": "pay", "amount": "0.01" });
         let closed = [paid("t1", &json!({})), hold("h2", "1"), refund];
         for body in &closed {
             for _ in 0..2 {
@@ -188,7 +189,7 @@ fn a_closed_account_keeps_its_promises_and_takes_part_in_nothing_new() {
             }
         }
         let capture =
-            json!({ "id": "c1", "kind": "capture", "of": "h1", "amount": "2000", "keep": true });
+            json!({ "id": "c1", "kind": "capture", "of": "h1", "amount": "20.00", "keep": true });
         assert_eq!(send(&nodes, &capture).await.status, 201);
         let void = json!({ "id": "v1", "kind": "void", "of": "h1" });
         assert_eq!(send(&nodes, &void).await.status, 201);
@@ -225,10 +226,9 @@ fn a_repeated_create_with_a_key_gets_the_first_answer_after_changes() {
             answer.json()
         };
         let first = [create(0).await, create(1).await];
-        let fund =
-            json!({ "id": "t2", "debit_account": "shop", "credit_account": "new", "amount": "50" });
+        let fund = json!({ "id": "t2", "debit_account": "shop", "credit_account": "new", "amount": "0.50" });
         assert_eq!(send(&nodes, &fund).await.status, 201);
-        let hold = json!({ "id": "h1", "kind": "hold", "debit_account": "new", "credit_account": "shop", "amount": "20" });
+        let hold = json!({ "id": "h1", "kind": "hold", "debit_account": "new", "credit_account": "shop", "amount": "0.20" });
         assert_eq!(send(&nodes, &hold).await.status, 201);
         let change = json!({ "metadata": { "phone": null }, "closed": true });
         assert_eq!(patch(&nodes, "/v1/accounts/new", &change).await.status, 200);
@@ -248,8 +248,7 @@ fn a_refund_of_too_much_keeps_its_id_free_after_the_account_is_closed() {
     run(async {
         let nodes = opened(3).await;
         assert_eq!(send(&nodes, &paid("t1", &json!({}))).await.status, 201);
-        let refund =
-            |amount: &str| json!({ "id": "r1", "kind": "refund", "of": "t1", "amount": amount });
+        let refund = |amount: &str| json!({ "id": "r1", "kind": "refund", "of": "t1", "amount": cents(amount) });
         let too_much = send(&nodes, &refund("101")).await;
         assert_eq!(too_much.json()["code"], "exceeds_remaining");
         let close = |closed: bool| json!({ "closed": closed });
@@ -320,7 +319,7 @@ fn a_change_needs_write_access_to_all_accounts_of_its_object() {
             assert_eq!(post("/v1/accounts", account).await.status, 201);
         }
         for (id, debit) in [("own", "shop:1"), ("half", "bank")] {
-            let transfer = json!({ "id": id, "debit_account": debit, "credit_account": "shop:2", "amount": "5" });
+            let transfer = json!({ "id": id, "debit_account": debit, "credit_account": "shop:2", "amount": "0.05" });
             assert_eq!(post("/v1/transfers", transfer).await.status, 201);
         }
         let writer = create(&nodes, Some(&admin), "shop", &["ledger:write:shop:"]).await;

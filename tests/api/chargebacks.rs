@@ -411,7 +411,7 @@ fn a_statement_that_does_not_fit_its_posting_is_invalid() {
             (
                 refund(
                     "paid",
-                    json!({ "bank_fee": { "account": "bob", "amount": "1" } }),
+                    json!({ "bank_fee": { "account": "bob", "amount": "0.01" } }),
                 ),
                 "bank_fee",
             ),

@@ -200,7 +200,7 @@ pub(crate) async fn fading(first: Value) -> String {
 fn a_batch_that_fails_after_others_is_not_told_as_not_applied() {
     run(async {
         let transfer = |id: &str| {
-            json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "1" })
+            json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "0.01" })
                 .to_string()
                 + "\n"
         };
@@ -275,7 +275,7 @@ fn a_node_exports_what_it_applied_alike_running_and_stopped() {
     run(async {
         let (mut nodes, url) = prepared().await;
         let send = ["transfer", "send", "--id", "t1", "--debit", "bank"];
-        let send = [&send[..], &["--credit", "users:alice", "--amount", "5"]].concat();
+        let send = [&send[..], &["--credit", "users:alice", "--amount", "0.05"]].concat();
         for _ in 0..2 {
             assert_eq!(quorate(&url, &send).await.code, 0);
             let key = [("idempotency-key", "k1")];
@@ -465,7 +465,7 @@ fn a_file_of_transfers_is_posted_once_however_often_it_is_sent() {
         assert_eq!(first.json()["refused"][0]["code"], "exceeds_credits");
         assert_eq!(quorate(&url, &batch).await.json()["summary"]["exists"], 2);
         let lines =
-            r#"{"id":"b4","debit_account":"bank","credit_account":"users:alice","amount":"1"}"#;
+            r#"{"id":"b4","debit_account":"bank","credit_account":"users:alice","amount":"0.01"}"#;
         let (_dir, jsonl) = file("more.jsonl", lines);
         let import = quorate(&url, &["transfer", "import", &jsonl, "-o", "csv"]).await;
         assert_eq!(

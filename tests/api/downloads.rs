@@ -31,7 +31,7 @@ async fn filled() -> Nodes {
         )
         .await;
     }
-    let transfer = |n| json!({ "id": format!("t{n}"), "debit_account": "a0", "credit_account": "a1099", "amount": 1 });
+    let transfer = |n| json!({ "id": format!("t{n}"), "debit_account": "a0", "credit_account": "a1099", "amount": "0.01" });
     let batch = json!({ "transfers": Vec::from_iter((0..1100).map(transfer)) });
     assert_eq!(
         nodes.post(1, "/v1/transfers/batch", &batch).await.status,

@@ -169,13 +169,13 @@ fn the_feed_is_the_same_from_the_journal_and_from_files_and_names_a_missing_file
         }
         let mut events = client(&nodes.addresses).feed(Some("usd"), None);
         assert!(events.next().await.unwrap().is_progress());
-        let hold = |id| json!({ "id": id, "kind": "hold", "debit_account": "a", "credit_account": "b", "amount": "9" });
+        let hold = |id| json!({ "id": id, "kind": "hold", "debit_account": "a", "credit_account": "b", "amount": "0.09" });
         let mut short = hold("short");
         short["expires_in"] = "1s".into();
         let steps = [
-            json!({ "id": "refused", "debit_account": "a", "credit_account": "nobody", "amount": "1" }),
+            json!({ "id": "refused", "debit_account": "a", "credit_account": "nobody", "amount": "0.01" }),
             hold("h"),
-            json!({ "id": "c", "kind": "capture", "of": "h", "amount": "4", "keep": true }),
+            json!({ "id": "c", "kind": "capture", "of": "h", "amount": "0.04", "keep": true }),
             json!({ "id": "v", "kind": "void", "of": "h" }),
             json!({ "id": "r", "kind": "refund", "of": "c" }),
             short,
@@ -256,7 +256,7 @@ fn the_feed_of_a_small_ledger_does_not_pay_for_a_large_one() {
             let mut transfers: Vec<_> = (0..2000)
                 .map(|n| transfer(&format!("t{round}-{n}")))
                 .collect();
-            transfers.push(json!({ "id": format!("e{round}"), "debit_account": "c", "credit_account": "d", "amount": "1" }));
+            transfers.push(json!({ "id": format!("e{round}"), "debit_account": "c", "credit_account": "d", "amount": "0.01" }));
             let posted = nodes
                 .post(1, "/v1/transfers/batch", &json!({ "transfers": transfers }))
                 .await;
@@ -328,7 +328,7 @@ fn a_stream_ends_when_its_node_has_lost_the_majority() {
 fn the_sql_of_the_feed_commits_whole_entries_with_their_position() {
     run(async {
         let (nodes, url) = prepared().await;
-        let mut odd = json!({ "id": "odd", "debit_account": "bank", "credit_account": "users:alice", "amount": "5" });
+        let mut odd = json!({ "id": "odd", "debit_account": "bank", "credit_account": "users:alice", "amount": "0.05" });
         odd["metadata"] = json!({ "note": "it's\n\0" });
         let posted = nodes.post(1, "/v1/transfers", &odd).await;
         let index: u64 = posted.header("quorate-index").parse().unwrap();

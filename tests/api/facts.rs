@@ -5,6 +5,7 @@ mod seeded;
 
 use quorate_client::Client;
 use quorate_client::history::HistoryOrder;
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::cli::quorate;
@@ -29,7 +30,7 @@ async fn history(market: &Market, object: &str) -> Vec<Value> {
 }
 
 async fn set_limit(market: &Market, limit: &str) {
-    let body = json!({ "credit_limit": limit });
+    let body = json!({ "credit_limit": cents(limit) });
     market.must("PATCH", "accounts/s:books", body).await;
 }
 
@@ -56,7 +57,7 @@ fn a_raised_limit_keeps_its_author_and_outlasts_the_period_file_of_its_account()
             [
                 json!(["admin", "account", [], ["changes"]]),
                 json!(["desk", "account_changed", [], ["changes"]]),
-                limit_change("admin", &json!({ "credit_limit": "10000" }), "7777700"),
+                limit_change("admin", &json!({ "credit_limit": "100.00" }), "7777700"),
             ]
         );
         assert!(page["data"][1]["archived"]["file"].is_string(), "{page}");
@@ -93,7 +94,7 @@ fn an_event_of_an_older_cluster_version_says_what_is_unknown_before_and_after_ar
             [
                 changed(
                     json!({}),
-                    json!({ "credit_limit": "100" }),
+                    json!({ "credit_limit": "1.00" }),
                     unknown("credit_limit")
                 ),
                 changed(json!({}), json!({ "frozen": "credits" }), unknown("frozen")),
@@ -108,7 +109,7 @@ fn an_event_of_an_older_cluster_version_says_what_is_unknown_before_and_after_ar
         assert_eq!(outline(&market.get(&feed).await["events"]), old);
         set_limit(&market, "2.00").await;
         let page = market.get("accounts/s:books/history?sort=-time").await;
-        let newest = limit_change("admin", &json!({ "credit_limit": "100" }), "200");
+        let newest = limit_change("admin", &json!({ "credit_limit": "1.00" }), "200");
         assert_eq!(outline(&page["data"])[..2], [newest, old[2].clone()]);
         let times = [1, 0].map(|place| page["data"][place]["time"].as_str());
         let complete_from = page["complete_from"].as_str();

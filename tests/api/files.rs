@@ -86,8 +86,8 @@ fn a_file_that_names_missing_accounts_uses_up_no_ids() {
 fn a_dry_run_tells_what_the_same_command_then_does() {
     run(async {
         let (nodes, url) = prepared().await;
-        let old = json!({ "id": "old", "debit_account": "bank", "credit_account": "users:alice", "amount": "10" });
-        let poor = json!({ "id": "poor", "debit_account": "users:alice", "credit_account": "bank", "amount": "99" });
+        let old = json!({ "id": "old", "debit_account": "bank", "credit_account": "users:alice", "amount": "0.10" });
+        let poor = json!({ "id": "poor", "debit_account": "users:alice", "credit_account": "bank", "amount": "0.99" });
         assert_eq!(nodes.post(1, "/v1/transfers", &old).await.status, 201);
         assert_eq!(nodes.post(1, "/v1/transfers", &poor).await.status, 422);
         let rows = "old,bank,users:alice,10,\npoor,users:alice,bank,99,\nd1,bank,users:alice,30,\nd2,users:alice,bank,35,\n\
@@ -133,7 +133,7 @@ fn a_dry_run_tells_what_the_same_command_then_does() {
         );
         assert_eq!(
             told["ledgers"][0],
-            json!({ "ledger": "usd", "asset": "USD", "transfers": 3, "amount": "66" })
+            json!({ "ledger": "usd", "asset": "USD", "transfers": 3, "amount": "0.66" })
         );
         nodes.end().await;
     });
@@ -170,7 +170,7 @@ fn refused_transfers_are_posted_once_under_new_ids() {
             first.json()["summary"],
             json!({ "batches": 1, "created": 0, "exists": 0, "refused": 3 })
         );
-        let fund = json!({ "id": "fund", "debit_account": "bank", "credit_account": "users:alice", "amount": "100" });
+        let fund = json!({ "id": "fund", "debit_account": "bank", "credit_account": "users:alice", "amount": "1.00" });
         assert_eq!(nodes.post(1, "/v1/transfers", &fund).await.status, 201);
         let refused = batch(&url, &path, &[]).await;
         assert_eq!(refused.code, 5, "{refused:?}");
@@ -293,7 +293,7 @@ fn a_body_may_be_a_file() {
             (200, &json!(1)),
             "{posted:?}"
         );
-        let line = json!({ "id": "h2", "debit_account": "bank", "credit_account": "users:alice", "amount": "5" });
+        let line = json!({ "id": "h2", "debit_account": "bank", "credit_account": "users:alice", "amount": "0.05" });
         let posted = send("application/x-ndjson", &format!("{line}\n")).await;
         assert_eq!(
             (posted.status, &posted.json()["summary"]["created"]),

@@ -95,11 +95,11 @@ fn the_list_of_a_small_ledger_skips_the_transfers_of_a_large_one() {
             create(&nodes, "/v1/accounts", json!({ "id": id, "ledger": "eur" })).await;
         }
         let small =
-            |id| json!({ "id": id, "debit_account": "x", "credit_account": "y", "amount": "1" });
+            |id| json!({ "id": id, "debit_account": "x", "credit_account": "y", "amount": "0.01" });
         send(&nodes, &small("e1")).await;
         // A page builds at most 10,000 rows.
         for batch in 0..6 {
-            let large = |number| json!({ "id": format!("t{batch}-{number}"), "debit_account": "a", "credit_account": "b", "amount": "1" });
+            let large = |number| json!({ "id": format!("t{batch}-{number}"), "debit_account": "a", "credit_account": "b", "amount": "0.01" });
             let transfers: Vec<_> = (0..1700).map(large).collect();
             create(
                 &nodes,

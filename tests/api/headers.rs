@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use quorate_test_support::cents;
 use serde_json::json;
 
 use crate::holds;
@@ -205,7 +206,7 @@ fn an_answer_over_http_1_0_says_where_it_ends() {
             nodes.post(1, "/v1/accounts", &account).await;
         }
         let transfers: Vec<_> = (0..2500)
-            .map(|n| json!({ "id": format!("t{n}"), "debit_account": "a", "credit_account": "b", "amount": n + 1 }))
+            .map(|n| json!({ "id": format!("t{n}"), "debit_account": "a", "credit_account": "b", "amount": cents(n + 1) }))
             .collect();
         let posted = nodes
             .post(1, "/v1/transfers/batch", &json!({ "transfers": transfers }))

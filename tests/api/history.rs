@@ -30,7 +30,7 @@ async fn post_with_sides(
         .map(|number| {
             let (debit, credit) = if credits(number) { ("shop", "bank") } else { ("bank", "shop") };
             json!({
-                "id": format!("t{number:05}"), "debit_account": debit, "credit_account": credit, "amount": "1",
+                "id": format!("t{number:05}"), "debit_account": debit, "credit_account": credit, "amount": "0.01",
                 "code": number % 5, "metadata": { "note": "a, \"b\"" },
             })
         })
@@ -183,7 +183,7 @@ fn a_page_that_found_too_little_says_that_there_is_more() {
     run(async {
         let nodes = Nodes::formed(1).await;
         with_transfers(&nodes, 12_000).await;
-        let rare = json!({ "id": "rare", "debit_account": "bank", "credit_account": "shop", "amount": "1", "code": 99 });
+        let rare = json!({ "id": "rare", "debit_account": "bank", "credit_account": "shop", "amount": "0.01", "code": 99 });
         assert_eq!(nodes.post(1, "/v1/transfers", &rare).await.status, 201);
         let first = nodes.get(1, "/v1/transfers?account=bank&code=99").await;
         assert_eq!(ids(&first), Vec::<String>::new());

@@ -1,12 +1,13 @@
 //! Holds, captures, voids and refunds, as a shop and its customers use them.
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::nodes::{Answer, Nodes, run};
 
 pub(crate) fn hold(id: &str, amount: &str) -> Value {
     json!({
-        "id": id, "kind": "hold", "debit_account": "alice", "credit_account": "shop", "amount": amount,
+        "id": id, "kind": "hold", "debit_account": "alice", "credit_account": "shop", "amount": cents(amount),
     })
 }
 
@@ -15,7 +16,7 @@ pub(crate) fn step(id: &str, kind: &str, of: &str) -> Value {
 }
 
 pub(crate) fn part(id: &str, kind: &str, of: &str, amount: &str) -> Value {
-    json!({ "id": id, "kind": kind, "of": of, "amount": amount })
+    json!({ "id": id, "kind": kind, "of": of, "amount": cents(amount) })
 }
 
 /// A ledger with a bank, a shop, and Alice, who has 150.00 and cannot spend more.
@@ -28,7 +29,7 @@ pub(crate) async fn opened(count: u64) -> Nodes {
         let account = json!({ "id": id, "ledger": "usd", "limits": limits });
         assert_eq!(nodes.post(1, "/v1/accounts", &account).await.status, 201);
     }
-    let pay = json!({ "id": "pay", "debit_account": "bank", "credit_account": "alice", "amount": "15000" });
+    let pay = json!({ "id": "pay", "debit_account": "bank", "credit_account": "alice", "amount": "150.00" });
     assert_eq!(send(&nodes, &pay).await.status, 201);
     nodes
 }
@@ -60,7 +61,7 @@ fn an_order_is_held_captured_in_parts_and_partly_refunded() {
         let mut held = hold("h77", "10000");
         held["expires_in"] = json!("168h");
         let keeps =
-            json!({ "id": "c1", "kind": "capture", "of": "h77", "amount": "6000", "keep": true });
+            json!({ "id": "c1", "kind": "capture", "of": "h77", "amount": "60.00", "keep": true });
         // Any node takes the next step at once, also one that lags.
         for (node, body, expected) in [
             (1, &held, ["15000", "10000", "5000"]),
@@ -129,7 +130,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
             let list = format!("/v1/transfers?account={account}&status=held");
             assert_eq!(ids(&nodes, &list).await, ["h1", "h2"]);
         }
-        let spend = json!({ "id": "t1", "debit_account": "alice", "credit_account": "bank", "amount": "2001" });
+        let spend = json!({ "id": "t1", "debit_account": "alice", "credit_account": "bank", "amount": "20.01" });
         for _ in 0..2 {
             let refused = send(&nodes, &spend).await;
             assert_eq!(refused.problem(), (422, "exceeds_credits".to_owned()));
@@ -138,8 +139,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
             assert_eq!(refused.json()["debits_pending"], "13000");
         }
         // Money that is only held for the shop is not the shop's money yet.
-        let early =
-            json!({ "id": "t2", "debit_account": "shop", "credit_account": "bank", "amount": "1" });
+        let early = json!({ "id": "t2", "debit_account": "shop", "credit_account": "bank", "amount": "0.01" });
         assert_eq!(send(&nodes, &early).await.problem().1, "exceeds_credits");
         for (body, code, member, value) in [
             (
@@ -156,7 +156,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
                 "captured",
             ),
             (step("x3", "void", "h1"), "hold_ended", "ended", "captured"),
-            (step("v2", "void", "h2"), "", "amount", "3000"),
+            (step("v2", "void", "h2"), "", "amount", "30.00"),
             (step("x4", "capture", "h2"), "hold_ended", "ended", "voided"),
             (part("r1", "refund", "c1", "9999"), "", "status", "posted"),
             (
@@ -165,7 +165,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
                 "remaining",
                 "1",
             ),
-            (step("r2", "refund", "c1"), "", "amount", "1"),
+            (step("r2", "refund", "c1"), "", "amount", "0.01"),
             (
                 step("x6", "refund", "c1"),
                 "exceeds_remaining",
@@ -191,7 +191,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
                 "transfer_not_found",
             ),
             // The shop has nothing left, so a mistaken refund comes back only from Alice.
-            (step("r3", "refund", "r1"), "", "amount", "9999"),
+            (step("r3", "refund", "r1"), "", "amount", "99.99"),
         ] {
             let answer = send(&nodes, &body).await;
             if code.is_empty() {
@@ -285,7 +285,7 @@ fn steps_in_batches_are_linked_like_other_transfers() {
             step["linked"] = json!(true);
             step
         };
-        let fee = json!({ "id": "fee", "debit_account": "shop", "credit_account": "bank", "amount": "5001" });
+        let fee = json!({ "id": "fee", "debit_account": "shop", "credit_account": "bank", "amount": "50.01" });
         let batch = json!({ "transfers": [
             linked(part("c1", "capture", "h1", "5000")), fee,
             hold("h2", "10000"), part("r1", "refund", "pay", "1"),
@@ -308,7 +308,7 @@ fn steps_in_batches_are_linked_like_other_transfers() {
         );
         // The capture was undone, so everything is still held.
         assert_eq!(funds(&nodes, "alice").await, ["15000", "15000", "0"]);
-        let fee = json!({ "id": "fee2", "debit_account": "shop", "credit_account": "bank", "amount": "300" });
+        let fee = json!({ "id": "fee2", "debit_account": "shop", "credit_account": "bank", "amount": "3.00" });
         let batch = json!({ "transfers": [linked(step("c2", "capture", "h1")), fee] });
         let answer = nodes.post(1, "/v1/transfers/batch", &batch).await;
         assert_eq!(answer.status, 200, "{answer:?}");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::nodes::{Answer, Nodes, patient_hand_over, run};
@@ -22,8 +23,8 @@ fn writes() -> Vec<Write> {
     let account = |id: &str| json!({ "id": id, "ledger": "usd", "code": 1 }).to_string();
     let wallet = json!({ "id": "wallet", "ledger": "usd", "code": 2,
         "limits": { "debits_must_not_exceed_credits": true } });
-    let transfer = |id: &str, debit: &str, amount: &str| json!({ "id": id, "debit_account": debit, "credit_account": "bank", "amount": amount, "code": 1 });
-    let back = json!({ "id": "t1", "debit_account": "bank", "credit_account": "wallet", "amount": "70",
+    let transfer = |id: &str, debit: &str, amount: &str| json!({ "id": id, "debit_account": debit, "credit_account": "bank", "amount": cents(amount), "code": 1 });
+    let back = json!({ "id": "t1", "debit_account": "bank", "credit_account": "wallet", "amount": "0.70",
         "code": 1, "metadata": { "k": "v" } });
     let batch = json!({ "transfers": [transfer("b1", "wallet", "10"), transfer("b2", "wallet", "1000"),
         transfer("b1", "wallet", "10"), transfer("b3", "nobody", "1")] });
@@ -153,7 +154,7 @@ fn a_key_stands_for_one_request_however_it_is_written() {
         let again = nodes.ask(1, "POST", "/v1/ledgers", &json, spaced).await;
         assert_eq!((first.status, again.status), (201, 201));
         assert_eq!(again.body, first.body);
-        let one = json!({ "id": "t", "debit_account": "x", "credit_account": "y", "amount": "1", "code": 1 });
+        let one = json!({ "id": "t", "debit_account": "x", "credit_account": "y", "amount": "0.01", "code": 1 });
         let json = [JSON, ("idempotency-key", "t")];
         let single = nodes
             .ask(1, "POST", "/v1/transfers", &json, one.to_string())

@@ -2,6 +2,7 @@
 
 use std::slice;
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::cli::{Ran, expect, file, prepared, quorate};
@@ -228,8 +229,8 @@ fn an_export_has_every_transaction_once() {
         let rows = [paid(1, 3, "Coffee; black", "expenses:food", "3.50")];
         assert_eq!(import(&url, &rows, &[]).await.code, 0);
         let postings = json!([
-            { "debit_account": "bank", "credit_account": "users:alice", "amount": "1250" },
-            { "debit_account": "users:alice", "credit_account": "bank", "amount": "30" },
+            { "debit_account": "bank", "credit_account": "users:alice", "amount": "12.50" },
+            { "debit_account": "users:alice", "credit_account": "bank", "amount": "0.30" },
         ]);
         let order = json!({ "id": "o77", "metadata": { "date": "2026-01-02", "order": "7:7" }, "postings": postings });
         assert_eq!(nodes.post(1, "/v1/transactions", &order).await.status, 201);
@@ -267,8 +268,7 @@ fn an_exported_transaction_is_not_posted_again() {
             ("fee-1", "bank", "users:alice", "500"),
             ("fee-2", "cash", "shop", "500"),
         ] {
-            let posting =
-                json!({ "debit_account": debit, "credit_account": credit, "amount": amount });
+            let posting = json!({ "debit_account": debit, "credit_account": credit, "amount": cents(amount) });
             let fee = json!({ "id": id, "postings": [posting] });
             assert_eq!(nodes.post(1, "/v1/transactions", &fee).await.status, 201);
         }
@@ -329,7 +329,7 @@ fn customers_with_the_same_name_stay_two_accounts() {
             let ran = quorate(&url, &[&create[..], &name].concat()).await;
             assert_eq!(ran.code, 0, "{ran:?}");
         }
-        let posting = json!({ "debit_account": "c1", "credit_account": "c2", "amount": "100" });
+        let posting = json!({ "debit_account": "c1", "credit_account": "c2", "amount": "1.00" });
         let gift = json!({ "id": "gift", "postings": [posting] });
         assert_eq!(nodes.post(1, "/v1/transactions", &gift).await.status, 201);
         let journal = quorate(&url, &["journal", "export"]).await;

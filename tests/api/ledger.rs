@@ -1,12 +1,13 @@
 //! Ledgers, accounts, transfers and batches.
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::cli::prepared;
 use crate::nodes::{Answer, Nodes, run};
 
 fn transfer(id: &str, debit: &str, credit: &str, amount: &str) -> Value {
-    json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount })
+    json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": cents(amount) })
 }
 
 async fn account(nodes: &Nodes, id: &str, ledger: &str, limits: Value) -> Answer {
@@ -80,7 +81,7 @@ fn creates_are_idempotent_and_conflicts_name_their_fields() {
             (200, &json!("exists"))
         );
         assert_eq!(again.json()["created_index"], first.json()["index"]);
-        sent["amount"] = json!(1251);
+        sent["amount"] = json!("12.51");
         let conflict = nodes.post(1, "/v1/transfers", &sent).await;
         assert_eq!(
             conflict.problem(),

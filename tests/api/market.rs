@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate::program::Config;
 use quorate_machine::entry::CLUSTER_VERSION;
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::nodes::{Answer, Nodes};
@@ -17,7 +18,7 @@ pub(crate) struct Market {
 }
 
 pub(crate) fn pay(debit: &str, credit: &str, amount: &str) -> Value {
-    json!({ "debit_account": debit, "credit_account": credit, "amount": amount })
+    json!({ "debit_account": debit, "credit_account": credit, "amount": cents(amount) })
 }
 
 pub(crate) fn step(kind: &str, of: &str) -> Value {

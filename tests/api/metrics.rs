@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use quorate_test_support::cents;
 use quorate_test_support::wait::PATIENCE;
 use serde_json::json;
 
@@ -292,7 +293,7 @@ fn a_node_counts_what_it_did() {
             ("t2", "alice", "bank", "6", 422),
             ("t3", "alice", "bank", "4", 201),
         ] {
-            let transfer = json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount });
+            let transfer = json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": cents(amount) });
             post("/v1/transfers", transfer, status).await;
         }
         for _ in 0..3 {

@@ -419,7 +419,7 @@ fn an_obstacle_in_the_cluster_is_found_before_anything_is_sent() {
             let ran = cluster.import(4, &books, "").await;
             assert_says(&ran, "line 8: the cluster has in-2 as a refusal");
             assert_says(&ran, "line 9: the cluster has p3 with other accounts");
-            let transfer = |number| json!({ "id": format!("t{round}-{number}"), "debit_account": "a", "credit_account": "b", "amount": "1" });
+            let transfer = |number| json!({ "id": format!("t{round}-{number}"), "debit_account": "a", "credit_account": "b", "amount": "0.01" });
             cluster
                 .ask(
                     "POST",
@@ -463,7 +463,7 @@ fn an_ordinary_import_names_the_columns_that_it_leaves_out() {
         let dated = format!(
             "{heading},created_at,refunded,dispute\nt1,bank,users:alice,5,2025-03-04T10:00:00Z,0.00,\n"
         );
-        let listed = r#"{"id":"t2","debit_account":"bank","credit_account":"users:alice","amount":"5","date":"2021-01-20","created_index":"4","seq":0,"refunded":"2"}"#;
+        let listed = r#"{"id":"t2","debit_account":"bank","credit_account":"users:alice","amount":"0.05","date":"2021-01-20","created_index":"4","seq":0,"refunded":"2"}"#;
         for (command, text, names) in [
             ("transfer batch --minor-units", &*dated, "created_at"),
             ("transfer batch --minor-units", listed, "date, refunded"),
@@ -515,7 +515,7 @@ fn an_export_says_so_if_the_books_change_meanwhile() {
         let write = async {
             for number in 0.. {
                 let id = format!("t{number}");
-                let transfer = json!({ "id": id, "debit_account": "bank", "credit_account": "users:alice", "amount": "1" });
+                let transfer = json!({ "id": id, "debit_account": "bank", "credit_account": "users:alice", "amount": "0.01" });
                 nodes.post(1, "/v1/transfers", &transfer).await;
             }
         };

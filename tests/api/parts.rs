@@ -1,5 +1,6 @@
 //! Names, fees and splits of postings, their refunds, force and freezes.
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::market::{Market, pay, step, with};
@@ -19,7 +20,7 @@ fn cart() -> [Value; 2] {
 }
 
 fn refund(of: &str, amount: &str) -> Value {
-    with(step("refund", of), json!({ "amount": amount }))
+    with(step("refund", of), json!({ "amount": cents(amount) }))
 }
 
 #[test]
@@ -157,7 +158,7 @@ fn a_repetition_is_compared_with_the_request_and_not_with_its_amounts() {
         }
         assert_eq!(
             market
-                .send("c", &[with(part, json!({ "amount": "4000" }))])
+                .send("c", &[with(part, json!({ "amount": "40.00" }))])
                 .await,
             "exists"
         );
@@ -176,12 +177,12 @@ fn unclear_and_impossible_terms_change_nothing() {
         let market = Market::open().await;
         market.post("cart", &cart()).await;
         let plain = |more| with(pay("ann", "bob", "1.00"), more);
-        let split = |amount| json!({ "splits": [{ "account": "fees", "share": "60%" }, { "account": "s:books", "amount": amount }] });
+        let split = |amount| json!({ "splits": [{ "account": "fees", "share": "60%" }, { "account": "s:books", "amount": cents(amount) }] });
         for postings in [
             vec![plain(split("0.41"))],
             vec![with(plain(split("0")), fee("41%"))],
             vec![with(step("capture", "cart/bikes"), split("28.01"))],
-            vec![with(step("capture", "cart"), json!({ "amount": "1" }))],
+            vec![with(step("capture", "cart"), json!({ "amount": "0.01" }))],
             vec![plain(json!({ "name": "2" }))],
             vec![plain(json!({ "name": "a" })); 2],
             vec![plain(json!({ "keep_fee": true }))],
@@ -444,7 +445,7 @@ fn a_repetition_must_keep_its_own_terms_but_not_an_inherited_name() {
             market.post(id, &[with(plain(), terms)]).await;
             assert_eq!(market.send(id, &[plain()]).await, DIFFERS);
         }
-        let splits = json!({ "splits": [{ "account": "fees", "amount": "10" }] });
+        let splits = json!({ "splits": [{ "account": "fees", "amount": "0.10" }] });
         market.post("split", &[with(plain(), splits)]).await;
         let spelled_out = [plain(), pay("bob", "fees", "10")];
         assert_eq!(market.send("split", &spelled_out).await, DIFFERS);

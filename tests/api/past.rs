@@ -1,5 +1,6 @@
 //! Past balances and statements, compared with sums over all transfers.
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::cli::quorate;
@@ -41,7 +42,7 @@ async fn with_payments(nodes: &Nodes) -> Vec<Payment> {
         let transfers = new.iter().map(|payment| {
             json!({
                 "id": payment.id, "debit_account": payment.debit, "credit_account": payment.credit,
-                "amount": payment.cents.to_string(), "metadata": { "date": "2026-01-02" },
+                "amount": cents(payment.cents), "metadata": { "date": "2026-01-02" },
             })
         });
         let batch = json!({ "transfers": transfers.collect::<Vec<_>>() });
@@ -225,7 +226,7 @@ fn a_statement_leads_from_the_opening_to_the_closing_balance() {
         // A spreadsheet would execute a formula in the column `date`.
         let formula = json!({
             "id": "formula", "debit_account": first.debit, "credit_account": first.credit,
-            "amount": "1", "metadata": { "date": "=1+1" },
+            "amount": "0.01", "metadata": { "date": "=1+1" },
         });
         let posted = nodes.post(1, "/v1/transfers", &formula).await;
         assert_eq!(posted.status, 201, "{posted:?}");
@@ -386,7 +387,7 @@ fn a_statement_by_date_counts_each_transfer_on_the_day_in_its_metadata() {
             let account = json!({ "id": id, "ledger": "usd", "limits": limits });
             assert_eq!(nodes.post(1, "/v1/accounts", &account).await.status, 201);
         }
-        let transfer = |id: &str, [debit, credit]: [&str; 2], amount: &str, date: &str| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount, "metadata": { "date": date } });
+        let transfer = |id: &str, [debit, credit]: [&str; 2], amount: &str, date: &str| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": cents(amount), "metadata": { "date": date } });
         let (lent, paid) = (["loan", "bank"], ["bank", "loan"]);
         // The first page of the whole statement has nothing of the period.
         let old = (0..1200).map(|n| transfer(&format!("old{n}"), lent, "1", "2019-12-31"));

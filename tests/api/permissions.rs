@@ -169,7 +169,7 @@ fn a_scope_with_a_prefix_permits_only_its_accounts_and_keys() {
         let scopes = ["ledger:write:shop:", "keys:write:shop/"];
         let token = create(&nodes, Some(&admin), "shop", &scopes).await;
         let shop = Some(&*token);
-        let transfer = |id, debit, credit| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": "5" });
+        let transfer = |id, debit, credit| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": "0.05" });
         let bank = transfer("t1", "bank", "bank2");
         assert_eq!(post(Some(&admin), "/v1/transfers", bank).await.status, 201);
         let own = transfer("t2", "shop:1", "shop:2");

@@ -15,7 +15,7 @@ async fn set(nodes: &Nodes, path: &str, metadata: Value) -> Answer {
 }
 
 async fn post(nodes: &Nodes, id: &str, count: usize) -> Answer {
-    let posting = json!({ "debit_account": "bank", "credit_account": "shop", "amount": "1" });
+    let posting = json!({ "debit_account": "bank", "credit_account": "shop", "amount": "0.01" });
     let body = json!({ "id": id, "metadata": { "order": "7", "phone": "555" }, "postings": vec![posting; count] });
     let answer = nodes.post(1, "/v1/transactions", &body).await;
     assert!(answer.status < 300, "{answer:?}");
@@ -143,7 +143,7 @@ fn a_change_of_a_transaction_needs_access_to_all_postings() {
             post("/v1/accounts", json!({ "id": id, "ledger": "usd" })).await;
         }
         let from =
-            |debit| json!({ "debit_account": debit, "credit_account": "shop:2", "amount": "5" });
+            |debit| json!({ "debit_account": debit, "credit_account": "shop:2", "amount": "0.05" });
         post(
             "/v1/transactions",
             json!({ "id": "o7", "postings": [from("shop:1"), from("bank")] }),

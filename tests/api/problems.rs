@@ -1,5 +1,6 @@
 //! Requests that are wrong.
 
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::nodes::{Nodes, run};
@@ -257,7 +258,7 @@ fn a_refusal_names_the_values_that_caused_it() {
         ] {
             assert_eq!(nodes.post(1, "/v1/accounts", &account).await.status, 201);
         }
-        let transfer = |id: &str, debit: &str, credit: &str, amount: Value| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount });
+        let transfer = |id: &str, debit: &str, credit: &str, amount: Value| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": cents(amount) });
         let paid = transfer("p1", "bank", "alice", json!("2500"));
         assert_eq!(nodes.post(1, "/v1/transfers", &paid).await.status, 201);
         for (path, body, expected) in [

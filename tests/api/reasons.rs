@@ -60,10 +60,10 @@ fn a_step_that_does_not_fit_learns_what_the_earlier_transfer_is() {
 fn a_refused_refund_of_the_rest_names_the_amount_at_that_time() {
     run(async {
         let nodes = opened(1).await;
-        let order = json!({ "id": "o", "debit_account": "bank", "credit_account": "shop", "amount": "20000" });
-        let payout = json!({ "id": "out", "debit_account": "shop", "credit_account": "bank", "amount": "15000" });
+        let order = json!({ "id": "o", "debit_account": "bank", "credit_account": "shop", "amount": "200.00" });
+        let payout = json!({ "id": "out", "debit_account": "shop", "credit_account": "bank", "amount": "150.00" });
         post_all(&nodes, &[order, payout]).await;
-        let part = |id| json!({ "id": id, "kind": "refund", "of": "o", "amount": "1000" });
+        let part = |id| json!({ "id": id, "kind": "refund", "of": "o", "amount": "10.00" });
         let rest = async |id| send(&nodes, &step(id, "refund", "o")).await.json();
         let first = "only 50.00 USD available for the transfer of 200.00 USD";
         let second = "only 40.00 USD available for the transfer of 190.00 USD";
@@ -83,9 +83,9 @@ fn a_chain_that_ends_its_own_hold_is_refused_and_leaves_its_ids_free() {
         let nodes = opened(1).await;
         post_all(&nodes, &[hold("h", "100")]).await;
         let first =
-            json!({ "id": "c1", "kind": "capture", "of": "h", "amount": "50", "linked": true });
+            json!({ "id": "c1", "kind": "capture", "of": "h", "amount": "0.50", "linked": true });
         let last =
-            json!({ "id": "c2", "kind": "capture", "of": "h", "amount": "10", "keep": true });
+            json!({ "id": "c2", "kind": "capture", "of": "h", "amount": "0.10", "keep": true });
         let chain = json!({ "transfers": [first, last] });
         for _ in 0..2 {
             let refused = nodes.post(1, "/v1/transfers/batch", &chain).await.json();

@@ -99,36 +99,39 @@ async fn with_history() -> Market {
 fn forbidden() -> Vec<(Value, &'static str)> {
     let (write, force) = ("ledger:write", "ledger:force");
     let plain = |more| with(pay("ann", "bob", "1.00"), more);
-    let refund = |of, more| with(with(step("refund", of), json!({ "amount": "1" })), more);
-    let bank_fee = json!({ "account": "fees", "amount": "1" });
+    let refund = |of, more| with(with(step("refund", of), json!({ "amount": "0.01" })), more);
+    let bank_fee = json!({ "account": "fees", "amount": "0.01" });
     vec![
         (pay("ann", "bob", "1"), write),
         (plain(json!({})), write),
         (plain(json!({ "kind": "hold", "expires_in": "1h" })), write),
         (plain(json!({ "force": true })), force),
         (
-            plain(json!({ "fee": { "account": "fees", "amount": "1" } })),
+            plain(json!({ "fee": { "account": "fees", "amount": "0.01" } })),
             write,
         ),
         (
-            plain(json!({ "splits": [{ "account": "fees", "amount": "1" }] })),
+            plain(json!({ "splits": [{ "account": "fees", "amount": "0.01" }] })),
             write,
         ),
         (
-            with(pay("bob", "ann", "available"), json!({ "max_amount": "1" })),
+            with(
+                pay("bob", "ann", "available"),
+                json!({ "max_amount": "0.01" }),
+            ),
             write,
         ),
         (
             with(
                 pay("bob", "ann", "owed"),
-                json!({ "max_amount": "1", "optional": true }),
+                json!({ "max_amount": "0.01", "optional": true }),
             ),
             write,
         ),
         (
             with(
                 step("capture", "hold"),
-                json!({ "amount": "1", "keep": true }),
+                json!({ "amount": "0.01", "keep": true }),
             ),
             write,
         ),

@@ -81,7 +81,7 @@ fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
     run(async {
         let cluster = prepared().await;
         let (nodes, url) = &cluster;
-        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "bank", "credit_account": "users:alice", "amount": "1" });
+        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "bank", "credit_account": "users:alice", "amount": "0.01" });
         let batch = json!({ "transfers": Vec::from_iter((0..1001).map(transfer)) });
         assert_eq!(
             nodes.post(1, "/v1/transfers/batch", &batch).await.status,
@@ -113,7 +113,7 @@ fn csv_has_the_column_forced_only_with_a_forced_transfer() {
     run(async {
         let cluster = prepared().await;
         let (nodes, url) = &cluster;
-        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "bank", "credit_account": "users:alice", "amount": "1" });
+        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "bank", "credit_account": "users:alice", "amount": "0.01" });
         let batch = json!({ "transfers": Vec::from_iter((0..1001).map(transfer)) });
         let posted = nodes.post(1, "/v1/transfers/batch", &batch).await;
         assert_eq!(posted.status, 200);

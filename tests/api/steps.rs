@@ -31,8 +31,8 @@ async fn post_order(nodes: &Nodes, token: Option<&str>) {
         post("transfers", held).await;
     }
     let postings = json!([
-        { "kind": "capture", "of": "h", "amount": "6000", "keep": true },
-        { "debit_account": "shop", "credit_account": "fees", "amount": "300" },
+        { "kind": "capture", "of": "h", "amount": "60.00", "keep": true },
+        { "debit_account": "shop", "credit_account": "fees", "amount": "3.00" },
     ]);
     post("transactions", json!({ "id": "c", "postings": postings })).await;
     post("transfers", step("v", "void", "h")).await;
@@ -62,7 +62,7 @@ fn each_step_and_the_order_number_lead_to_the_whole_payment() {
         // The second posting fails, so the refund in the first one is undone.
         let undone = json!({ "id": "undone", "postings": [
             { "kind": "refund", "of": "c/1" },
-            { "debit_account": "shop", "credit_account": "nobody", "amount": "1" },
+            { "debit_account": "shop", "credit_account": "nobody", "amount": "0.01" },
         ]});
         assert_eq!(nodes.post(1, "/v1/transactions", &undone).await.status, 422);
         assert_eq!(all(&nodes, "/v1/transfers/undone/steps").await, [""; 0]);
@@ -218,7 +218,7 @@ fn a_list_by_date_counts_each_transfer_on_its_own_day() {
             ("jan", "2020-01-31"),
         ] {
             let transfer = json!({
-                "id": id, "debit_account": "bank", "credit_account": "alice", "amount": "1",
+                "id": id, "debit_account": "bank", "credit_account": "alice", "amount": "0.01",
                 "metadata": { "date": date },
             });
             assert_eq!(send(&nodes, &transfer).await.status, 201);

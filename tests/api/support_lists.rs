@@ -254,7 +254,7 @@ fn a_list_has_the_steps_of_each_payment_once() {
         let hold = with(pay("ann", "s:books", "300.00"), json!({ "kind": "hold" }));
         let fee = json!({ "fee": { "account": "fees", "share": "10%" } });
         market.post("long", std::slice::from_ref(&hold)).await;
-        let part = |number| json!({ "id": format!("part{number}"), "kind": "capture", "of": "long", "amount": "1", "keep": true });
+        let part = |number| json!({ "id": format!("part{number}"), "kind": "capture", "of": "long", "amount": "0.01", "keep": true });
         let parts = json!({ "transfers": Vec::from_iter((0..200).map(part)) });
         market.must("POST", "transfers/batch", parts).await;
         market.post("h", &[hold]).await;

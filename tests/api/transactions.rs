@@ -2,6 +2,7 @@
 
 use quorate_client::transactions::{NewPosting, TransactionTerms};
 use quorate_client::{Amount, Client};
+use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::cli::{file, quorate};
@@ -10,7 +11,7 @@ use crate::nodes::{Answer, Nodes, patient, run};
 use crate::permissions;
 
 fn posting(debit: &str, credit: &str, amount: &str) -> Value {
-    json!({ "debit_account": debit, "credit_account": credit, "amount": amount })
+    json!({ "debit_account": debit, "credit_account": credit, "amount": cents(amount) })
 }
 
 fn transaction(id: &str, postings: &[Value]) -> Value {
@@ -117,7 +118,7 @@ fn held_money_is_captured_together_with_a_fee() {
     run(async {
         let nodes = shop(1).await;
         assert_eq!(send(&nodes, &hold("h78", "10000")).await.status, 201);
-        let capture = json!({ "kind": "capture", "of": "h78", "amount": "9500" });
+        let capture = json!({ "kind": "capture", "of": "h78", "amount": "95.00" });
         let order = transaction("o78", &[capture, posting("shop", "fees", "300")]);
         assert_eq!(post(&nodes, &order).await.status, 201);
         assert_eq!(post(&nodes, &order).await.status, 200);
@@ -211,7 +212,7 @@ fn all_holds_of_a_transaction_are_captured_or_voided() {
             assert_eq!(post(&nodes, &both).await.status, 201);
         }
         let partly =
-            json!({ "id": "c0", "kind": "capture", "of": "h3/1", "amount": "1", "keep": true });
+            json!({ "id": "c0", "kind": "capture", "of": "h3/1", "amount": "0.01", "keep": true });
         for (body, status, expected) in [
             (step("c1", "capture", "h1"), 201, ["13980", "2040", "11940"]),
             (step("v2", "void", "h2"), 201, ["13980", "1020", "12960"]),
@@ -262,7 +263,7 @@ fn a_step_that_does_not_fit_every_posting_names_the_posting_and_changes_nothing(
             ),
             (
                 "transfers",
-                with(refund.clone(), "amount", json!("5")),
+                with(refund.clone(), "amount", json!("0.05")),
                 refused(400, "/of", "invalid_value"),
                 "o77/1 or o77/2",
             ),
@@ -280,7 +281,7 @@ fn a_step_that_does_not_fit_every_posting_names_the_posting_and_changes_nothing(
             ),
             (
                 "transactions",
-                posting_of(with(refund.clone(), "amount", json!("5"))),
+                posting_of(with(refund.clone(), "amount", json!("0.05"))),
                 refused(400, "/postings/1/of", "invalid_value"),
                 "o77/1 or o77/2",
             ),
@@ -295,7 +296,7 @@ fn a_step_that_does_not_fit_every_posting_names_the_posting_and_changes_nothing(
         let chain = with(refund, "linked", json!(true));
         assert_eq!(send(&nodes, &chain).await.problem().1, "chain_open");
         // The shop has spent the money, so only the fee could be given back.
-        let spend = json!({ "id": "t1", "debit_account": "shop", "credit_account": "bank", "amount": "9000" });
+        let spend = json!({ "id": "t1", "debit_account": "shop", "credit_account": "bank", "amount": "90.00" });
         assert_eq!(send(&nodes, &spend).await.status, 201);
         for _ in 0..2 {
             let answer = send(&nodes, &step("r77", "refund", "o77")).await;
@@ -304,7 +305,7 @@ fn a_step_that_does_not_fit_every_posting_names_the_posting_and_changes_nothing(
             assert!(detail.contains("o77/1: "), "{detail}");
         }
         // Each posting can be named alone, also the first one.
-        let first = with(step("r1", "refund", "o77/1"), "amount", json!("500"));
+        let first = with(step("r1", "refund", "o77/1"), "amount", json!("5.00"));
         assert_eq!(send(&nodes, &first).await.json()["of"], "o77/1");
         let first = nodes.get(1, "/v1/transfers/o77%2F1").await.json();
         assert_eq!(
@@ -334,7 +335,7 @@ fn a_refused_posting_is_named_and_nothing_is_posted() {
         assert_eq!(balances(&nodes).await, before);
 
         // The shop has enough money now, but its customer was told that the order failed.
-        let fund = json!({ "id": "f1", "debit_account": "bank", "credit_account": "shop", "amount": "500" });
+        let fund = json!({ "id": "f1", "debit_account": "bank", "credit_account": "shop", "amount": "5.00" });
         assert_eq!(send(&nodes, &fund).await.status, 201);
         let before = balances(&nodes).await;
         let again = post(&nodes, &order).await;
@@ -613,7 +614,7 @@ fn each_transaction_of_a_batch_has_its_own_result() {
                 "/transactions/1/postings/1/amount",
             ),
             (
-                &wrong(json!({ "kind": "refund", "of": "o1", "amount": "1" })),
+                &wrong(json!({ "kind": "refund", "of": "o1", "amount": "0.01" })),
                 "/transactions/1/postings/1/of",
             ),
         ] {
@@ -774,7 +775,7 @@ fn the_command_line_and_the_client_post_transactions() {
         let fee = quorate(&url, &["transfer", "refund", "o77/2", "--amount", "0.10"]).await;
         assert_eq!(fee.code, 0, "{fee:?}");
         assert_eq!(balances(&nodes).await, ["13750", "1230", "20"]);
-        let twice = r#"{"id":"o78","postings":[{"debit_account":"alice","credit_account":"shop","amount":"1","amount":"2"}]}"#;
+        let twice = r#"{"id":"o78","postings":[{"debit_account":"alice","credit_account":"shop","amount":"0.01","amount":"0.02"}]}"#;
         let ran = quorate(&url, &["transaction", "post", twice]).await;
         assert!(ran.code != 0 && ran.err.contains("twice"), "{ran:?}");
 

@@ -126,7 +126,7 @@ fn amounts_have_their_unit_when_the_node_is_slow() {
                 "12.00 USD",
             ),
             (
-                "transfer send --debit bank --credit shop --amount 1200",
+                "transfer send --debit bank --credit shop --amount 12.00",
                 "12.00 USD",
             ),
             ("transfer list --account alice", "150.00"),

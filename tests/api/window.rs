@@ -38,7 +38,7 @@ pub(crate) async fn wait_closed(nodes: &Nodes, id: u64, written: &Answer) {
 }
 
 pub(crate) fn transfer(id: &str) -> Value {
-    json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "5", "metadata": { "order": id } })
+    json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "0.05", "metadata": { "order": id } })
 }
 
 /// Forms a cluster with the accounts `a` and `b` that closes its journal within seconds. Its nodes also look for files in `archive`.

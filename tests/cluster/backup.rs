@@ -498,7 +498,7 @@ fn a_node_that_is_left_alone_goes_on_as_a_new_cluster_with_all_it_held() {
     for number in 0..50 {
         let id = format!("after-{number}");
         let body = format!(
-            r#"{{"id":"{id}","debit_account":"debit","credit_account":"credit","amount":"2","code":1}}"#
+            r#"{{"id":"{id}","debit_account":"debit","credit_account":"credit","amount":"0.02","code":1}}"#
         );
         let done = write_until_done(&cluster, "POST", "/v1/transfers", &body);
         book.acked.insert(id, 2);

@@ -94,7 +94,7 @@ fn check_search(cluster: &Cluster) {
         let count = found["body"]["data"].as_array().expect("rows").len();
         (count, found["body"]["complete_from"].clone())
     };
-    let pay = json!({ "id": "after", "debit_account": "bank", "credit_account": "alice", "amount": "1", "metadata": { "order": "77" } });
+    let pay = json!({ "id": "after", "debit_account": "bank", "credit_account": "alice", "amount": "0.01", "metadata": { "order": "77" } });
     write_until_done(cluster, "POST", "/v1/transfers", &pay.to_string());
     let (count, complete_from) = search("");
     assert_eq!(count, 1, "only the new transfer is in the index");

@@ -364,7 +364,7 @@ fn cluster() -> (Cluster, Connection) {
 }
 
 fn transfer(id: &str) -> Value {
-    json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "1" })
+    json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "0.01" })
 }
 
 #[test]

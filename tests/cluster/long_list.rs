@@ -24,7 +24,7 @@ fn change_until(ends: &AtomicBool, change: impl Fn(usize) -> u64) -> BTreeMap<us
 }
 
 fn place_holds(nodes: &[SocketAddr]) -> u64 {
-    let hold = |number| json!({"id": format!("h{number}"), "kind": "hold", "debit_account": "ann", "credit_account": "shop", "amount": "1"});
+    let hold = |number| json!({"id": format!("h{number}"), "kind": "hold", "debit_account": "ann", "credit_account": "shop", "amount": "0.01"});
     let place = |first| {
         let batch = json!({"transfers": Vec::from_iter((first..first + PAGE).map(hold))});
         write_once(

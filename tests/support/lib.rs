@@ -25,3 +25,12 @@ pub fn skip(reason: &str) {
     let written = std::io::stderr().write_all(line.as_bytes());
     written.expect("the standard error is open");
 }
+
+/// Returns the text with which a request sends this number of cents. Any other `amount`, such as `12.50` or `available`, stays as it is.
+pub fn cents(amount: impl ToString) -> String {
+    let text = amount.to_string();
+    match text.parse::<u128>() {
+        Ok(count) => format!("{}.{:02}", count / 100, count % 100),
+        Err(_) => text,
+    }
+}

@@ -113,7 +113,7 @@ impl Transfer {
     fn body(&self) -> String {
         json!({
             "id": self.id, "debit_account": "debit", "credit_account": "credit",
-            "amount": self.amount.to_string(), "code": 1,
+            "amount": crate::cents(self.amount), "code": 1,
         })
         .to_string()
     }

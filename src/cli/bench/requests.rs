@@ -326,7 +326,9 @@ impl Maker {
         self.text("\",\"credit_account\":\"bench:");
         digits(&mut self.body, credit, 8);
         self.text("\",\"amount\":\"");
-        digits(&mut self.body, amount, 4);
+        digits(&mut self.body, amount / 100, 2);
+        self.text(".");
+        digits(&mut self.body, amount % 100, 2);
     }
 
     fn capture_with_fee(&mut self, number: u64) {
@@ -336,7 +338,7 @@ impl Maker {
         self.transfer_id(number);
         self.text("\",\"code\":1,\"fee\":{\"account\":\"");
         self.text(FEE_ACCOUNT);
-        self.text("\",\"share\":\"2.9%\",\"amount\":\"30\"}}]}");
+        self.text("\",\"share\":\"2.9%\",\"amount\":\"0.30\"}}]}");
     }
 
     /// Appends the id of a hold or of a plain transfer to the body.

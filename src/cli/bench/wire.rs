@@ -162,7 +162,7 @@ pub async fn execute(
     }
 }
 
-/// Returns the outcome of `request`. A batch with a refused row has the status 207, and is an error.
+/// Returns the outcome of `request`. A batch with a refused row is an error.
 fn judge(request: &[u8], status: u16, body: &[u8]) -> Result<Success, Error> {
     if status == 200 && request.starts_with(b"POST ") && has_existing(body) {
         return Ok(Success::Repeated);

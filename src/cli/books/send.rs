@@ -232,8 +232,8 @@ impl<'a> Sender<'a> {
                 .map(|booking| request::terms(booking, now_ns))
                 .collect();
             let answer = self
-                .write(&Ask::post(
-                    "/v1/transactions/batch",
+                .write(&Ask::batch(
+                    "transactions",
                     &Body { transactions },
                     Repeat::ById,
                 ))

@@ -35,9 +35,6 @@ enum Lines {
     Csv,
 }
 
-/// A function of [`quorate_interchange`] that reads a file.
-type ReadRows<T> = fn(&[u8], &Options<'_>, &mut Dropped) -> Result<Vec<T>, Unreadable>;
-
 /// A file that was read successfully.
 pub(super) struct File<T> {
     /// Name of the file, for messages.
@@ -57,7 +54,11 @@ impl<T> File<T> {
 
 impl SourceFile {
     /// Reads the file with `read`. `major_units` tells whether amounts are in major units.
-    pub(super) fn read<T>(&self, major_units: bool, read: ReadRows<T>) -> Result<File<T>> {
+    pub(super) fn read<T>(
+        &self,
+        major_units: bool,
+        read: impl FnOnce(&[u8], &Options<'_>, &mut Dropped) -> Result<Vec<T>, Unreadable>,
+    ) -> Result<File<T>> {
         let name = if self.file.as_os_str() == "-" {
             "standard input".to_owned()
         } else {
@@ -167,7 +168,7 @@ mod tests {
     use super::*;
 
     fn read(bytes: &[u8]) -> Result<Vec<Transfer>, Unreadable> {
-        quorate_interchange::read_transfers(bytes, &Options::default(), &mut Dropped::default())
+        quorate_interchange::read_transfers_in_minor_units(bytes, &Options::default())
     }
 
     #[test]

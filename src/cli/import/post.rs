@@ -13,7 +13,7 @@ use quorate_client::answer::{Created, Existence};
 use quorate_client::api::batch::{BatchResult, BatchResults};
 use quorate_client::ledgers::{Batch, BatchFate, Limits, NewTransfer};
 use quorate_client::{Ask, Client, Error, Repeat};
-use quorate_interchange::{Account, Amount};
+use quorate_interchange::Account;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -320,13 +320,6 @@ impl CreateAll {
             .read(self.decimal, quorate_interchange::read_accounts)?;
         let client = global.client()?;
         let mut results = Results::default();
-        let whole = file.rows.iter().find_map(|row| match row.credit_limit {
-            Some(Amount::Minor(minor @ 1..)) => Some((row.line, Number::Whole(minor))),
-            _ => None,
-        });
-        if let Some((line, number)) = whole {
-            number.warn(&format!("{}, line {line}: credit_limit", file.name), None);
-        }
         file.warn(file.dropped.of_accounts());
         warn_of_state(&file, "frozen", "freeze", |row| row.is_frozen);
         warn_of_state(&file, "closed", "close", |row| row.is_closed);
@@ -381,7 +374,7 @@ async fn terms(
     }
     if let Some(limit) = account.credit_limit {
         let number: Number = limit.to_string().parse().map_err(Failure::usage)?;
-        if number.is_ambiguous() && !units.contains_key(&account.ledger) {
+        if !units.contains_key(&account.ledger) {
             units.insert(
                 account.ledger.clone(),
                 ledger_unit(global, &account.ledger).await?,

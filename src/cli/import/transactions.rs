@@ -159,6 +159,7 @@ fn chain(id: String, date: Day, postings: &[&TransferBody]) -> Vec<Transfer> {
         linked: transfer.linked,
         metadata: BTreeMap::new(),
         ledger: transfer.ledger.clone(),
+        dated: None,
         position: Some((transfer.created_index, transfer.seq)),
     };
     let mut rows = Vec::from_iter(postings.iter().map(row));

@@ -1,6 +1,7 @@
 //! Sends the request that creates an object, and explains why its id is taken.
 
 use quorate_client::{Answer, Ask, Error, Level, Problem};
+use quorate_machine::decimal;
 use quorate_machine::reply::fields;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -81,9 +82,9 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
     // A read does not show a fee, a maximum or the original credit limit as they were sent.
     if sent.is_null()
         || ["available", "owed"].contains(&sent["amount"].as_str().unwrap_or_default())
-        || [sent, existing]
-            .iter()
-            .any(|object| !object["credit_limit"].is_null())
+        || [sent, existing].iter().any(|object| {
+            !object["credit_limit"].is_null() || !object["credit_limit_minor"].is_null()
+        })
     {
         return String::new();
     }
@@ -104,11 +105,15 @@ fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&
     let differing = names.iter().filter(|name| !existing[name].is_null());
     let pairs = differing.filter_map(|name| {
         let is_amount = fields::names(fields::AMOUNT).any(|amount| amount == name);
-        let [is, not] = [existing, sent].map(|object| match &object[name] {
-            Value::String(text) => match (unit, text.parse()) {
-                (Some(unit), Ok(minor)) if is_amount => unit.number(minor),
-                _ => text.clone(),
-            },
+        let sent = sent.get(format!("{name}_minor")).unwrap_or(&sent[name]);
+        let [is, not] = [&existing[name], sent].map(|value| match value {
+            Value::String(text) if is_amount => {
+                let minor =
+                    |unit: &Unit| text.parse().or_else(|_| decimal::parse(text, unit.scale));
+                unit.and_then(|unit| Some(unit.number(minor(unit).ok()?)))
+                    .unwrap_or_else(|| text.clone())
+            }
+            Value::String(text) => text.clone(),
             Value::Null if name == "code" => "0".to_owned(),
             Value::Null => "empty".to_owned(),
             other => other.to_string(),

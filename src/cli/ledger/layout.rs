@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits, NormalSide};
+use quorate_client::api::transfers::LAST_COLUMNS;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::decimal;
 use quorate_machine::kinds::Kind;
+use serde_json::json;
 
-use crate::cli::format::{
-    Cells, Column, FORCED, WithJson, nonzero, optional, record_lines, seconds,
-};
+use crate::cli::arguments::transaction_of;
+use crate::cli::format::{Cells, Column, cells_of, nonzero, optional, record_lines, seconds};
 use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;
 
@@ -82,15 +83,6 @@ pub const ACCOUNTS: &[Column<AccountState>] = &[
         Vec::from_iter(closed.into_iter().chain(frozen)).join(", ")
     }),
 ];
-
-/// Returns the cells of an account in a list as CSV. At the end, `frozen` shifts no other column.
-pub fn account_cells(row: &WithJson<AccountState>) -> Cells {
-    let frozen = row
-        .value
-        .frozen
-        .map(|sides| ("frozen".to_owned(), sides.to_string()));
-    row.cells().into_iter().chain(frozen).collect()
-}
 
 /// Describes an account.
 pub fn account(body: &AccountState) -> String {
@@ -367,8 +359,8 @@ pub const POSTINGS: &[Column<ShownTransfer>] = &[
     DISPUTE,
 ];
 
-/// Columns of the postings as CSV, which has the names and the amounts of the API.
-pub const POSTINGS_CSV: &[Column<TransferBody>] = &[
+/// The first columns of postings as CSV, which has the names and the amounts of the API.
+const POSTINGS_CSV: &[Column<TransferBody>] = &[
     ("id", |row| row.id.clone()),
     ("kind", |row| optional(row.kind.as_ref())),
     ("debit_account", |row| row.debit_account.clone()),
@@ -377,10 +369,27 @@ pub const POSTINGS_CSV: &[Column<TransferBody>] = &[
     ("ledger", |row| optional(row.ledger.as_ref())),
     ("status", |row| row.status.to_string()),
     ("refusal", |row| optional(row.refusal.as_ref())),
+    ("transaction", |row| transaction_of(&row.id).to_owned()),
+    ("of", of_id),
+    ("name", |row| optional(row.name.as_ref())),
+    ("role", |row| optional(row.role.as_ref())),
+    ("part_of", |row| optional(row.part_of.as_ref())),
+    ("forced", |row| row.forced.to_string()),
+    ("author", |row| optional(row.author.as_ref())),
+    ("code", |row| row.code.to_string()),
+    ("created_at", |row| row.created_at.clone()),
+    ("metadata", |row| {
+        optional(row.metadata.as_ref().map(|pairs| json!(pairs)))
+    }),
 ];
 
-/// A further column of the postings as CSV.
-pub const FORCED_CSV: Column<TransferBody> = (FORCED, |row| row.forced.to_string());
+/// Returns the cells of a posting of a transaction in CSV.
+pub fn posting_cells(posting: &TransferBody) -> Cells {
+    let is_new =
+        |(name, _): &Column<TransferBody>| POSTINGS_CSV.iter().all(|(known, _)| known != name);
+    let last = Vec::from_iter(LAST_COLUMNS.iter().copied().filter(is_new));
+    [cells_of(POSTINGS_CSV, posting), cells_of(&last, posting)].concat()
+}
 
 fn result(existence: Existence) -> String {
     match existence {

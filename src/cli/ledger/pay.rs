@@ -8,9 +8,9 @@ use quorate_client::api::transfers::{PostedBody, TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::request::new_key;
 use quorate_client::transactions::{
-    BankFee, Fee, NewPosting, Remainder, Split, TransactionTerms, lose_ask, postings_of,
+    BankFee, Fee, NewPosting, Remainder, Split, TransactionTerms, lose_ask,
 };
-use quorate_client::{Amount, Answer, Ask, Level, Quantity};
+use quorate_client::{Amount, Ask, Level, Quantity};
 use quorate_machine::{decimal, id};
 use serde::de::DeserializeOwned;
 
@@ -304,7 +304,6 @@ impl Pay {
         let mut cashier = Cashier {
             global,
             units: UnitCache::default(),
-            numbers: Vec::new(),
         };
         let (posting, labels) = match self {
             Pay::Send {
@@ -396,19 +395,11 @@ impl Pay {
 struct Cashier<'a> {
     global: &'a Global,
     units: UnitCache,
-    /// The numbers that the user wrote, each after its option.
-    numbers: Vec<(&'static str, Number)>,
 }
 
 impl Cashier<'_> {
-    /// Returns the value of `option`, which is in the ledger of `account`.
-    async fn amount(
-        &mut self,
-        option: &'static str,
-        number: &Number,
-        account: &str,
-    ) -> Result<Amount> {
-        self.numbers.push((option, number.clone()));
+    /// Converts a `number` that is in the ledger of `account`.
+    async fn amount(&self, number: &Number, account: &str) -> Result<Amount> {
         number.to_amount(account_unit(self.global, account)).await
     }
 
@@ -421,7 +412,7 @@ impl Cashier<'_> {
                 return Ok(Quantity::AvailableUpToOwed);
             }
             (Some(source @ (Wanted::Available | Wanted::Owed)), Some(Wanted::Exact(max))) => {
-                let max = self.amount("--max-amount", max, &between.debit).await?;
+                let max = self.amount(max, &between.debit).await?;
                 return Ok(if matches!(source, Wanted::Owed) {
                     Quantity::OwedUpTo(max)
                 } else {
@@ -437,14 +428,9 @@ impl Cashier<'_> {
                 ));
             }
             (Some(Wanted::Exact(number)), None) => {
-                self.numbers.push(("--amount", number.clone()));
-                let mut unit = None;
                 // After this read, a mistyped account ends the command before it uses up the id.
-                if let Number::Decimal(_) = number
-                    && let Some(account) = self.read("accounts", &between.debit).await?
-                {
-                    unit = Some(self.units.learn(&account));
-                }
+                let account = self.read("accounts", &between.debit).await?;
+                let unit = account.map(|account| self.units.learn(&account));
                 number.to_amount_in(unit.as_ref())?
             }
             (None, None) => {
@@ -461,7 +447,6 @@ impl Cashier<'_> {
             (None, None) => return Ok(whole),
         };
         let amount = number.to_amount(self.certain_unit(&part.of)).await?;
-        self.numbers.push(("--amount", number));
         Ok(whole.amount(amount))
     }
 
@@ -473,10 +458,7 @@ impl Cashier<'_> {
         let (Some(number), Some(account)) = (options.bank_fee, options.bank_fee_account) else {
             return Ok(chargeback);
         };
-        let mut fee = BankFee::new(
-            &account,
-            self.amount("--bank-fee", &number, &account).await?,
-        );
+        let mut fee = BankFee::new(&account, self.amount(&number, &account).await?);
         if let Some(code) = options.bank_fee_code {
             fee = fee.code(code);
         }
@@ -494,7 +476,7 @@ impl Cashier<'_> {
                 split = split.share(&share);
             }
             if let Some(number) = price.fixed {
-                split = split.amount(self.amount("--split", &number, &account).await?);
+                split = split.amount(self.amount(&number, &account).await?);
             }
             posting = posting.split(split);
         }
@@ -509,7 +491,7 @@ impl Cashier<'_> {
             });
         }
         if let Some(number) = price.fixed {
-            fee = fee.amount(self.amount("--fee", &number, &account).await?);
+            fee = fee.amount(self.amount(&number, &account).await?);
         }
         if let Some(code) = options.fee_code {
             fee = fee.code(code);
@@ -561,9 +543,7 @@ impl Cashier<'_> {
         }
         let (global, fields) = (self.global, terms.transfer_fields());
         let sent = global.try_ask(&global.client()?, &terms.ask()).await;
-        let answer = explained(global, ("transfer", &id), &fields, sent).await;
-        self.warn(answer.as_ref().ok()).await;
-        let answer = answer?;
+        let answer = explained(global, ("transfer", &id), &fields, sent).await?;
         if let Ok(PostedBody::Transaction(_)) = decode(&answer) {
             print_transaction(self.global, &mut self.units, &answer).await;
         } else {
@@ -571,20 +551,5 @@ impl Cashier<'_> {
         }
         note_returned_fee(&answer);
         Ok(())
-    }
-
-    /// Shows how whole numbers were read. The unit is read after the write, so that a warning can
-    /// neither delay a payment nor change its result.
-    async fn warn(&mut self, answer: Option<&Answer>) {
-        let posted = answer.and_then(|answer| decode(answer).ok());
-        let postings = posted.map(postings_of).unwrap_or_default();
-        for (option, number) in &self.numbers {
-            let unit = if number.misleads(None) {
-                self.units.common(self.global, &postings).await
-            } else {
-                None
-            };
-            number.warn(option, unit.as_ref());
-        }
     }
 }

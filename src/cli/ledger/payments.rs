@@ -6,13 +6,12 @@ use std::collections::BTreeMap;
 use quorate_client::Ask;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::kinds::Kind;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::layout::{FORCED_CSV, POSTINGS_CSV, ShownTransfer, of_id};
+use super::layout::{ShownTransfer, posting_cells};
 use super::show::shown;
 use crate::cli::Global;
-use crate::cli::arguments::transaction_of;
-use crate::cli::format::{Column, Format, WithJson, cells_of, optional, seconds};
+use crate::cli::format::{Column, Format, WithJson, optional, seconds};
 use crate::cli::list::{Length, list_with};
 use crate::cli::output::Result;
 use crate::cli::past::By;
@@ -60,33 +59,11 @@ async fn list_postings(global: &Global, ask: &Ask, length: Length) -> Result {
             json: Value::Null,
         })
     };
-    let cells = |row: &WithJson<TransferBody>| {
-        [
-            cells_of(POSTINGS_CSV, &row.value),
-            cells_of(MORE_CSV, &row.value),
-        ]
-        .concat()
-    };
+    let cells = |row: &WithJson<TransferBody>| posting_cells(&row.value);
     list_with(global, ask, &[], cells, &[], length, postings)
         .await
         .map(drop)
 }
-
-/// The columns that follow those of a single transaction.
-const MORE_CSV: &[Column<TransferBody>] = &[
-    ("transaction", |row| transaction_of(&row.id).to_owned()),
-    ("of", of_id),
-    ("name", |row| optional(row.name.as_ref())),
-    ("role", |row| optional(row.role.as_ref())),
-    ("part_of", |row| optional(row.part_of.as_ref())),
-    FORCED_CSV,
-    ("author", |row| optional(row.author.as_ref())),
-    ("code", |row| row.code.to_string()),
-    ("created_at", |row| row.created_at.clone()),
-    ("metadata", |row| {
-        optional(row.metadata.as_ref().map(|pairs| json!(pairs)))
-    }),
-];
 
 const COLUMNS: &[Column<Payment>] = &[
     ("ID", |row| row.id.clone()),

@@ -6,7 +6,7 @@ use quorate_client::transactions::postings_of;
 
 use super::layout::{self, ShownTransfer};
 use crate::cli::Global;
-use crate::cli::format::{Column, Csv, Format, cells_of, decode, print_body, tabulate};
+use crate::cli::format::{Column, Csv, Format, decode, print_body, tabulate};
 use crate::cli::output::{note, print, print_for_people};
 use crate::cli::unit::UnitCache;
 
@@ -51,12 +51,8 @@ pub async fn print_transaction(global: &Global, units: &mut UnitCache, answer: &
             print_below(global, units, layout::POSTINGS, transaction.postings).await;
         }
         (Format::Csv, Ok(transaction)) => {
-            let mut columns = layout::POSTINGS_CSV.to_vec();
-            if transaction.postings.iter().any(|posting| posting.forced) {
-                columns.push(layout::FORCED_CSV);
-            }
             let mut csv = Csv::default();
-            let line = |posting| csv.row(&cells_of(&columns, posting));
+            let line = |posting| csv.row(&layout::posting_cells(posting));
             print(&transaction.postings.iter().map(line).collect::<String>());
         }
         (format, _) => print_body(format, answer),

@@ -1,20 +1,16 @@
 //! The command `quorate transaction`.
 
 use clap::Subcommand;
-use quorate_client::api::transfers::{TransactionBody, TransferBody};
-use quorate_client::{Answer, Ask, Repeat};
-use serde::Deserialize;
-use serde_json::Value;
+use quorate_client::{Ask, Repeat};
 use serde_json::value::RawValue;
 
 use super::filters::Filters;
 use super::payments::list_payments;
 use super::show::{note_returned_fee, print_transaction};
 use crate::cli::Global;
-use crate::cli::amount::Number;
-use crate::cli::arguments::{checked_id, content, transaction_of};
+use crate::cli::arguments::{checked_id, content};
 use crate::cli::changes::Pairs;
-use crate::cli::format::{decode, footer};
+use crate::cli::format::footer;
 use crate::cli::list::Length;
 use crate::cli::output::{Failure, Result};
 use crate::cli::unit::UnitCache;
@@ -82,7 +78,6 @@ impl Transaction {
                     .map_err(|why| Failure::usage(format!("{transaction} is not JSON: {why}")))?;
                 let ask = Ask::post("/v1/transactions", &body, Repeat::ById);
                 let answer = global.ask(&ask).await?;
-                warn(global, units, &bytes, &answer).await;
                 print_transaction(global, units, &answer).await;
                 note_returned_fee(&answer);
             }
@@ -107,79 +102,5 @@ impl Transaction {
             }
         }
         Ok(())
-    }
-}
-
-/// The fields of a request that a warning needs. An amount is a string or a number.
-#[derive(Deserialize)]
-struct Sent {
-    postings: Vec<SentPosting>,
-}
-
-#[derive(Deserialize)]
-struct SentPosting {
-    debit_account: Option<String>,
-    of: Option<String>,
-    amount: Option<Value>,
-    max_amount: Option<Value>,
-    fee: Option<SentPart>,
-    splits: Option<Vec<SentPart>>,
-}
-
-#[derive(Deserialize)]
-struct SentPart {
-    amount: Option<Value>,
-}
-
-impl SentPosting {
-    /// Returns the numbers of this posting, each after the name of its field.
-    fn numbers(&self) -> impl Iterator<Item = (&'static str, Number)> {
-        let fee = self.fee.as_ref().and_then(|fee| fee.amount.as_ref());
-        let fields = [
-            ("amount", self.amount.as_ref()),
-            ("max_amount", self.max_amount.as_ref()),
-            ("fee.amount", fee),
-        ];
-        let splits = self
-            .splits
-            .iter()
-            .flatten()
-            .map(|split| ("splits.amount", split.amount.as_ref()));
-        fields
-            .into_iter()
-            .chain(splits)
-            .filter_map(|(name, value)| {
-                Some((name, value?.to_string().trim_matches('"').parse().ok()?))
-            })
-    }
-
-    /// Positions do not identify a posting in the response, because fees add postings.
-    fn may_have_become(&self, posted: &TransferBody) -> bool {
-        match (&self.of, &posted.of) {
-            (Some(sent), Some(of)) => transaction_of(sent) == transaction_of(of),
-            _ => self.debit_account.as_ref() == Some(&posted.debit_account),
-        }
-    }
-}
-
-/// Shows how the first misleading whole number in `request` was read.
-async fn warn(global: &Global, units: &mut UnitCache, request: &[u8], answer: &Answer) {
-    let sent = serde_json::from_slice::<Sent>(request);
-    let (Ok(sent), Ok(posted)) = (sent, decode::<TransactionBody>(answer)) else {
-        return;
-    };
-    for (place, posting) in (1..).zip(&sent.postings) {
-        let Some((field, number)) = posting.numbers().find(|(_, number)| number.misleads(None))
-        else {
-            continue;
-        };
-        let rows = posted
-            .postings
-            .iter()
-            .filter(|row| posting.may_have_become(row));
-        let unit = units.common(global, rows).await;
-        if number.misleads(unit.as_ref()) {
-            return number.warn(&format!("posting {place}: {field}"), unit.as_ref());
-        }
     }
 }

@@ -1,10 +1,10 @@
 //! The command `quorate transfer`, and its lists.
 
 use clap::{Args, Subcommand};
+use quorate_client::Ask;
 use quorate_client::answer::SearchPage;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::path;
-use quorate_client::{Ask, Error};
 use quorate_machine::kinds::Status;
 
 use super::filters::Filters;
@@ -14,11 +14,11 @@ use super::show::{print_below, print_transfer, shown};
 use crate::cli::Global;
 use crate::cli::arguments::checked_transfer;
 use crate::cli::changes::Pairs;
-use crate::cli::format::{Column, FORCED, Format, WithJson, decode, footer};
+use crate::cli::format::{Column, Format, WithJson, decode, footer};
 use crate::cli::history::HistoryOptions;
 use crate::cli::import::Import;
 use crate::cli::list::{Length, list_with};
-use crate::cli::output::{Failure, Result, note};
+use crate::cli::output::{Result, note};
 use crate::cli::unit::UnitCache;
 
 /// Post and show transfers.
@@ -90,7 +90,7 @@ impl Transfer {
             Transfer::List(search) => search.run(global).await,
             Transfer::Steps { id, length } => {
                 let ask = steps(global, &id);
-                list_transfers(global, &ask, &ask, layout::STEPS, length).await
+                list_transfers(global, &ask, layout::STEPS, length).await
             }
             Transfer::History { id, options } => options.print(global, "transfers", &id).await,
             Transfer::Show { id } => {
@@ -186,10 +186,7 @@ impl Search {
             columns.push(layout::DATE_COLUMN);
         }
         let ask = query.ask(global.level());
-        // The filters of a list of steps select only its matches.
-        let forced = if self.steps { query } else { query.forced() };
-        let forced = forced.ask(global.level());
-        list_transfers(global, &ask, &forced, &columns, self.length).await?;
+        list_transfers(global, &ask, &columns, self.length).await?;
         let is_for_people = matches!(global.output, Format::Table | Format::Spreadsheet);
         if is_for_people && !filters.metadata.is_empty() && !has_steps && !is_held {
             note(
@@ -200,26 +197,10 @@ impl Search {
     }
 }
 
-/// Returns whether the list `ask` has a forced transfer.
-async fn has_forced(global: &Global, ask: &Ask) -> Result<bool> {
-    let client = global.client()?;
-    let mut rows = client.rows::<TransferBody>(ask.clone());
-    loop {
-        match global.patiently(&client, rows.next()).await {
-            Ok(Some(row)) if row.forced => return Ok(true),
-            Ok(Some(_)) => {}
-            // The printed list reports a refusal, after the rows that precede it.
-            Ok(None) | Err(Error::Rejection(_)) => return Ok(false),
-            Err(error) => return Err(Failure::of(error, &client)),
-        }
-    }
-}
-
-/// Prints the transfers that `ask` requests. The list `forced` has at least the forced ones.
+/// Prints the transfers that `ask` requests.
 async fn list_transfers(
     global: &Global,
     ask: &Ask,
-    forced: &Ask,
     columns: &[Column<ShownTransfer>],
     length: Length,
 ) -> Result {
@@ -228,15 +209,7 @@ async fn list_transfers(
         let (value, json) = (shown(global, &mut units, row.value).await, row.json);
         Some(WithJson { value, json })
     };
-    // Without the first two, a capture or a refund could be posted again as an ordinary transfer.
-    let mut rare = vec!["kind", "of", "NAME", "AUTHOR"];
-    if global.output == Format::Table {
-        rare.push("DISPUTE");
-    }
-    // The first row decides the columns, and only a list with a forced transfer has this one.
-    if global.output == Format::Csv && has_forced(global, forced).await? {
-        rare.push(FORCED);
-    }
+    let rare = ["NAME", "AUTHOR", "DISPUTE"];
     list_with(
         global,
         ask,

@@ -114,7 +114,7 @@ impl Poster<'_> {
         let batch = Batch {
             transactions: plans.iter().map(|plan| self.terms(plan)).collect(),
         };
-        let ask = Ask::post("/v1/transactions/batch", &batch, Repeat::ById);
+        let ask = Ask::batch("transactions", &batch, Repeat::ById);
         let answer = self.global.try_ask(self.client, &ask).await?;
         match serde_json::from_slice::<BatchResults>(&answer.body) {
             Ok(body) if body.results.len() == plans.len() => {

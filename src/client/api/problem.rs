@@ -30,6 +30,8 @@ pub struct ProblemBody<'a, E> {
 pub enum Outcome {
     /// The change was not made and never will be, unless the client requests it again.
     NotApplied,
+    /// Some rows of a batch were applied, and its results say which.
+    PartlyApplied,
     /// The change may have been made, may still be made later, or may never be made.
     Unknown,
 }
@@ -39,6 +41,7 @@ impl Outcome {
     pub fn name(self) -> &'static str {
         match self {
             Outcome::NotApplied => "not_applied",
+            Outcome::PartlyApplied => "partly_applied",
             Outcome::Unknown => "unknown",
         }
     }

@@ -46,6 +46,10 @@ pub struct TransferBody {
     #[serde(with = "text")]
     #[schema(schema_with = schema::minor_units)]
     pub amount: u128,
+    /// The amount in the unit of the asset, such as `12.50`. Every request takes this value. Absent if `ledger` is null.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub decimal_amount: Option<String>,
     /// The kind of the transfer, as a number chosen by the client.
     #[schema(schema_with = schema::small)]
     pub code: u32,
@@ -64,8 +68,7 @@ pub struct TransferBody {
     /// The log time of the transfer. Log time never decreases from one log entry to the next.
     #[schema(schema_with = schema::time)]
     pub created_at: String,
-    /// The day on which all reports count the transfer. Only in the feed, in the list of transactions, and in reads with
-    /// `Prefer: dates`. Absent if `metadata` is null.
+    /// The day on which all reports count the transfer. Absent in the response to a create, and if `metadata` is null.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub date: Option<String>,
@@ -73,8 +76,7 @@ pub struct TransferBody {
     #[serde(with = "text")]
     #[schema(schema_with = schema::digits)]
     pub created_index: u64,
-    /// The name of the token that has posted the transfer. Only in the feed, in the list of
-    /// transactions, and in reads with `Prefer: authors` or the parameter `author`.
+    /// The name of the token that has posted the transfer. Absent in the response to a create.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub author: Option<String>,
@@ -119,13 +121,13 @@ pub struct TransferBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub chargeback: Option<bool>,
-    /// For a chargeback that is not withdrawn: `open`, until it is `lost`, or `won` because all its money has come back. Only in
-    /// the feed, in the list of transactions, and in reads with `Prefer: disputes` or the parameter `dispute`.
+    /// For a chargeback that is not withdrawn: `open`, until it is `lost`, or `won` because all its money has come back.
+    /// Absent in the response to a create.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = disputes, required = false)]
     pub dispute: Option<Cow<'static, str>>,
-    /// The sum of the refunds so far less their reversals, in minor units. Only for transfers that moved money, in lists
-    /// of steps and in reads with `Prefer: refunds`.
+    /// The sum of the refunds so far less their reversals, in minor units. Only for transfers that moved money, and neither in
+    /// events nor in the response to a create.
     #[serde(
         default,
         with = "text::option",
@@ -182,6 +184,37 @@ pub const KINDS: &[&str; 4] = &[
     Kind::Void.name(),
     Kind::Refund.name(),
 ];
+
+/// A column of CSV: its name, and the function that returns its cell.
+pub type Column = (&'static str, fn(&TransferBody) -> String);
+
+/// The last columns of every CSV with transfers for programs. A new one goes to the end, because programs may count columns.
+pub const LAST_COLUMNS: &[Column] = &[
+    ("kind", |row| cell(row.kind.as_ref())),
+    // The column must equal an `id`, or a join would find nothing.
+    ("of", |row| cell(row.of_id.as_ref())),
+    ("forced", |row| row.forced.to_string()),
+    ("decimal_amount", |row| cell(row.decimal_amount.as_ref())),
+    ("date", |row| cell(row.date.as_ref())),
+    ("author", |row| cell(row.author.as_ref())),
+    ("name", |row| cell(row.name.as_ref())),
+    ("role", |row| cell(row.role.as_ref())),
+    ("part_of", |row| cell(row.part_of.as_ref())),
+    ("keep", |row| cell(row.keep)),
+    ("remaining", |row| cell(row.remaining)),
+    ("expires_at", |row| cell(row.expires_at.as_ref())),
+    ("refunded", |row| cell(row.refunded)),
+    ("refundable", |row| cell(row.refundable)),
+    ("reversal", |row| row.reversal.to_string()),
+    ("chargeback", |row| cell(row.chargeback)),
+    ("dispute", |row| cell(row.dispute.as_ref())),
+    ("refusal", |row| cell(row.refusal.as_ref())),
+];
+
+/// Returns the cell for an optional field.
+pub fn cell(value: Option<impl ToString>) -> String {
+    value.map_or_else(String::new, |value| value.to_string())
+}
 
 impl TransferBody {
     /// Returns the kind of the transfer. One that only a newer node knows counts as ordinary.

@@ -424,6 +424,7 @@ fn error_page(name: &str) -> Option<String> {
 fn code_text(code: Code) -> String {
     let outcome = match code.outcome() {
         Outcome::NotApplied => "not_applied: the change was not made and will not be",
+        Outcome::PartlyApplied => "partly_applied: the results say which rows were posted",
         Outcome::Unknown => {
             "unknown: the change may have been made, or may still be (a read changes nothing)"
         }

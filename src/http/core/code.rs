@@ -321,8 +321,12 @@ codes! {
         "If it was marked as lost by mistake, take the chargeback back with a forced reversal.";
     NothingPosted "nothing_posted" UNPROCESSABLE_ENTITY false
         "No transfer of the batch was posted"
-        "The ledger refused every transfer of the batch, and the request has on_refusal=error."
+        "The ledger refused every transfer of the batch."
         "\"results\" has the code of each refusal.";
+    BatchRefused "batch_refused" UNPROCESSABLE_ENTITY false
+        "A part of the batch was refused"
+        "The ledger refused some transfers of the batch. The others are posted."
+        "\"results\" says which. Do not send the posted ones again under new ids.";
     ChainOpen "chain_open" UNPROCESSABLE_ENTITY false
         "The chain of linked transfers has no end"
         "The last transfer of the request is linked to a next one that is missing."
@@ -465,6 +469,7 @@ impl Code {
         match self {
             // A node reads a transfer for its response after it has applied the write.
             Code::Internal | Code::CommitTimeout | Code::HistoryUnavailable => Outcome::Unknown,
+            Code::BatchRefused => Outcome::PartlyApplied,
             _ => Outcome::NotApplied,
         }
     }

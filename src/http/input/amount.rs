@@ -1,28 +1,27 @@
-//! Amounts in JSON bodies. With a decimal point, an amount is in the unit of the asset. Without
-//! one, it is in minor units.
+//! Amounts in JSON bodies: [text in the unit of the asset](quorate_machine::amount), or minor units in a field that names them.
 
+use quorate_client::api::schema;
+use quorate_machine::amount::{AmountText, DIGITS_MAX, Doubt};
 use quorate_machine::decimal::{self, DecimalError};
 use quorate_machine::id;
 
+use crate::input::fields::Fields;
 use crate::input::value::Value;
 
-/// Largest integer that every JSON parser represents exactly.
-const EXACT_MAX: u64 = (1 << 53) - 1;
-/// Number of digits of 2^128 - 1.
-const DIGITS_MAX: usize = 39;
 /// Text of [`TransferAmount::Available`].
-pub const AVAILABLE: &str = "available";
+const AVAILABLE: &str = "available";
 /// Text of [`TransferAmount::Owed`].
-pub const OWED: &str = "owed";
+const OWED: &str = "owed";
 
 /// An amount as the client has sent it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SentAmount {
     Minor(u128),
-    /// The last `places` of the `digits` follow the point. Trailing zeros are removed.
-    Decimal {
-        digits: u128,
-        places: u8,
+    Text(AmountText),
+    /// The fields `decimal_amount` and `amount` of a printed transfer, which must agree.
+    Printed {
+        text: AmountText,
+        minor: u128,
     },
 }
 
@@ -36,69 +35,164 @@ pub enum TransferAmount {
     Owed,
 }
 
-impl SentAmount {
-    pub const ZERO: SentAmount = SentAmount::Minor(0);
+/// No amount takes `null` for absent. A program whose amount is null by mistake must not move all that is left, nor lift a limit.
+impl<'a> Fields<'_, 'a> {
+    /// Takes an optional amount. Zero is accepted here, but the ledger may refuse it later.
+    pub fn amount(&mut self, name: &str) -> Option<SentAmount> {
+        let text = self.take_any(name, false, || schema::amount(&[]).into());
+        self.fixed_amount(name, text)
+    }
 
-    /// Converts the value of the field `name`, or describes why it is invalid.
+    /// Takes an optional amount that can also be `available` or `owed`.
     #[inline]
-    pub fn parse(name: &str, value: &Value<'_>) -> Result<SentAmount, String> {
-        let parsed = match value {
-            Value::Uint(value) if *value <= EXACT_MAX => Ok(SentAmount::Minor((*value).into())),
-            Value::Text(text) if id::is_digits(text) => match text.parse() {
-                Ok(amount) if text.len() <= DIGITS_MAX => Ok(SentAmount::Minor(amount)),
-                _ => Err(DecimalError::TooLarge),
-            },
-            Value::Text(text) => SentAmount::parse_decimal(text),
-            _ => Err(DecimalError::Malformed),
-        };
-        parsed.map_err(|error| invalid(name, value, error))
-    }
-
-    fn parse_decimal(text: &str) -> Result<SentAmount, DecimalError> {
-        let (whole, fraction) = decimal::split(text)?;
-        if whole.len() > DIGITS_MAX {
-            return Err(DecimalError::TooLarge);
+    pub fn transfer_amount(&mut self, name: &str) -> Option<TransferAmount> {
+        let schema = || schema::amount(&[AVAILABLE, OWED]).into();
+        let is_alone = |fields: &Self| !fields.has(minor_field(name));
+        match self.take_any(name, false, schema) {
+            Some(Value::Text(text)) if text == AVAILABLE && is_alone(self) => {
+                Some(TransferAmount::Available)
+            }
+            Some(Value::Text(text)) if text == OWED && is_alone(self) => Some(TransferAmount::Owed),
+            text => self.fixed_amount(name, text).map(TransferAmount::Fixed),
         }
-        let fraction = fraction.trim_end_matches('0');
-        let places = u8::try_from(fraction.len()).map_err(|_| DecimalError::TooManyPlaces)?;
-        let digits = decimal::join(whole, fraction)?;
-        Ok(SentAmount::Decimal { digits, places })
     }
 
-    pub fn is_zero(self) -> bool {
-        matches!(
-            self,
-            SentAmount::Minor(0) | SentAmount::Decimal { digits: 0, .. }
+    /// Takes the field `decimal_amount`, with the `amount` that a printed transfer has beside it.
+    pub fn printed_amount(&mut self) -> Option<SentAmount> {
+        const NAME: &str = "decimal_amount";
+        let value = self.take_any(NAME, false, || schema::amount(&[]).into())?;
+        let text = self.checked(NAME, parse_text(NAME, &value));
+        let twin = ["amount", "amount_minor"].into_iter().find_map(|name| {
+            let value = self.take_any(name, false, || schema::minor_units().into())?;
+            let minor = parse_minor(name, &value).map_err(|_| {
+                format!("beside {NAME}, {name:?} must be the same amount in minor units: send only one of them")
+            });
+            self.checked(name, minor)
+        });
+        let text = text?;
+        Some(
+            twin.map_or(SentAmount::Text(text), |minor| SentAmount::Printed {
+                text,
+                minor,
+            }),
         )
     }
 
-    /// Returns the minor units in a ledger with this `scale`, or describes why there are none.
-    pub fn minor(self, scale: u8) -> Result<u128, String> {
-        let (digits, places) = match self {
-            SentAmount::Minor(units) => return Ok(units),
-            SentAmount::Decimal { digits, places } => (digits, places),
-        };
-        decimal::rescale(digits, places, scale).map_err(|error| {
-            let text = decimal::format(digits, places);
-            if error == DecimalError::TooLarge {
-                format!("{text} is above 2^128 - 1 minor units")
-            } else {
-                format!("{text} has more decimal places than the ledger, which has {scale}")
+    /// Converts `text`, the value of the field `name`, or else takes the field with its minor units.
+    #[inline]
+    fn fixed_amount(&mut self, name: &str, text: Option<Value<'a>>) -> Option<SentAmount> {
+        let other = minor_field(name);
+        let minor = self
+            .about("The same in minor units, such as `1250` for 12.50. It replaces the field without `_minor`.")
+            .take_any(other, false, || schema::minor_units().into());
+        match (text, minor) {
+            (None, None) => None,
+            (None, Some(minor)) => {
+                self.checked(other, parse_minor(other, &minor).map(SentAmount::Minor))
             }
-        })
+            (Some(text), None) => self.checked(name, parse_text(name, &text).map(SentAmount::Text)),
+            (Some(_), Some(_)) => {
+                self.checked(name, Err(format!("send either {name:?} or {other:?}")))
+            }
+        }
+    }
+
+    fn checked<T>(&mut self, name: &str, parsed: Result<T, String>) -> Option<T> {
+        parsed.map_err(|detail| self.wrong(name, detail)).ok()
     }
 }
 
-/// Describes the invalid `value` of the field `name`.
+/// Returns the field that has the amount of the field `name` in minor units.
+fn minor_field(name: &str) -> &'static str {
+    match name {
+        "max_amount" => "max_amount_minor",
+        "credit_limit" => "credit_limit_minor",
+        _ => "amount_minor",
+    }
+}
+
+/// Converts the value of the field `name`, which is in the unit of the asset, or describes why it is invalid.
+fn parse_text(name: &str, value: &Value<'_>) -> Result<AmountText, String> {
+    let parsed = match value {
+        Value::Text(text) => AmountText::parse(text),
+        _ => Err(DecimalError::Malformed),
+    };
+    parsed.map_err(|error| {
+        invalid(
+            name,
+            value,
+            error,
+            "a number in a string, such as \"12.50\"",
+        )
+    })
+}
+
+/// Converts the value of the field `name`, which is in minor units, or describes why it is invalid.
+#[inline]
+fn parse_minor(name: &str, value: &Value<'_>) -> Result<u128, String> {
+    let parsed = match value {
+        Value::Text(text) if id::is_digits(text) => match text.parse() {
+            Ok(units) if text.len() <= DIGITS_MAX => Ok(units),
+            _ => Err(DecimalError::TooLarge),
+        },
+        _ => Err(DecimalError::Malformed),
+    };
+    parsed.map_err(|error| {
+        invalid(
+            name,
+            value,
+            error,
+            "minor units in a string, such as \"1250\"",
+        )
+    })
+}
+
+impl SentAmount {
+    pub const ZERO: SentAmount = SentAmount::Minor(0);
+
+    pub fn is_zero(self) -> bool {
+        match self {
+            SentAmount::Minor(units) => units == 0,
+            SentAmount::Text(text) | SentAmount::Printed { text, .. } => text.is_zero(),
+        }
+    }
+
+    /// Returns the minor units of the field `name` in a ledger with this `scale`, or describes why there are none.
+    pub fn minor(self, name: &str, scale: u8) -> Result<u128, String> {
+        match self {
+            SentAmount::Minor(units) => Ok(units),
+            SentAmount::Text(text) => text.minor(scale).map_err(|why| {
+                if text.doubt() == Some(Doubt::NoPoint) {
+                    format!("{why}. The field {} takes minor units", minor_field(name))
+                } else {
+                    why
+                }
+            }),
+            SentAmount::Printed { text, minor } => match text.minor(scale)? {
+                units if units == minor => Ok(units),
+                units => Err(format!(
+                    "decimal_amount is {}, but amount has {minor} minor units: send only one of them",
+                    decimal::format(units, scale)
+                )),
+            },
+        }
+    }
+}
+
+/// Describes the invalid `value` of the field `name`, which must be `wanted`.
 #[cold]
-fn invalid(name: &str, value: &Value<'_>, error: DecimalError) -> String {
-    const WANTED: &str = "must be a number in a string, such as \"12.50\"";
+fn invalid(name: &str, value: &Value<'_>, error: DecimalError, wanted: &str) -> String {
     match (value, error) {
         (_, DecimalError::TooLarge) => format!("{name:?} is above 2^128 - 1"),
         (_, DecimalError::TooManyPlaces) => format!("{name:?} {error}"),
-        (Value::Uint(value), _) => {
-            format!("{name:?} is above 2^53 - 1: send it as a string, \"{value}\"")
+        (Value::Uint(number), _) if name.ends_with("_minor") => {
+            format!("{name:?} must be a string: write \"{number}\"")
         }
+        // JavaScript writes 12.00 as 12.
+        (Value::Uint(number), _) => format!(
+            "{name:?} must be a string: write \"{number}.0\", or {:?}: \"{number}\" if you mean minor units",
+            minor_field(name)
+        ),
         (Value::Text(text), _) if text.starts_with('-') => {
             let advice = if name == "amount" {
                 ": swap the accounts instead"
@@ -107,8 +201,8 @@ fn invalid(name: &str, value: &Value<'_>, error: DecimalError) -> String {
             };
             format!("{name:?} must not be negative{advice}")
         }
-        (Value::Text(_) | Value::Number, _) => format!("{name:?} {WANTED}"),
+        (Value::Text(_) | Value::Number, _) => format!("{name:?} must be {wanted}"),
         (Value::Null, _) => format!("{name:?} must not be null"),
-        (other, _) => format!("{name:?} {WANTED}, not {}", other.kind()),
+        (other, _) => format!("{name:?} must be {wanted}, not {}", other.kind()),
     }
 }

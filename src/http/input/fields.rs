@@ -19,7 +19,6 @@ use utoipa::openapi::schema::{
 };
 
 use crate::core::{Code, DURATION_UNITS, Place, Problems, parse_duration};
-use crate::input::amount::{AVAILABLE, OWED, SentAmount, TransferAmount};
 use crate::input::value::{Pairs, Value};
 
 /// Describes a valid id.
@@ -170,6 +169,16 @@ impl<'v, 'a> Fields<'v, 'a> {
         self.pairs.is_empty() && self.sheet.is_none()
     }
 
+    /// Returns true if the object has the field `name`, and it was not taken yet.
+    pub fn has(&self, name: &str) -> bool {
+        self.pairs.iter().any(|(known, _)| known == name)
+    }
+
+    /// Takes the fields with these `names`, whatever their values are.
+    pub fn ignore(&mut self, names: &[&str]) {
+        self.pairs.retain(|(name, _)| !names.contains(&&**name));
+    }
+
     /// Records that the value of the field `name` is invalid.
     pub fn wrong(&mut self, name: &str, detail: impl Into<String>) {
         let place = Place::Pointer(self.path.pointer(name));
@@ -198,7 +207,7 @@ impl<'v, 'a> Fields<'v, 'a> {
 
     /// Takes the value of a field, even if it is `null`. If [`describe`] runs this reader, adds the `schema` of the field to the
     /// sheet.
-    fn take_any(
+    pub(super) fn take_any(
         &mut self,
         name: &str,
         is_needed: bool,
@@ -302,27 +311,6 @@ impl<'v, 'a> Fields<'v, 'a> {
             |text: &str| is_name(text) && text.len() <= NAME_LEN_MAX && !text.contains('.');
         self.text_if(name, false, A_NAME, schema, is_good)
             .map(Into::into)
-    }
-
-    /// Takes an optional amount. Zero is accepted here, but the ledger may refuse it later.
-    pub fn amount(&mut self, name: &str) -> Option<SentAmount> {
-        // A limit that is null by mistake must not count as no limit.
-        let value = self.take_any(name, false, || schema::amount(&[]).into())?;
-        let parsed = SentAmount::parse(name, &value);
-        parsed.map_err(|detail| self.wrong(name, detail)).ok()
-    }
-
-    /// Takes an optional amount that can also be `available` or `owed`.
-    #[inline]
-    pub fn transfer_amount(&mut self, name: &str) -> Option<TransferAmount> {
-        let schema = || schema::amount(&[AVAILABLE, OWED]).into();
-        // A program whose amount is null by mistake must not move everything that is left.
-        let parsed = match &self.take_any(name, false, schema)? {
-            Value::Text(text) if text == AVAILABLE => Ok(TransferAmount::Available),
-            Value::Text(text) if text == OWED => Ok(TransferAmount::Owed),
-            value => SentAmount::parse(name, value).map(TransferAmount::Fixed),
-        };
-        parsed.map_err(|detail| self.wrong(name, detail)).ok()
     }
 
     /// Takes a required integer from 0 to `max`.

@@ -2,24 +2,25 @@
 //! transfer is independent, unless it is linked with others into a chain. A batch of transactions is such a command too, with one chain
 //! and one result for each transaction.
 
+mod file;
+
 use std::ops::Range;
 use std::time::Instant;
 
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode};
 use quorate_client::api::batch::{BatchFate, BatchResult, BatchResults, SkippedPosting, Summary};
 use quorate_client::api::schema;
-use quorate_interchange::{Amount, Dropped, Format, Options, Transfer, Unreadable};
 use quorate_machine::{Rejection, Reply, TransferResult, reply};
-use quorate_raft::{ReadLevel, Written};
-use quorate_storage::state::{ReadFault, Reading};
+use quorate_raft::Written;
 use serde_json::json;
 use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder, Object, ObjectBuilder};
 
+use self::file::{MEDIA, file_options, read_file};
 use crate::access::{Access, Need, Scope};
 use crate::app::Shared;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Cost, Limits, Place, Problem, Problems, Repeat,
-    Response, Result, Rules, ValidationErrors, too_many,
+    Response, Result, Rules, too_many,
 };
 use crate::idempotency::{Terms, WRITE_PARAMS};
 use crate::input::fields::{self, Fields};
@@ -32,7 +33,6 @@ use crate::ledger::draft::reasons::find_units;
 use crate::ledger::draft::warnings::{skipped_in, warning};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
-use crate::ledger::scales;
 use crate::ledger::spreadsheet::CSV;
 use crate::ledger::transactions::{self, OTHER_POSTINGS};
 use crate::ledger::transfer_stream::NDJSON;
@@ -44,13 +44,21 @@ const TRANSFERS: &str = "POST /v1/transfers/batch";
 const TRANSACTIONS: &str = "POST /v1/transactions/batch";
 const LIST: &str = "transfers";
 
-/// Valid values of the parameter `on_refusal`.
+/// How a batch reports that the ledger has refused a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OnRefusal {
+    /// Only in the results, with a status that HTTP libraries take for a success.
+    Result,
+    Error,
+}
+
+/// The names of the variants of [`OnRefusal`].
 const ON_REFUSAL: &[&str; 2] = &["result", "error"];
 
 pub fn routes(limits: &Limits) -> Routes {
     let about = format!(
-        "The transfers are posted in order, separately or in linked chains. Each transfer has its own result, and a refusal is a \
-         result here, not a problem. The maximum size of the body is {}. The body can also be a file: CSV with the fields as \
+        "The transfers are posted in order, separately or in linked chains. Each transfer has its own result. If one is refused, \
+         the others are still posted, and the response is a problem with all results. The maximum size of the body is {}. The body can also be a file: CSV with the fields as \
          columns, or JSON Lines with one object per line. If a row cannot be read, the whole file is refused.",
         schema::size(limits.batch_body_bytes_max)
     );
@@ -64,8 +72,8 @@ pub fn routes(limits: &Limits) -> Routes {
         .takes_also(&[CSV, NDJSON], &schema::text());
     let max = limits.batch_transfers_max;
     let about = format!(
-        "The transactions are posted in order, each with all of its postings or none. Each transaction has its own result, and a refusal \
-         is a result here, not a problem. The batch can have {max} postings in all."
+        "The transactions are posted in order, each with all of its postings or none. Each transaction has its own result. If one is \
+         refused, the others are still posted, and the response is a problem with all results. The batch can have {max} postings in all."
     );
     let example =
         json!({ "transactions": [transactions::example("o78"), transactions::example("o79")] });
@@ -96,13 +104,13 @@ fn with_results(operation: Operation) -> Operation {
     operation
         .query(
             "on_refusal",
-            "The answer if the ledger refuses everything. `result`, the default: status 207 with the results. `error`: \
-             status 422 with the code `nothing_posted` and the same `summary` and `results`.",
+            "The answer if the ledger refuses a row. `error`, the default: status 422 with `summary` and `results`, and with the \
+             code `batch_refused`, or `nothing_posted` if it refuses all. `result`: status 207 with the results.",
             schema::one_of(ON_REFUSAL),
         )
         .sends(&["Quorate-Refused-Earlier"])
         .answers::<Results<'_>>(200, "Everything was posted, now or earlier.")
-        .answers::<Results<'_>>(207, "Some or all of the batch was refused.")
+        .answers::<Results<'_>>(207, "With `on_refusal=result`: some or all of the batch was refused.")
 }
 
 fn body(transfers_max: usize) -> Object {
@@ -118,19 +126,22 @@ fn body(transfers_max: usize) -> Object {
         .build()
 }
 
-/// Reads the parameters of a request to `endpoint`. Also returns whether it is an error if nothing is posted.
-fn read_terms<'c>(call: &'c ClientRequest, endpoint: &'static str) -> Result<(Terms<'c>, bool)> {
+/// Reads the parameters of a request to `endpoint`.
+fn read_terms<'c>(
+    call: &'c ClientRequest,
+    endpoint: &'static str,
+) -> Result<(Terms<'c>, OnRefusal)> {
     let mut params = call.params(&[WRITE_PARAMS, &["on_refusal"]].concat());
     let terms = call.terms_with(endpoint, &mut params);
-    let must_post = params.choice("on_refusal", Code::InvalidValue, ON_REFUSAL, [false, true]);
+    let choices = [OnRefusal::Result, OnRefusal::Error];
+    let on_refusal = params.choice("on_refusal", Code::InvalidValue, ON_REFUSAL, choices);
     params.problems.finish()?;
-    Ok((terms, must_post == Some(true)))
+    Ok((terms, on_refusal.unwrap_or(OnRefusal::Error)))
 }
 
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
-    let (terms, must_post) = read_terms(call, TRANSFERS)?;
-    let mut dropped = Dropped::default();
-    let mut drafts = drafts(app, call, terms.deadline, &mut dropped).await?;
+    let (terms, on_refusal) = read_terms(call, TRANSFERS)?;
+    let mut drafts = drafts(app, call, terms.deadline).await?;
     let pointer = |place| format!("/transfers/{place}");
     prepare(
         app,
@@ -153,11 +164,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
         results,
         (0..drafts.len()).map(|place| place..place + 1),
     );
-    let warnings = [warning(&drafts, &all_of(&skipped)), dropped.of_transfers()];
-    let warning = warnings
-        .into_iter()
-        .flatten()
-        .reduce(|first, second| format!("{first}; {second}"));
+    let warning = warning(&drafts, &all_of(&skipped));
     let mut results = explain(app, call, written.index, &mut drafts, results).await?;
     for (place, postings) in skipped {
         results.results[place].skipped = postings;
@@ -165,7 +172,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     for (place, amount) in moved {
         results.results[place].amount = Some(amount);
     }
-    Ok(conclude(&results, must_post, &written)?.warn(warning))
+    Ok(conclude(&results, on_refusal, &written)?.warn(warning))
 }
 
 /// Returns the place among `spans` of each transaction whose steps have left out postings, and these postings.
@@ -290,7 +297,7 @@ fn has_list(name: &str, pairs: &mut Pairs<'_>, problems: &mut Problems) -> bool 
 }
 
 async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
-    let (terms, must_post) = read_terms(call, TRANSACTIONS)?;
+    let (terms, on_refusal) = read_terms(call, TRANSACTIONS)?;
     call.expect_json()?;
     let max = app.limits.batch_transfers_max;
     let chains = read_transactions(&call.body, max)?;
@@ -376,7 +383,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     for (which, postings) in skipped {
         explained.results[which].skipped = postings;
     }
-    Ok(conclude(&explained, must_post, &written)?.warn(warning))
+    Ok(conclude(&explained, on_refusal, &written)?.warn(warning))
 }
 
 /// Describes the `results` that `drafts` got in the log entry at `index`, with the units and the earlier refusals from the state.
@@ -407,10 +414,9 @@ async fn drafts<'c>(
     app: &Shared,
     call: &'c ClientRequest,
     deadline: Instant,
-    dropped: &mut Dropped,
 ) -> Result<Vec<Draft<'c>>> {
     match file_options(&call.headers) {
-        Some(options) => read_file(app, call, &options, deadline, dropped).await,
+        Some(options) => read_file(app, call, &options, deadline).await,
         None => {
             call.expect_json().map_err(|refusal| {
                 let files = MEDIA.map(|(media, _)| media);
@@ -521,13 +527,12 @@ fn describe<'d>(
     }
 }
 
-/// Creates the answer to a batch, or with `must_post` the error if everything was refused.
-fn conclude(results: &Results<'_>, must_post: bool, written: &Written) -> Result {
-    let has_posted = results.summary.created + results.summary.exists > 0;
-    match must_post && !has_posted {
-        true => Err(nothing_posted(results).written(written).into()),
-        false => Ok(answer(results).written(written)),
+/// Creates the answer to a batch, or its error.
+fn conclude(results: &Results<'_>, on_refusal: OnRefusal, written: &Written) -> Result {
+    if on_refusal == OnRefusal::Error && results.summary.refused > 0 {
+        return Err(refusal(results).written(written).into());
     }
+    Ok(answer(results).written(written))
 }
 
 /// Creates the answer to a batch, without its log index.
@@ -544,14 +549,27 @@ fn answer(results: &Results<'_>) -> Response {
     }
 }
 
-/// Creates the error for a batch with `on_refusal=error` whose transfers were all refused. It names the first refusal that is not
-/// the consequence of another one.
-fn nothing_posted(results: &Results<'_>) -> Problem {
-    let mut refusals = results.results.iter();
+/// Creates the error for a batch with refused rows. It names the first refusal that is not the consequence of another one.
+fn refusal(results: &Results<'_>) -> Problem {
+    let mut refusals = results
+        .results
+        .iter()
+        .filter(|fate| fate.result == BatchFate::Refused);
     let cause = refusals.find(|fate| fate.code.as_deref() != Some(Code::ChainFailed.name()));
     let cause = cause.and_then(|fate| Some(format!(". {}: {}", fate.id, fate.detail.as_ref()?)));
-    let detail = format!("no transfer was posted{}", cause.unwrap_or_default());
-    let problem = Problem::new(Code::NothingPosted, detail)
+    let Summary {
+        created,
+        exists,
+        refused,
+    } = results.summary;
+    let (code, counts) = match created + exists {
+        0 => (Code::NothingPosted, "no transfer was posted".to_owned()),
+        posted => (
+            Code::BatchRefused,
+            format!("the ledger has posted {posted} of the batch, and refused {refused}"),
+        ),
+    };
+    let problem = Problem::new(code, counts + &cause.unwrap_or_default())
         .with("summary", json!(results.summary))
         .with("results", json!(results.results));
     if is_repeated(results) {
@@ -559,192 +577,6 @@ fn nothing_posted(results: &Results<'_>) -> Problem {
     } else {
         problem
     }
-}
-
-/// Media types of the supported files, with their formats.
-pub const MEDIA: [(&str, Format); 5] = [
-    ("text/csv", Format::Csv),
-    ("application/csv", Format::Csv),
-    ("application/x-ndjson", Format::Jsonl),
-    ("application/ndjson", Format::Jsonl),
-    ("application/jsonl", Format::Jsonl),
-];
-
-/// Explains why a file in a single line cannot be read.
-const ONE_LINE: &str =
-    "The body has no line ends: curl keeps them only with --data-binary, not with --data";
-
-/// Returns the options for reading the body, or `None` if its type is not one of [`MEDIA`].
-pub fn file_options(headers: &HeaderMap) -> Option<Options<'_>> {
-    let declared = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
-    let mut parts = declared.split(';').map(str::trim);
-    let essence = parts.next()?;
-    let (_, format) = MEDIA.iter().find(|m| m.0.eq_ignore_ascii_case(essence))?;
-    let encoding = parts.find_map(|part| {
-        let (name, value) = part.split_once('=')?;
-        let is_charset = name.trim().eq_ignore_ascii_case("charset");
-        is_charset.then(|| value.trim().trim_matches('"'))
-    });
-    Some(Options {
-        format: Some(*format),
-        encoding,
-        major_units: false,
-    })
-}
-
-/// Refuses a file that has far more rows or fields than a batch can have. Each would need much more memory than its bytes.
-fn check_file_size(body: &[u8], options: &Options<'_>) -> Result<()> {
-    const CSV_LINES_MAX: usize = 100_000;
-    const SEPARATORS_MAX: usize = 1_000_000;
-    let refuse = |what: &str, max: usize| {
-        let detail = format!("the file has more than {max} {what}");
-        Err(Problem::new(Code::TooManyItems, detail)
-            .with("limit", max)
-            .into())
-    };
-    let lines = body.split(|byte| matches!(byte, b'\r' | b'\n'));
-    let mut lines = lines.filter(|line| !line.is_empty());
-    if matches!(options.format, Some(Format::Csv)) && lines.nth(CSV_LINES_MAX).is_some() {
-        return refuse("lines", CSV_LINES_MAX);
-    }
-    let is_separator = |byte: &&u8| matches!(byte, b',' | b';' | b'\t' | b'|' | b'{');
-    if body.iter().filter(is_separator).count() > SEPARATORS_MAX {
-        return refuse("separators of fields", SEPARATORS_MAX);
-    }
-    Ok(())
-}
-
-/// Reads the transfers of the body. If one row cannot be read, the whole body is refused.
-pub async fn read_file(
-    app: &Shared,
-    call: &ClientRequest,
-    options: &Options<'_>,
-    deadline: Instant,
-    dropped: &mut Dropped,
-) -> Result<Vec<Draft<'static>>> {
-    check_file_size(&call.body, options)?;
-    let transfers =
-        quorate_interchange::read_any_transfers(&call.body, options, dropped).map_err(|why| {
-            let has_lines = call.body.iter().any(|byte| b"\r\n".contains(byte));
-            match has_lines {
-                true => refused_file(&why),
-                false => refused_file(&why).hint(ONE_LINE),
-            }
-        })?;
-    let (count, max) = (transfers.len(), app.limits.batch_transfers_max);
-    if count == 0 {
-        return Err(ApiError::new(
-            Code::InvalidValue,
-            "the body has no transfers",
-        ));
-    }
-    if count > max {
-        return Err(too_many("transfers", count, max, "batch_transfers_max"));
-    }
-    for transfer in &transfers {
-        for account in [&transfer.debit_account, &transfer.credit_account] {
-            call.check_access(Scope::Ledger, Access::Write, account)?;
-        }
-    }
-    let mut transfers = in_their_ledgers(app, transfers, deadline).await?;
-    if transfers
-        .iter()
-        .any(|row| matches!(row.amount, Amount::Major(_)))
-    {
-        to_minor_units(app, call, &mut transfers, deadline).await?;
-    }
-    Ok(transfers.into_iter().map(Draft::from).collect())
-}
-
-/// Converts the decimal amounts of a file.
-async fn to_minor_units(
-    app: &Shared,
-    call: &ClientRequest,
-    transfers: &mut [Transfer],
-    deadline: Instant,
-) -> Result<()> {
-    let accounts = transfers
-        .iter()
-        .map(|row| [row.debit_account.clone(), row.credit_account.clone()])
-        .collect();
-    let scales = scales::of_transfers(app, call, accounts, deadline).await?;
-    let mut wrong = Unreadable::default();
-    for (row, scale) in transfers.iter_mut().zip(scales) {
-        match row.amount.minor(scale) {
-            Ok(units) => row.amount = Amount::Minor(units),
-            Err(why) => wrong.add(quorate_interchange::Problem::new(row.line, why)),
-        }
-    }
-    if wrong.count > 0 {
-        return Err(refused_file(&wrong));
-    }
-    Ok(())
-}
-
-/// Refuses the whole file if it names a ledger for a transfer, but an account of this transfer belongs to another ledger.
-/// Otherwise, the amount could be posted in the wrong asset.
-async fn in_their_ledgers(
-    app: &Shared,
-    transfers: Vec<Transfer>,
-    deadline: Instant,
-) -> Result<Vec<Transfer>> {
-    if transfers.iter().all(|transfer| transfer.ledger.is_none()) {
-        return Ok(transfers);
-    }
-    // After this read, the state contains every account that was created before the request arrived.
-    app.raft.read(ReadLevel::Leader, deadline).await?;
-    let (reader, cost) = (app.state.reader(), Cost::of_objects(transfers.len()));
-    let read = reader.read(cost, move |view| {
-        let wrong = view.read(None, |reading| {
-            let mut wrong = Unreadable::default();
-            for transfer in &transfers {
-                if let Some(detail) = other_ledger(reading, transfer)? {
-                    wrong.add(quorate_interchange::Problem::new(transfer.line, detail));
-                }
-            }
-            Ok::<_, ReadFault>(wrong)
-        })?;
-        Ok((transfers, wrong.value))
-    });
-    let (transfers, wrong) = read.await?;
-    match wrong.count {
-        0 => Ok(transfers),
-        _ => Err(refused_file(&wrong)),
-    }
-}
-
-fn other_ledger(reading: &Reading<'_>, transfer: &Transfer) -> Result<Option<String>, ReadFault> {
-    let Some(ledger) = &transfer.ledger else {
-        return Ok(None);
-    };
-    for id in [&transfer.debit_account, &transfer.credit_account] {
-        // If the account does not exist, the transfer is refused later, when it is applied.
-        if let Some(account) = reading.account(id)?.map(|account| account.row)
-            && account.ledger != *ledger
-        {
-            let own = account.ledger;
-            let detail = format!("the account {id} belongs to the ledger {own}, not {ledger}");
-            return Ok(Some(detail));
-        }
-    }
-    Ok(None)
-}
-
-fn refused_file(why: &Unreadable) -> ApiError {
-    let errors = why.problems.iter().map(|problem| ValidationErrors {
-        place: Place::Line(problem.line),
-        code: Code::InvalidValue,
-        detail: problem.detail.clone(),
-        allowed: &[],
-    });
-    let first = &why.problems[0];
-    let detail = match why.count {
-        1 => first.to_string(),
-        count => format!("{first} (the first of {count} problems)"),
-    };
-    let mut problem = Problem::new(Code::InvalidValue, detail);
-    problem.errors = errors.collect();
-    problem.into()
 }
 
 #[cfg(test)]

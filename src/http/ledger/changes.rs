@@ -176,7 +176,7 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let written = change_postings(app, call, &terms, found, &metadata).await?;
     let reader = app.state.reader();
     let read = reader.ledger_after(&written, Cost::Short, move |reading| {
-        Ok(Details::default().bodies(reading, vec![reading.transfer_at(at, &first)?])?)
+        Ok(Details::ALL.bodies(reading, vec![reading.transfer_at(at, &first)?])?)
     });
     let At { index, mut value } = read.await?;
     let transfer = TransferBody {
@@ -206,7 +206,7 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     let answer = async move {
         let reader = app.state.reader();
         let read = reader.ledger_after(&written, Cost::Short, move |reading| {
-            Ok(Details::default().bodies(reading, postings(reading, &id)?)?)
+            Ok(Details::ALL.bodies(reading, postings(reading, &id)?)?)
         });
         let At { index, value } = read.await?;
         let transaction = transaction_body(value, index);

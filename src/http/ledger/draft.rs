@@ -4,6 +4,7 @@ pub mod amounts;
 pub mod groups;
 pub mod old_data;
 pub mod permission;
+pub mod printed;
 pub mod reasons;
 mod referred;
 pub mod warnings;
@@ -20,6 +21,7 @@ use quorate_machine::units::nanos;
 use quorate_machine::{AccountRef, Left, NO_MAXIMUM, NewTransfer, Position, Step, id, reply};
 use quorate_storage::state::{SimpleHold, TransferRow};
 
+use self::printed::Origin;
 use self::referred::Referred;
 use crate::core::{ClientRequest, Result};
 use crate::input::amount::{SentAmount, TransferAmount};
@@ -63,6 +65,8 @@ pub struct Draft<'a> {
     unit: Option<Box<Unit>>,
     /// The transfer that `of` names, after [`Draft::refer_to`].
     referred: Option<Box<Referred>>,
+    /// What a printed row names, until [`printed::follow_origins`] has checked it.
+    origin: Option<Box<Origin>>,
 }
 
 /// The fields of a transfer that need the scale of its ledger.
@@ -139,14 +143,24 @@ impl<'a> Draft<'a> {
         let credit = fields
             .about("The account that the amount reaches. Required unless there is an `of`.")
             .optional_id("credit_account");
+        let printed = fields
+            .about(
+                "The `decimal_amount` of a printed transfer. An `amount` beside it is in minor units, and must agree. An ordinary \
+                 transfer can be sent with all fields that a read shows: it then keeps its `ledger` and its `date`.",
+            )
+            .printed_amount();
         let amount = fields
             .about(
-                "The amount, above zero. With a decimal point, it is in the unit of the asset, such as `12.50`. A whole number is in \
-                 minor units. `available` takes all that the debit account has, without held money and credit. `owed` takes \
+                "The amount in the unit of the asset, above zero, such as `12.50`. It needs its point unless the scale is 0. \
+                 `available` takes all that the debit account has, without held money and credit. `owed` takes \
                  all that the credit account owes: its debits, less its credits and the money held for it. Required unless \
                  there is an `of`: without it, a capture or a refund takes all that is left.",
             )
             .transfer_amount("amount");
+        if printed.is_some() && amount.is_some() {
+            fields.wrong("amount_minor", "send either \"amount\" or \"amount_minor\"");
+        }
+        let amount = printed.map(TransferAmount::Fixed).or(amount);
         let mut draft = Draft {
             id,
             debit: debit.unwrap_or_default(),
@@ -175,6 +189,9 @@ impl<'a> Draft<'a> {
         {
             draft.set_amount(amount, Vec::new());
             return draft;
+        }
+        if is_transfer {
+            draft.read_printed(fields);
         }
         draft.read_step(fields, amount);
         let (amount, source) = draft.read_maximum(fields, amount);
@@ -561,23 +578,6 @@ impl<'a> Draft<'a> {
     }
 }
 
-/// Converts a transfer from a file. The amount in the file must be in minor units.
-impl From<quorate_interchange::Transfer> for Draft<'static> {
-    fn from(row: quorate_interchange::Transfer) -> Draft<'static> {
-        let amount = row.amount.minor(0).expect("read as minor units");
-        Draft {
-            metadata: quorate_interchange::metadata_json(&row.metadata).into(),
-            id: row.id.into(),
-            debit: row.debit_account.into(),
-            credit: row.credit_account.into(),
-            amount,
-            code: DraftCode::Named(row.code),
-            linked: row.linked,
-            ..Draft::default()
-        }
-    }
-}
-
 /// Describes for an error message what a transfer does. `of` is the earlier transfer.
 fn describe_step(step: Step, of: Option<&str>) -> String {
     let kind = Kind::of(&step).name();
@@ -601,7 +601,10 @@ pub fn repeated<'n>(mut names: impl Iterator<Item = &'n str>) -> Option<&'n str>
 impl Draft<'_> {
     /// Returns true if the transfer needs nothing from the state to become a command.
     pub fn is_plain(&self) -> bool {
-        self.of.is_none() && self.unresolved.is_none() && self.terms.is_none()
+        self.of.is_none()
+            && self.unresolved.is_none()
+            && self.terms.is_none()
+            && self.origin.is_none()
     }
 
     pub fn has_terms(&self) -> bool {
@@ -738,7 +741,8 @@ mod tests {
 
     #[test]
     fn a_transfer_is_read_from_its_fields() {
-        let body = br#"{"id":"t\u0031","debit_account":"a","credit_account":"b","amount":"12",
+        let body =
+            br#"{"id":"t\u0031","debit_account":"a","credit_account":"b","amount_minor":"12",
             "code":7,"linked":true,"metadata":{"k":"v"}}"#;
         let draft = read_object(body, Draft::read).unwrap();
         let expected = NewTransfer {

@@ -538,7 +538,10 @@ pub async fn resolve_credit_limit(
     match sent {
         None => Ok(None),
         Some(SentAmount::Minor(units)) => Ok(Some(units)),
-        Some(decimal) => decimal.minor(scale.await?).map(Some).map_err(wrong),
+        Some(decimal) => decimal
+            .minor("credit_limit", scale.await?)
+            .map(Some)
+            .map_err(wrong),
     }
 }
 

@@ -151,7 +151,7 @@ mod tests {
             (r#""share":"2.9%","remainder":"fee""#, 1000, Some(29)),
             (r#""share":"50%","remainder":"fee""#, MAX, Some(1 << 127)),
             (r#""share":"100%""#, MAX, Some(MAX)),
-            (r#""share":"100%","amount":"1""#, MAX, None),
+            (r#""share":"100%","amount_minor":"1""#, MAX, None),
             (r#""amount":"0.30""#, 29, None),
             (r#""share":"100.1%""#, 1, None),
             (r#""share":"0.029""#, 1, None),
@@ -162,7 +162,7 @@ mod tests {
             let of = |fee: Part<'_>| {
                 divide(
                     paid,
-                    [(fee.amount.minor(2).unwrap(), fee.share)].into_iter(),
+                    [(fee.amount.minor("amount", 2).unwrap(), fee.share)].into_iter(),
                     quorate_machine::entry::CLUSTER_VERSION,
                 )?
                 .pop()

@@ -13,6 +13,7 @@ use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
 use crate::ledger::draft::amounts::resolve_amounts;
 use crate::ledger::draft::groups::renumber;
 use crate::ledger::draft::permission::{check_kept_fees, check_unresolved};
+use crate::ledger::draft::printed::follow_origins;
 use crate::ledger::draft::{Draft, mark_shared, old_data};
 use crate::ledger::facts::Facts;
 
@@ -39,6 +40,14 @@ pub async fn prepare(
     }
     // The box keeps the futures of plain transfers small.
     Box::pin(async {
+        if let Some((place, why)) = follow_origins(app, call, drafts, deadline)
+            .await?
+            .into_iter()
+            .next()
+        {
+            let field = Place::Pointer(format!("{}/ledger", pointer(place)));
+            return Err(ApiError::invalid(field, why));
+        }
         let (facts, sent) = (Facts::new(app, deadline), std::mem::take(drafts));
         let all = find_earlier(facts, call, chains, &pointer, sent).await?;
         check_unresolved(&call.caller, &all)?;

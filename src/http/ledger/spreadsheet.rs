@@ -6,14 +6,13 @@
 use std::collections::BTreeSet;
 
 use quorate_client::api::schema;
-use quorate_client::api::transfers::TransferBody;
-use quorate_interchange::record;
+use quorate_client::api::transfers::{Column, TransferBody, cell};
+use quorate_interchange::{metadata_json, record};
 use quorate_machine::decimal;
-use quorate_storage::state::{ReadFault, Reading, TransferRow};
+use quorate_storage::state::{ReadFault, Reading};
 
 use crate::core::{ClientRequest, Code, JSON, Params, Result, choose_media};
 use crate::ledger::metadata::metadata_pairs;
-use crate::ledger::transfer_row::Details;
 use crate::openapi::Operation;
 
 pub const CSV: &str = "text/csv";
@@ -95,115 +94,75 @@ impl MetadataColumns {
     }
 }
 
-/// The fixed columns of a list of transfers.
-const TRANSFER_COLUMNS: [&str; 13] = [
-    "date",
-    "id",
-    "kind",
-    "status",
-    "debit_account",
-    "credit_account",
-    "amount",
-    "asset",
-    "of",
-    "ledger",
-    "code",
-    "created_at",
-    "created_index",
+/// The columns of a list of transfers before those for metadata.
+const TRANSFER_COLUMNS: &[Column] = &[
+    ("date", |row| cell(row.date.as_ref())),
+    ("id", |row| row.id.clone()),
+    ("kind", |row| row.kind().name().to_owned()),
+    ("status", |row| row.status.to_string()),
+    ("debit_account", |row| row.debit_account.clone()),
+    ("credit_account", |row| row.credit_account.clone()),
+    ("amount", |row| cell(row.decimal_amount.as_ref())),
+    (ASSET, |_| String::new()),
+    ("of", |row| cell(row.of_id.as_ref())),
+    ("ledger", |row| cell(row.ledger.as_ref())),
+    ("code", |row| row.code.to_string()),
+    ("created_at", |row| row.created_at.clone()),
+    ("created_index", |row| row.created_index.to_string()),
+    ("name", |row| cell(row.name.as_ref())),
+    ("role", |row| cell(row.role.as_ref())),
+    ("part_of", |row| cell(row.part_of.as_ref())),
+    ("forced", |row| cell(row.forced.then_some(true))),
+    ("author", |row| cell(row.author.as_ref())),
+    ("refunded", |row| decimal_cell(row, row.refunded)),
+    ("refundable", |row| decimal_cell(row, row.refundable)),
+    ("remaining", |row| decimal_cell(row, row.remaining)),
+    ("expires_at", |row| cell(row.expires_at.as_ref())),
+    ("reversal", |row| cell(row.reversal.then_some(true))),
+    ("chargeback", |row| cell(row.chargeback)),
+    ("dispute", |row| cell(row.dispute.as_ref())),
+    ("refusal", |row| cell(row.refusal.as_ref())),
 ];
 
-/// Columns that follow [`TRANSFER_COLUMNS`] if a transfer of the list may need one.
-const DETAIL_COLUMNS: [&str; 5] = ["name", "role", "part_of", "forced", "author"];
+/// The one column that is a field of the ledger.
+const ASSET: &str = "asset";
 
-/// The optional columns of a list of transfers.
+/// Formats another amount of `row` with the decimal places of its own.
+fn decimal_cell(row: &TransferBody, minor: Option<u128>) -> String {
+    let places = row.decimal_amount.as_deref().map(decimal::places);
+    let scale = places.and_then(|places| u8::try_from(places).ok());
+    cell(
+        minor
+            .zip(scale)
+            .map(|(minor, scale)| decimal::format(minor, scale)),
+    )
+}
+
+/// The columns of a list of transfers.
 #[derive(Clone, Debug, Default)]
 pub struct TransferColumns {
     pub metadata: MetadataColumns,
-    pub has_details: bool,
 }
 
 impl TransferColumns {
-    /// Adds the columns that `rows` need.
-    pub fn with(
-        mut self,
-        reading: &Reading<'_>,
-        rows: Vec<TransferRow>,
-    ) -> Result<TransferColumns, ReadFault> {
-        rows.iter().for_each(|row| self.metadata.add(&row.metadata));
-        if !self.has_details {
-            let bodies = Details::AUTHORS.bodies(reading, rows)?;
-            self.has_details = bodies
-                .iter()
-                .flat_map(detail_cells)
-                .any(|cell| !cell.is_empty());
-        }
-        Ok(self)
-    }
-
     pub fn header(&self) -> String {
-        let details = if self.has_details {
-            &DETAIL_COLUMNS[..]
-        } else {
-            &[]
-        };
-        self.metadata.header(&[&TRANSFER_COLUMNS, details].concat())
+        let names = TRANSFER_COLUMNS.iter().map(|(name, _)| *name);
+        self.metadata.header(&Vec::from_iter(names))
     }
 
-    /// Returns the lines for `rows`. `wanted` must include their authors and dates.
-    pub fn lines(
-        &self,
-        reading: &Reading<'_>,
-        wanted: Details,
-        rows: Vec<TransferRow>,
-    ) -> Result<String, ReadFault> {
-        let metadata = Vec::from_iter(rows.iter().map(|row| row.metadata.clone()));
-        let bodies = wanted.bodies(reading, rows)?;
-        let line = |(body, metadata): (TransferBody, String)| {
-            let details = self.has_details.then(|| detail_cells(&body));
-            let cells = transfer_cells(reading, body)?
-                .into_iter()
-                .chain(details.into_iter().flatten());
-            Ok(self.metadata.row(&Vec::from_iter(cells), &metadata))
-        };
-        bodies.into_iter().zip(metadata).map(line).collect()
+    /// Returns the line for `row`.
+    pub fn line(&self, reading: &Reading<'_>, row: TransferBody) -> Result<String, ReadFault> {
+        // A transfer that was refused for an unknown account has no asset.
+        let ledger = reading.ledger(row.ledger.as_deref().unwrap_or_default())?;
+        let cells = TRANSFER_COLUMNS.iter().map(|(name, of)| match *name {
+            ASSET => cell(ledger.as_ref().map(|ledger| &ledger.asset)),
+            _ => of(&row),
+        });
+        let cells = Vec::from_iter(cells);
+        Ok(self
+            .metadata
+            .row(&cells, &metadata_json(&row.metadata.unwrap_or_default())))
     }
-}
-
-fn detail_cells(body: &TransferBody) -> [String; DETAIL_COLUMNS.len()] {
-    let cells = [
-        body.name.as_deref(),
-        body.role.as_deref(),
-        body.part_of.as_deref(),
-        body.forced.then_some("true"),
-        body.author.as_deref(),
-    ];
-    cells.map(|cell| cell.unwrap_or_default().to_owned())
-}
-
-fn transfer_cells(
-    reading: &Reading<'_>,
-    body: TransferBody,
-) -> Result<[String; TRANSFER_COLUMNS.len()], ReadFault> {
-    // A transfer that was refused for an unknown account has no asset.
-    let (amount, asset) = reading
-        .ledger(body.ledger.as_deref().unwrap_or_default())?
-        .map(|row| (decimal::format(body.amount, row.scale), row.asset))
-        .unwrap_or_default();
-    Ok([
-        body.date.unwrap_or_default(),
-        body.id,
-        body.kind.as_deref().unwrap_or("transfer").to_owned(),
-        body.status.into_owned(),
-        body.debit_account,
-        body.credit_account,
-        amount,
-        asset,
-        body.of_id.unwrap_or_default(),
-        body.ledger.unwrap_or_default(),
-        body.code.to_string(),
-        body.created_at,
-        body.created_index.to_string(),
-    ])
 }
 
 #[cfg(test)]

@@ -69,12 +69,12 @@ pub fn routes() -> Routes {
             "GET /v1/transactions/{id}",
             Rules::read(READ_LEDGER),
             show,
-            Details::describe(Operation::new(
+            Operation::new(
                 "getTransaction",
                 "transfers",
                 "Get a transaction",
                 "Returns a transaction with its postings. A transfer is shown as a transaction with one posting.",
-            ))
+            )
             .reads()
             .path("id", "The transaction.", schema::id())
             .answers::<TransactionBody>(200, "The transaction."),
@@ -309,7 +309,7 @@ fn in_posting(field: &str, place: usize, of: Option<&str>, error: ApiError) -> A
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(TRANSACTIONS)?.into_owned();
     let permit = app.permit(call, call.only_read_terms()?).await?;
-    let (details, caller) = (Details::preferred_by(call), call.caller.clone());
+    let caller = call.caller.clone();
     let read = permit.ledger(Cost::Long, move |reading, shown| {
         let rows = postings(reading, &id)?;
         let absent = || ApiError::absent(Code::TransferNotFound, &id, shown);
@@ -321,7 +321,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
             );
             return Err(absent().explained(detail));
         }
-        Ok(details.bodies(reading, rows)?)
+        Ok(Details::ALL.bodies(reading, rows)?)
     });
     let (bodies, shown) = read.await?;
     Ok(Response::json(&transaction_body(bodies, shown.index())).read(&shown))

@@ -102,7 +102,7 @@ fn about(id: &'static str, summary: &'static str) -> Operation {
         and `limit` and `cursor` are not allowed. If the body ends without its last chunk, the list is not complete. \
         Spreadsheets cannot mistake a CSV cell for a formula, because ids begin with a letter or a digit, and metadata begins \
         with a brace.";
-    describe_filters(Details::describe(about_list(id, summary, description)))
+    describe_filters(about_list(id, summary, description))
 }
 
 async fn of_path(app: &Shared, call: &ClientRequest) -> Result {
@@ -273,21 +273,17 @@ impl Asked<Selection> {
 
     /// Answers with the transfers in the requested format.
     async fn answer(self, app: &Shared, call: &ClientRequest) -> Result {
-        let mut details = Details::preferred_by(call);
         let has_steps = match &self.filter {
-            Selection::Matches(query) => {
-                details.authors |= query.author.is_some();
-                details.disputes |= query.disputes.is_some();
-                details.zone = query.zone;
-                query.listed == Listed::Steps
-            }
+            Selection::Matches(query) => query.listed == Listed::Steps,
             Selection::Payment(_) => true,
         };
-        details.refunds |= has_steps;
         if self.media == JSON {
             let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
                 let found = scan.next(reading, limit)?;
-                Ok((details.bodies(reading, found.rows)?, found.more))
+                Ok((
+                    Details::ALL.of_list(scan).bodies(reading, found.rows)?,
+                    found.more,
+                ))
             };
             return self.answer_page(app, call, read).await;
         }
@@ -297,12 +293,12 @@ impl Asked<Selection> {
         })
         .await?;
         let layout = match self.media {
-            // Plain CSV cannot show holds and voids: a program that posts the file again would move their money.
+            // A list of steps is for people.
             CSV if self.is_spreadsheet || has_steps => {
                 Layout::of_spreadsheet(list.clone().survey().await?)
             }
-            CSV => Layout::of_csv(list.clone().may_have_steps().await?),
-            _ => Layout::of_json_lines(details),
+            CSV => Layout::of_csv(),
+            _ => Layout::of_json_lines(),
         };
         list.answer(layout, call.needs_length).await
     }

@@ -3,48 +3,36 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use quorate_client::api::schema;
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Note, Statement};
 use quorate_machine::zone::Zone;
-use quorate_machine::{Step, refusal};
+use quorate_machine::{Step, decimal, refusal};
 use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan, Visibility};
 
 use crate::access::{Access, Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
-use crate::openapi::Operation;
 
-/// The optional fields that a read shows. A client must ask for them.
-#[derive(Clone, Copy, Debug, Default)]
+/// How to complete transfers with the fields that their records lack: author, date, dispute and refunds.
+#[derive(Clone, Copy, Debug)]
 pub struct Details {
-    pub refunds: bool,
-    pub authors: bool,
-    pub disputes: bool,
-    pub dates: bool,
+    /// Events leave the refunds out, because each has an event of its own.
+    has_refunds: bool,
     /// The time zone of the dates. `None` stands for that of each ledger.
-    pub zone: Option<Zone>,
+    zone: Option<Zone>,
 }
 
 impl Details {
-    pub const AUTHORS: Details = Details {
-        refunds: false,
-        authors: true,
-        disputes: false,
-        dates: false,
+    pub const ALL: Details = Details {
+        has_refunds: true,
         zone: None,
     };
     pub const OF_EVENTS: Details = Details {
-        dates: true,
-        ..Details::AUTHORS
-    };
-    pub const ALL: Details = Details {
-        refunds: true,
-        disputes: true,
-        ..Details::OF_EVENTS
+        has_refunds: false,
+        zone: None,
     };
 
     /// Gives the dates the time zone of a list.
@@ -55,50 +43,23 @@ impl Details {
         }
     }
 
-    /// Reads the header `Prefer`.
-    pub fn preferred_by(call: &ClientRequest) -> Details {
-        Details {
-            refunds: call.prefers("refunds"),
-            authors: call.prefers("authors"),
-            disputes: call.prefers("disputes"),
-            dates: call.prefers("dates"),
-            zone: None,
-        }
-    }
-
-    /// Adds the header to the description of a read.
-    pub fn describe(operation: Operation) -> Operation {
-        let about = "With `refunds`, each transfer that moved money has `refunded` and `refundable`. With \
-            `authors`, each transfer that a token has posted has `author`. With `dates`, each transfer has `date`. With \
-            `disputes`, each forced refund has `chargeback`, and each chargeback has `dispute`.";
-        operation.reads_header("Prefer", about, schema::text())
-    }
-
     /// Returns transfers as reads show them.
     pub fn bodies(
         self,
         reading: &Reading<'_>,
         rows: Vec<TransferRow>,
     ) -> Result<Vec<TransferBody>, ReadFault> {
-        let refunded = if self.refunds {
+        let refunded = if self.has_refunds {
             reading.refunded(&rows)?
         } else {
             Vec::new()
         };
-        let authors = if self.authors {
-            reading.authors(&rows)?
-        } else {
-            Vec::new()
-        };
-        let dates = if self.dates {
-            reading.dates(&rows, self.zone)?
-        } else {
-            Vec::new()
-        };
+        let authors = reading.authors(&rows)?;
+        let dates = reading.dates(&rows, self.zone)?;
         let mut bodies = Vec::with_capacity(rows.len());
         for (note, row) in reading.notes(&rows)?.into_iter().zip(rows) {
             let is_forced_refund = note.label.is_forced && row.kind() == Kind::Refund;
-            if !(self.disputes && is_forced_refund) {
+            if !is_forced_refund {
                 bodies.push(transfer_body(row, note));
                 continue;
             }
@@ -168,6 +129,7 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         debit_account: row.debit_account,
         credit_account: row.credit_account,
         amount: row.amount,
+        decimal_amount: row.scale.map(|scale| decimal::format(row.amount, scale)),
         code: row.code,
         linked: row.linked,
         metadata: (!row.lacks_metadata).then(|| metadata_pairs(&row.metadata)),

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use quorate_interchange::record;
+use quorate_client::api::transfers::{BalancesAfter, LAST_COLUMNS, TransferBody};
+use quorate_interchange::{metadata_json, record};
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::id::named_transfer;
-use quorate_machine::kinds::{Kind, Status};
+use quorate_machine::kinds::Status;
 use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan};
 
 use crate::core::{ApiError, Download, Permitted, Place, Response, Result, Scan, Shown};
@@ -22,7 +22,7 @@ pub const NDJSON: &str = "application/x-ndjson";
 /// Header with the log time from which on a search is complete.
 const COMPLETE_FROM: HeaderName = HeaderName::from_static("quorate-complete-from");
 
-/// Columns of the CSV format. New columns can be added only at the end, because programs may read columns by their position.
+/// The columns of the CSV format before [`LAST_COLUMNS`].
 const COLUMNS: [&str; 16] = [
     "id",
     "ledger",
@@ -42,12 +42,6 @@ const COLUMNS: [&str; 16] = [
     "status",
 ];
 
-/// Columns that follow [`COLUMNS`] if a list may have a capture or a refund.
-const STEP_COLUMNS: [&str; 2] = ["kind", "of"];
-
-/// A longer list is not searched for steps to its end, because its response would begin too late.
-const SEARCHED_ROWS_MAX: usize = 100_000;
-
 /// Returns the text of some transfers that a scan has found. It may wait for the disk.
 type Lines = dyn Fn(&Reading<'_>, &mut TransferScan, Vec<TransferRow>) -> Result<String, ReadFault>
     + Send
@@ -66,27 +60,31 @@ pub struct Layout {
 
 impl Layout {
     /// Returns the layout for programs as NDJSON.
-    pub fn of_json_lines(details: Details) -> Layout {
-        Layout {
-            media: NDJSON,
-            beginning: String::new(),
-            lines: Box::new(move |reading, _, rows| json_lines(reading, rows, details)),
-            end: String::new(),
-        }
+    pub fn of_json_lines() -> Layout {
+        Layout::of_lines(NDJSON, String::new(), |_, body| {
+            Ok(serde_json::to_string(&body).expect("our own types are JSON") + "\n")
+        })
     }
 
-    /// Returns the layout for programs as CSV. A list that is short enough
-    /// to be checked and has no steps lacks [`STEP_COLUMNS`].
-    pub fn of_csv(has_steps: bool) -> Layout {
-        let more = if has_steps { &STEP_COLUMNS[..] } else { &[] };
+    /// Returns the layout for programs as CSV.
+    pub fn of_csv() -> Layout {
+        let last = LAST_COLUMNS.iter().map(|(name, _)| *name);
+        Layout::of_lines(CSV, record(COLUMNS.into_iter().chain(last)), |_, body| {
+            Ok(csv_line(body))
+        })
+    }
+
+    fn of_lines(
+        media: &'static str,
+        beginning: String,
+        line: impl Fn(&Reading<'_>, TransferBody) -> Result<String, ReadFault> + Send + Sync + 'static,
+    ) -> Layout {
         Layout {
-            media: CSV,
-            beginning: record(COLUMNS.iter().chain(more).copied()),
-            lines: Box::new(move |_, _, rows| {
-                Ok(rows
-                    .into_iter()
-                    .map(|row| csv_line(row, has_steps))
-                    .collect())
+            media,
+            beginning,
+            lines: Box::new(move |reading, scan, rows| {
+                let bodies = Details::ALL.of_list(scan).bodies(reading, rows)?;
+                bodies.into_iter().map(|body| line(reading, body)).collect()
             }),
             end: String::new(),
         }
@@ -94,14 +92,9 @@ impl Layout {
 
     /// Returns the layout for people.
     pub fn of_spreadsheet(columns: TransferColumns) -> Layout {
-        Layout {
-            media: CSV,
-            beginning: columns.header(),
-            lines: Box::new(move |reading, scan, rows| {
-                columns.lines(reading, Details::OF_EVENTS.of_list(scan), rows)
-            }),
-            end: String::new(),
-        }
+        Layout::of_lines(CSV, columns.header(), move |reading, body| {
+            columns.line(reading, body)
+        })
     }
 }
 
@@ -145,29 +138,15 @@ impl List {
         Ok(converted)
     }
 
-    /// Reads the list up to its first step. Returns false if it certainly has none.
-    pub async fn may_have_steps(mut self) -> Result<bool> {
-        for _ in 0..SEARCHED_ROWS_MAX / ROWS {
-            let has_step = self
-                .next(|_, _, rows| Ok(rows.iter().any(|row| row.kind() != Kind::Transfer)))
-                .await?;
-            if has_step || !self.has_more {
-                return Ok(has_step);
-            }
-        }
-        Ok(true)
-    }
-
     /// Reads the beginning of the list for the columns of its spreadsheet.
     pub async fn survey(mut self) -> Result<TransferColumns> {
         let (mut columns, mut count) = (TransferColumns::default(), 0);
         while self.has_more && count < SURVEYED_ROWS {
-            let part = self.next(move |reading, _, rows| {
-                Ok((count + rows.len(), columns.clone().with(reading, rows)?))
-            });
-            (count, columns) = part.await?;
+            let rows = self.next(|_, _, rows| Ok(rows)).await?;
+            count += rows.len();
+            rows.iter()
+                .for_each(|row| columns.metadata.add(&row.metadata));
         }
-        columns.has_details |= self.has_more;
         Ok(columns)
     }
 
@@ -242,24 +221,19 @@ impl List {
     }
 }
 
-fn json_lines(
-    reading: &Reading<'_>,
-    rows: Vec<TransferRow>,
-    details: Details,
-) -> Result<String, ReadFault> {
-    let bodies = details.bodies(reading, rows)?;
-    let line = |body| serde_json::to_string(body).expect("our own types are JSON") + "\n";
-    Ok(bodies.iter().map(line).collect())
-}
-
-fn csv_line(row: TransferRow, has_step_columns: bool) -> String {
-    let kind = row.step.as_ref().and_then(|row| row.step.name());
-    let of = row.step.and_then(|step| step.of).unwrap_or_default();
-    // A later state can add a step to a search after its header was chosen. Its row is then
-    // too long to be posted, instead of passing for an ordinary transfer.
-    let step_cells = (has_step_columns || kind.is_some())
-        .then(|| [kind.unwrap_or_default(), named_transfer(&of)]);
-    let cells = [
+fn csv_line(row: TransferBody) -> String {
+    let last = Vec::from_iter(LAST_COLUMNS.iter().map(|(_, cell)| cell(&row)));
+    let sums = row.balances_after.map(|BalancesAfter { debit, credit }| {
+        [
+            debit.debits_posted,
+            debit.credits_posted,
+            credit.debits_posted,
+            credit.credits_posted,
+        ]
+        .map(|sum| sum.to_string())
+    });
+    let [debit_debits, debit_credits, credit_debits, credit_credits] = sums.unwrap_or_default();
+    let cells: [String; COLUMNS.len()] = [
         row.id,
         row.ledger.unwrap_or_default(),
         row.debit_account,
@@ -267,19 +241,17 @@ fn csv_line(row: TransferRow, has_step_columns: bool) -> String {
         row.amount.to_string(),
         row.code.to_string(),
         row.linked.to_string(),
-        row.metadata,
-        row.debit_after.debits.to_string(),
-        row.debit_after.credits.to_string(),
-        row.credit_after.debits.to_string(),
-        row.credit_after.credits.to_string(),
-        rfc3339(row.time_ns),
-        row.position.index.to_string(),
-        row.position.record.to_string(),
-        // A list never contains refused transfers.
-        "posted".to_owned(),
+        metadata_json(&row.metadata.unwrap_or_default()),
+        debit_debits,
+        debit_credits,
+        credit_debits,
+        credit_credits,
+        row.created_at,
+        row.created_index.to_string(),
+        row.seq.to_string(),
+        row.status.into_owned(),
     ];
-    let cells = cells.iter().map(String::as_str);
-    record(cells.chain(step_cells.into_iter().flatten()))
+    record(cells.iter().chain(&last).map(String::as_str))
 }
 
 /// Adds the header with the time from which on the list is complete, if it does not have all older transfers.

@@ -57,12 +57,12 @@ pub fn routes() -> Routes {
             "GET /v1/transfers/{id}",
             Rules::read(READ_LEDGER),
             show,
-            Details::describe(Operation::new(
+            Operation::new(
                 "getTransfer",
                 "transfers",
                 "Get a transfer",
                 "Returns a transfer that was posted or permanently refused.",
-            ))
+            )
             .reads()
             .path("id", "The transfer.", schema::transfer_id())
             .answers::<TransferBody>(200, "The transfer."),
@@ -157,12 +157,12 @@ async fn post(
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
     let permit = app.permit(call, call.only_read_terms()?).await?;
-    let (details, caller) = (Details::preferred_by(call), call.caller.clone());
+    let caller = call.caller.clone();
     let read = permit.ledger(Cost::Short, move |reading, shown| {
         let row = reading.transfer(id::named_transfer(&id))?;
         let row = row.ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, shown))?;
         check_seen(&caller, &row)?;
-        Ok(details.bodies(reading, vec![row])?.remove(0))
+        Ok(Details::ALL.bodies(reading, vec![row])?.remove(0))
     });
     let (mut transfer, shown) = read.await?;
     transfer.index = Some(shown.index());

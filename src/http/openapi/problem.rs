@@ -70,8 +70,8 @@ fn common_members() -> Vec<Member<Object>> {
         ("instance", schema::text(), "The path of the request."),
         (
             "outcome",
-            schema::one_of(&["not_applied", "unknown"]),
-            "`not_applied` if the requested change was certainly not made, `unknown` if it may have been made. A failed read changes \
+            schema::one_of(&["not_applied", "partly_applied", "unknown"]),
+            "`not_applied` if the requested change was certainly not made, `partly_applied` if the `results` of a batch say which rows were posted, `unknown` if it may have been made. A failed read changes \
              nothing.",
         ),
         (

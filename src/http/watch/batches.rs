@@ -61,11 +61,9 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
         | StateChange::Expired(row) => Some(row.clone()),
         _ => None,
     });
-    let details = Details {
-        disputes: true,
-        ..Details::OF_EVENTS
-    };
-    let mut bodies = details.bodies(reading, transfers.collect())?.into_iter();
+    let mut bodies = Details::OF_EVENTS
+        .bodies(reading, transfers.collect())?
+        .into_iter();
     // The objects of the events, each with the author that the filter compares.
     let mut objects = Vec::with_capacity(found.value.len() + closes.len());
     let (mut posted, mut others) = (Vec::new(), Vec::new());

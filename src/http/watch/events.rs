@@ -89,11 +89,6 @@ pub fn routes() -> Routes {
                 "The maximum number of changes. The default is 100.",
                 schema::integer(1, LOG_MAX),
             )
-            .reads_header(
-                "Prefer",
-                "With `authors`, each change has its `time` and its `author`.",
-                schema::text(),
-            )
             .answers::<KeyLog>(200, "The changes."),
         )
         .route(
@@ -449,7 +444,6 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
     let permit = app.permit(call, terms).await?;
     let bytes_max = app.limits.page_bytes_max;
-    let wants_authors = call.prefers("authors");
     let (log, shown) = permit
         .single(Cost::Long, move |view| {
             let found = view.key_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
@@ -457,7 +451,7 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
             let mut events = Vec::with_capacity(changes.len());
             for (at, change) in changes {
                 let mut event = event_body(&key_event(at, change), None, form);
-                if wants_authors && let Some(provenance) = view.provenance(at)? {
+                if let Some(provenance) = view.provenance(at)? {
                     event.time = Some(rfc3339(provenance.time_ns));
                     event.author = provenance.author;
                 }

@@ -12,7 +12,7 @@ fn a_name_that_is_given_twice_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         let certs = dir.path().join("certs");
         let certs = certs.to_str().unwrap();
-        let send = "transfer send --id t1 --debit bank --credit users:alice --amount 5 \
+        let send = "transfer send --id t1 --debit bank --credit users:alice --amount 0.05 \
                     --metadata order=77 --metadata order=78";
         for (args, says) in [
             (send.to_owned(), "metadata order is given twice"),

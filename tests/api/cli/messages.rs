@@ -298,7 +298,7 @@ fn no_output_for_people_has_the_control_characters_of_a_user() {
         let (nodes, url) = prepared().await;
         let text = "\u{9b}2J\u{202e}txet";
         let transfer = json!({
-            "id": "t", "debit_account": "bank", "credit_account": "users:alice", "amount": "1", "metadata": { "date": text },
+            "id": "t", "debit_account": "bank", "credit_account": "users:alice", "amount": "0.01", "metadata": { "date": text },
         });
         assert_eq!(nodes.post(1, "/v1/transfers", &transfer).await.status, 201);
         for line in [

@@ -1,5 +1,6 @@
 //! Names, splits, chargebacks, freezes, authors and the lists for support on the command line.
 
+use quorate_test_support::cents;
 use serde_json::json;
 
 use super::{expect, file, prepared};
@@ -10,7 +11,7 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
     run(async {
         let (nodes, url) = prepared().await;
         let ok = async |line: &str| expect(&url, 0, line).await;
-        let hold = |name, seller, amount| json!({ "name": name, "kind": "hold", "debit_account": "bank", "credit_account": seller, "amount": amount });
+        let hold = |name, seller, amount| json!({ "name": name, "kind": "hold", "debit_account": "bank", "credit_account": seller, "amount": cents(amount) });
         let postings = [
             hold("books", "users:alice", "30.00"),
             hold("bikes", "bikes", "70.00"),
@@ -94,7 +95,7 @@ fn the_amount_of_a_payment_has_neither_its_unmarked_fee_nor_a_void() {
         let ok = async |line: &str| expect(&url, 0, line).await;
         ok("account create fees --ledger usd").await;
         ok("transfer hold --id h --debit bank --credit fees --amount 50.00").await;
-        let pay = |debit: &str, credit: &str, amount: &str| json!({ "debit_account": debit, "credit_account": credit, "amount": amount });
+        let pay = |debit: &str, credit: &str, amount: &str| json!({ "debit_account": debit, "credit_account": credit, "amount": cents(amount) });
         let sale = pay("bank", "users:alice", "12.50");
         let fee = pay("users:alice", "fees", "0.30");
         let void = json!({ "kind": "void", "of": "h" });

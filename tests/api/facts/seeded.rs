@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use quorate::program::Config;
+use quorate_test_support::cents;
 use quorate_test_support::cluster::{Cluster, said};
 use quorate_test_support::http::Connection;
 use quorate_test_support::random::Random;
@@ -62,7 +63,7 @@ impl Dealer {
         let [debit, credit] = [(); 2].map(|()| self.random.pick(&self.accounts).clone());
         let payment = pay(&debit, &credit, &self.random.between(50, 900).to_string());
         let fee = json!({ "fee": { "account": "a0", "share": "10%" }, "name": "sale" });
-        let part = json!({ "amount": self.random.between(1, 40).to_string() });
+        let part = json!({ "amount": cents(self.random.between(1, 40)) });
         let hold = self.recent(&["hold"]);
         let refund = step("refund", &self.recent(&["transfer", "capture"]));
         let reversal = step("refund", &self.recent(&["chargeback"]));
@@ -95,15 +96,15 @@ impl Dealer {
         match self.random.below(26) {
             0 => {
                 let id = format!("a{number}");
-                let account = json!({ "id": id, "ledger": "usd", "code": number, "metadata": metadata, "credit_limit": limit });
+                let account = json!({ "id": id, "ledger": "usd", "code": number, "metadata": metadata, "credit_limit": cents(limit) });
                 self.accounts.push(id);
                 ("POST", "accounts".into(), account)
             }
-            1 => ("PATCH", account, json!({ "credit_limit": limit })),
+            1 => ("PATCH", account, json!({ "credit_limit": cents(limit) })),
             2 => (
                 "PATCH",
                 account,
-                json!({ "credit_limit": limit, "metadata": metadata }),
+                json!({ "credit_limit": cents(limit), "metadata": metadata }),
             ),
             3 => (
                 "PATCH",
@@ -159,12 +160,15 @@ fn each_kind_of_change() -> Vec<(&'static str, String, Value)> {
     let hold = with(payment.clone(), json!({ "kind": "hold" }));
     let refund = |of: &str, fields: Value| with(step("refund", of), fields);
     let withdrawal = json!({ "reversal": true, "force": true, "chargeback": false });
-    let chargeback = json!({ "chargeback": true, "amount": "10" });
-    let part = json!({ "amount": "10", "keep": true });
+    let chargeback = json!({ "chargeback": true, "amount": "0.10" });
+    let part = json!({ "amount": "0.10", "keep": true });
     let postings = [
         ("x1", hold.clone()),
         ("x2", with(step("capture", "x1"), part)),
-        ("x3", with(step("capture", "x1"), json!({ "amount": "20" }))),
+        (
+            "x3",
+            with(step("capture", "x1"), json!({ "amount": "0.20" })),
+        ),
         ("x4", hold.clone()),
         ("x5", step("void", "x4")),
         ("x6", with(hold, json!({ "expires_in": "1ms" }))),
@@ -177,13 +181,13 @@ fn each_kind_of_change() -> Vec<(&'static str, String, Value)> {
     ];
     let mut requests = Vec::new();
     for id in ["a0x", "a1x"] {
-        let account = json!({ "id": id, "ledger": "usd", "credit_limit": "9000" });
+        let account = json!({ "id": id, "ledger": "usd", "credit_limit": "90.00" });
         requests.push(("POST", "accounts", account));
     }
     for (id, posting) in postings {
         requests.push(("POST", "transfers", with(posting, json!({ "id": id }))));
     }
-    let change = json!({ "credit_limit": "1", "closed": true, "metadata": { "a": "1" } });
+    let change = json!({ "credit_limit": "0.01", "closed": true, "metadata": { "a": "1" } });
     requests.extend([
         ("PUT", "transfers/x12/dispute", json!({ "dispute": "lost" })),
         ("PATCH", "transfers/x7", json!({ "metadata": { "a": "1" } })),

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use quorate_test_support::cents;
 use quorate_test_support::random::Random;
 use serde_json::{Value, json};
 
@@ -196,7 +197,10 @@ impl Dealer {
         match random.below(4) {
             0 => pay(&debit, &credit, "500"),
             1 => pay(&debit, &credit, "available"),
-            2 => with(pay(&debit, &credit, "owed"), json!({ "max_amount": "700" })),
+            2 => with(
+                pay(&debit, &credit, "owed"),
+                json!({ "max_amount": "7.00" }),
+            ),
             _ => with(
                 pay(&debit, &credit, "available"),
                 json!({ "max_amount": "owed" }),
@@ -229,14 +233,15 @@ impl Dealer {
         };
         if is_one && random.percent(30) {
             let whole: u64 = first["amount"].as_str().unwrap().parse().unwrap();
-            fields["amount"] = json!(random.between(1, whole / 2 + 2).to_string());
+            fields["amount"] = json!(cents(random.between(1, whole / 2 + 2)));
         }
         Step::Of(reference, fields)
     }
 
     fn refund(&self, payment: &Value, is_one: bool, random: &mut Random) -> Value {
         let refund = json!({ "kind": "refund", "keep_fee": payment["role"].is_null() && random.percent(50) });
-        let bank_fee = json!({ "account": format!("{}:loan", asset_of(payment)), "amount": "15" });
+        let bank_fee =
+            json!({ "account": format!("{}:loan", asset_of(payment)), "amount": "0.15" });
         let more = match random.below(10) {
             0 if is_one => {
                 json!({ "chargeback": true, "bank_fee": bank_fee })

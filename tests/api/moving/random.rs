@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use quorate_machine::calendar::parse_time;
+use quorate_test_support::cents;
 use quorate_test_support::random::Random;
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
@@ -46,7 +47,7 @@ impl Author<'_> {
             for name in ACCOUNTS {
                 let terms = match name {
                     "ann" | "bob" => {
-                        json!({ "credit_limit": "20000", "metadata": { "name": name } })
+                        json!({ "credit_limit": "200.00", "metadata": { "name": name } })
                     }
                     "shop" | "courier" => {
                         json!({ "limits": { "debits_must_not_exceed_credits": true } })
@@ -98,7 +99,7 @@ impl Author<'_> {
         self.must(
             "PATCH",
             "accounts/jpy:bob",
-            json!({ "credit_limit": "5", "closed": true }),
+            json!({ "credit_limit": "0.05", "closed": true }),
         )
         .await;
         self.must(
@@ -227,7 +228,7 @@ impl Author<'_> {
                     json!({ "force": true, "chargeback": false }),
                     json!({ "force": true }),
                     json!({ "chargeback": true }),
-                    json!({ "chargeback": true, "bank_fee": { "account": format!("{ledger}:bank"), "amount": "15" } }),
+                    json!({ "chargeback": true, "bank_fee": { "account": format!("{ledger}:bank"), "amount": "0.15" } }),
                 ];
                 let refund = with(
                     step("refund", &of),
@@ -238,7 +239,7 @@ impl Author<'_> {
         };
         if self.random.percent(50) {
             let whole: u64 = earlier["amount"].as_str().unwrap().parse().unwrap();
-            step["amount"] = json!(self.random.between(1, whole / 2 + 2).to_string());
+            step["amount"] = json!(cents(self.random.between(1, whole / 2 + 2)));
         }
         step
     }

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use quorate_test_support::cents;
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::http::{Connection, Response, request};
 use quorate_test_support::wait::wait_for;
@@ -57,7 +58,7 @@ fn once(cluster: &Cluster, key: &str, path: &str) -> Response {
 }
 
 fn transfer(id: &str, debit: &str, credit: &str, amount: &str) -> Value {
-    json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount, "code": 1 })
+    json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": cents(amount), "code": 1 })
 }
 
 fn batch() -> [Value; 2] {
@@ -69,19 +70,19 @@ fn batch() -> [Value; 2] {
 
 /// Two holds, a void and a capture. In the end, the hold `open` still reserves 300.
 fn holds() -> [Value; 4] {
-    let hold = |id: &str| json!({ "id": id, "kind": "hold", "debit_account": "alice", "credit_account": "bank", "amount": "500", "expires_in": CENTURY });
+    let hold = |id: &str| json!({ "id": id, "kind": "hold", "debit_account": "alice", "credit_account": "bank", "amount": "5.00", "expires_in": CENTURY });
     [
         hold("open"),
         hold("voided"),
         json!({ "id": "void", "kind": "void", "of": "voided" }),
-        json!({ "id": "capture", "kind": "capture", "of": "open", "amount": "200", "keep": true, "metadata": { "invoice": "A1" } }),
+        json!({ "id": "capture", "kind": "capture", "of": "open", "amount": "2.00", "keep": true, "metadata": { "invoice": "A1" } }),
     ]
 }
 
 fn order() -> Value {
     let postings = json!([
-        { "kind": "refund", "of": "capture", "amount": "50" },
-        { "debit_account": "bank", "credit_account": "alice", "amount": "3" },
+        { "kind": "refund", "of": "capture", "amount": "0.50" },
+        { "debit_account": "bank", "credit_account": "alice", "amount": "0.03" },
     ]);
     json!({ "id": "order", "postings": postings })
 }
@@ -90,13 +91,13 @@ fn order() -> Value {
 /// available. Each request comes with its list. The ids begin with `name`.
 fn payment_on_credit(name: &str) -> [(&'static str, Value); 4] {
     let id = |step: &str| format!("{name}-{step}");
-    let fee = json!({ "account": "bank", "share": "2.9%", "amount": "30" });
+    let fee = json!({ "account": "bank", "share": "2.9%", "amount": "0.30" });
     let capture =
-        json!({ "kind": "capture", "of": id("hold"), "amount": "600", "keep": true, "fee": fee });
+        json!({ "kind": "capture", "of": id("hold"), "amount": "6.00", "keep": true, "fee": fee });
     [
         (
             "transfers",
-            json!({ "id": id("hold"), "kind": "hold", "debit_account": "borrower", "credit_account": "shop", "amount": "1000", "expires_in": CENTURY, "metadata": { "order": name } }),
+            json!({ "id": id("hold"), "kind": "hold", "debit_account": "borrower", "credit_account": "shop", "amount": "10.00", "expires_in": CENTURY, "metadata": { "order": name } }),
         ),
         (
             "transactions",
@@ -104,7 +105,7 @@ fn payment_on_credit(name: &str) -> [(&'static str, Value); 4] {
         ),
         (
             "transfers",
-            json!({ "id": id("refund"), "kind": "refund", "of": id("capture/1"), "amount": "100" }),
+            json!({ "id": id("refund"), "kind": "refund", "of": id("capture/1"), "amount": "1.00" }),
         ),
         (
             "transfers",
@@ -149,7 +150,7 @@ fn add_payment_on_credit(cluster: &Cluster, name: &str, credit_limit: &str) {
     write(
         "PATCH",
         "/v1/accounts/borrower",
-        json!({ "credit_limit": credit_limit }),
+        json!({ "credit_limit": cents(credit_limit) }),
     );
     for (list, body) in payment_on_credit(name) {
         write("POST", &format!("/v1/{list}"), body);
@@ -234,7 +235,7 @@ pub(super) fn add_early(cluster: &Cluster) -> String {
     let lease = add_auxiliary_rows(cluster);
     post(
         "/v1/accounts",
-        json!({ "id": "borrower", "ledger": "usd", "credit_limit": "100" }),
+        json!({ "id": "borrower", "ledger": "usd", "credit_limit": "1.00" }),
     );
     post("/v1/accounts", json!({ "id": "shop", "ledger": "usd" }));
     add_payment_on_credit(cluster, "archived", "1500");

@@ -1,5 +1,6 @@
 //! The data that cluster version 7 has added, and the effects that it must keep.
 
+use quorate_test_support::cents;
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::http::Response;
 use quorate_test_support::wait::wait_for;
@@ -91,12 +92,12 @@ fn transaction(age: Age, step: &str, postings: &[Value]) -> Value {
 
 fn payment() -> Value {
     let fee = json!({ "account": "market", "share": "10%" });
-    json!({ "debit_account": "buyer", "credit_account": "seller", "amount": "1000", "code": 3, "fee": fee })
+    json!({ "debit_account": "buyer", "credit_account": "seller", "amount": "10.00", "code": 3, "fee": fee })
 }
 
 /// The transactions of all cases. The dispute of the case `lost` is still open, and partly won.
 fn disputes(age: Age) -> Vec<Value> {
-    let bank_fee = json!({ "account": "acquirer", "amount": "150" });
+    let bank_fee = json!({ "account": "acquirer", "amount": "1.50" });
     let mut all = Vec::new();
     for case in CASES {
         let paid = format!("{case}-paid");
@@ -111,7 +112,7 @@ fn disputes(age: Age) -> Vec<Value> {
         ),
         (
             "lost-part",
-            json!({ "kind": "refund", "of": age.id("lost-claim"), "dispute": "won", "amount": "300" }),
+            json!({ "kind": "refund", "of": age.id("lost-claim"), "dispute": "won", "amount": "3.00" }),
         ),
         (
             "withdrawn-end",
@@ -124,20 +125,20 @@ fn disputes(age: Age) -> Vec<Value> {
 
 /// The other transactions. In the end, the loan is paid off, and the forced hold is open.
 fn others(age: Age) -> Vec<Value> {
-    let forced = json!({ "kind": "refund", "of": age.id("bought"), "amount": "400", "force": true, "chargeback": false });
+    let forced = json!({ "kind": "refund", "of": age.id("bought"), "amount": "4.00", "force": true, "chargeback": false });
     // The second posting has enough to refund only after the first one.
     let corrected = [
         json!({ "kind": "refund", "of": age.id("forced"), "reversal": true, "force": true, "chargeback": false }),
-        json!({ "kind": "refund", "of": age.id("bought"), "amount": "700", "force": true, "chargeback": false }),
+        json!({ "kind": "refund", "of": age.id("bought"), "amount": "7.00", "force": true, "chargeback": false }),
     ];
-    let pay = |debit: &str, credit: &str, amount: &str| json!({ "debit_account": debit, "credit_account": credit, "amount": amount });
+    let pay = |debit: &str, credit: &str, amount: &str| json!({ "debit_account": debit, "credit_account": credit, "amount": cents(amount) });
     let paid_off = [
-        json!({ "debit_account": "buyer", "credit_account": "loan", "amount": "owed", "max_amount": "200" }),
+        json!({ "debit_account": "buyer", "credit_account": "loan", "amount": "owed", "max_amount": "2.00" }),
         json!({ "debit_account": "acquirer", "credit_account": "loan", "amount": "available", "max_amount": "owed" }),
         json!({ "debit_account": "buyer", "credit_account": "loan", "amount": "owed" }),
         json!({ "debit_account": "buyer", "credit_account": "loan", "amount": "owed", "optional": true }),
     ];
-    let seized = json!({ "kind": "hold", "debit_account": "wallet", "credit_account": "market", "amount": "90000", "force": true, "expires_in": CENTURY });
+    let seized = json!({ "kind": "hold", "debit_account": "wallet", "credit_account": "market", "amount": "900.00", "force": true, "expires_in": CENTURY });
     vec![
         transaction(age, "bought", &[payment()]),
         transaction(age, "forced", &[forced]),
@@ -151,7 +152,7 @@ fn others(age: Age) -> Vec<Value> {
 
 /// A refund that the scope `ledger:refund` permits. It has no date, which that scope refuses.
 fn refund_by_support(age: Age, step: &str) -> Value {
-    json!({ "id": age.id(step), "kind": "refund", "of": age.id("gift"), "amount": "30" })
+    json!({ "id": age.id(step), "kind": "refund", "of": age.id("gift"), "amount": "0.30" })
 }
 
 /// Adds the cases and the other transactions, some refusals, and changes that replace values.
@@ -173,7 +174,7 @@ pub(super) fn add_cases(cluster: &Cluster, tokens: &Tokens, age: Age) {
     let limit = 100 * (age as u32 + 1);
     office(
         "PATCH accounts/wallet",
-        json!({ "credit_limit": limit.to_string() }),
+        json!({ "credit_limit": cents(limit) }),
     );
     office(
         "PATCH accounts/wallet",
@@ -187,7 +188,7 @@ pub(super) fn add_cases(cluster: &Cluster, tokens: &Tokens, age: Age) {
         json!({ "metadata": { "case": "closed" } }),
     );
 
-    let hold = |debit: &str, credit: &str, expires_in: &str| json!({ "kind": "hold", "debit_account": debit, "credit_account": credit, "amount": "20", "expires_in": expires_in });
+    let hold = |debit: &str, credit: &str, expires_in: &str| json!({ "kind": "hold", "debit_account": debit, "credit_account": credit, "amount": "0.20", "expires_in": expires_in });
     let exchange = [
         hold("buyer", "market", CENTURY),
         hold("desk", "traveller", "1s"),
@@ -286,6 +287,6 @@ pub(super) fn check_refund_token(cluster: &Cluster, token: &str) {
         "POST transfers",
         &refund_by_support(Age::Archived, "helped-again"),
     );
-    let theft = json!({ "id": "theft", "debit_account": "market", "credit_account": "buyer", "amount": "1" });
+    let theft = json!({ "id": "theft", "debit_account": "market", "credit_account": "buyer", "amount": "0.01" });
     assert_eq!(send(cluster, token, "POST transfers", &theft).status, 403);
 }

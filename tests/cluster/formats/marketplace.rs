@@ -1,5 +1,6 @@
 //! The data that cluster version 5 has added, and the effects that it must keep.
 
+use quorate_test_support::cents;
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
@@ -74,8 +75,8 @@ pub(super) fn open(cluster: &Cluster) -> String {
 
 /// The transactions of an order. In the end, the hold `bikes` still reserves 5,000.
 fn order(age: Age) -> Vec<Value> {
-    let hold = |name: &str, seller: &str, amount: &str| json!({ "name": name, "kind": "hold", "debit_account": "ann", "credit_account": seller, "amount": amount, "expires_in": CENTURY });
-    let fee = json!({ "account": "fees", "share": "2.9%", "amount": "30", "remainder": "fee" });
+    let hold = |name: &str, seller: &str, amount: &str| json!({ "name": name, "kind": "hold", "debit_account": "ann", "credit_account": seller, "amount": cents(amount), "expires_in": CENTURY });
+    let fee = json!({ "account": "fees", "share": "2.9%", "amount": "0.30", "remainder": "fee" });
     let splits = json!([{ "name": "delivery", "account": "courier", "share": "12.5%", "code": 7 }]);
     let steps = [
         (
@@ -92,7 +93,7 @@ fn order(age: Age) -> Vec<Value> {
         ),
         (
             "deposit",
-            json!([{ "kind": "capture", "of": age.id("cart/bikes"), "amount": "2000", "keep": true, "fee": fee }]),
+            json!([{ "kind": "capture", "of": age.id("cart/bikes"), "amount": "20.00", "keep": true, "fee": fee }]),
         ),
         (
             "unwrapped",
@@ -100,7 +101,7 @@ fn order(age: Age) -> Vec<Value> {
         ),
         (
             "returned",
-            json!([{ "kind": "refund", "of": age.id("paid/books"), "amount": "1000" }]),
+            json!([{ "kind": "refund", "of": age.id("paid/books"), "amount": "10.00" }]),
         ),
         // The fee stays, so the seller gets into debt.
         (
@@ -120,14 +121,14 @@ pub(super) fn add_order(cluster: &Cluster, token: &str, age: Age) {
         let created = ask("POST", "/v1/transactions", &transaction.to_string());
         assert_eq!(created.status, 201, "{}", created.text());
     }
-    let payout = json!({ "id": age.id("payout"), "debit_account": "sellers:bikes", "credit_account": "ann", "amount": "1" });
+    let payout = json!({ "id": age.id("payout"), "debit_account": "sellers:bikes", "credit_account": "ann", "amount": "0.01" });
     let again = json!({ "id": age.id("again"), "kind": "capture", "of": age.id("cart/wrap") });
     for (transfer, code) in [(payout, "exceeds_credits"), (again, "hold_ended")] {
         let refused = ask("POST", "/v1/transfers", &transfer.to_string());
         assert_eq!(refused.field("code"), code, "{}", refused.text());
     }
     let id = age.id("forgotten");
-    let hold = json!({ "id": id, "kind": "hold", "debit_account": "ann", "credit_account": "courier", "amount": "5", "expires_in": "1s" });
+    let hold = json!({ "id": id, "kind": "hold", "debit_account": "ann", "credit_account": "courier", "amount": "0.05", "expires_in": "1s" });
     assert_eq!(ask("POST", "/v1/transfers", &hold.to_string()).status, 201);
     wait_for("the expiry of a hold", PATIENCE, || {
         let status = ask("GET", &format!("/v1/transfers/{id}"), "").field("status");
@@ -187,7 +188,7 @@ fn check_restrictions(cluster: &Cluster, name: &str) {
         ("suspect", FIRST_OPEN_DAY, "account_frozen"),
         ("ann", Age::Flushed.date(), "date_closed"),
     ] {
-        let transfer = json!({ "id": format!("{name}-{payer}"), "debit_account": payer, "credit_account": "fees", "amount": "1", "metadata": { "date": date } });
+        let transfer = json!({ "id": format!("{name}-{payer}"), "debit_account": payer, "credit_account": "fees", "amount": "0.01", "metadata": { "date": date } });
         let refused = post(cluster, "transfers", &transfer);
         assert_eq!(refused.field("code"), code, "{}", refused.text());
     }

@@ -39,12 +39,12 @@ fn sale(age: Age) -> Vec<Value> {
             age.id("sale"),
             json!([
                 { "name": "credit", "debit_account": "voucher", "credit_account": "card", "amount": "available", "optional": true },
-                { "name": "goods", "debit_account": "card", "credit_account": "store", "amount": "10000", "code": CODE, "fee": fee }
+                { "name": "goods", "debit_account": "card", "credit_account": "store", "amount": "100.00", "code": CODE, "fee": fee }
             ]),
         ),
         (
             age.id("mistake"),
-            json!([{ "kind": "refund", "of": goods, "amount": "2000" }]),
+            json!([{ "kind": "refund", "of": goods, "amount": "20.00" }]),
         ),
         (
             age.id("corrected"),
@@ -60,7 +60,7 @@ fn sale(age: Age) -> Vec<Value> {
         ),
         (
             long_id(age),
-            json!([{ "debit_account": "card", "credit_account": "store", "amount": "50" }]),
+            json!([{ "debit_account": "card", "credit_account": "store", "amount": "0.50" }]),
         ),
     ];
     let transaction = |(id, postings)| json!({ "id": id, "postings": postings });

@@ -96,7 +96,7 @@ pub(crate) fn request(asked: &Asked) -> Request {
             path: format!("/v1/transfers?{TIMEOUT}"),
             body: json!({
                 "id": asked.op, "debit_account": transfer.from, "credit_account": transfer.to,
-                "amount": transfer.amount.to_string(), "code": 1,
+                "amount_minor": transfer.amount.to_string(), "code": 1,
             })
             .to_string(),
             ..Request::default()
@@ -327,7 +327,7 @@ pub(super) fn ledger_write(write: &Write) -> Request {
             let mut body =
                 json!({"id": new.id, "ledger": new.ledger, "code": new.code, "limits": limits});
             if let Some(credit_limit) = new.credit_limit {
-                body["credit_limit"] = json!(credit_limit);
+                body["credit_limit_minor"] = json!(credit_limit);
             }
             ("accounts".to_owned(), body)
         }
@@ -335,7 +335,7 @@ pub(super) fn ledger_write(write: &Write) -> Request {
             method = "PATCH";
             (
                 format!("accounts/{id}"),
-                json!({"credit_limit": credit_limit}),
+                json!({"credit_limit_minor": credit_limit}),
             )
         }
         What::Transfers(items) if is_transaction(items) => {
@@ -360,7 +360,11 @@ pub(super) fn ledger_write(write: &Write) -> Request {
         .map(|key| ("idempotency-key", key.clone()));
     Request {
         method,
-        path: format!("/v1/{path}?{TIMEOUT}"),
+        path: if path == "transfers/batch" {
+            format!("/v1/{path}?{TIMEOUT}&on_refusal=result")
+        } else {
+            format!("/v1/{path}?{TIMEOUT}")
+        },
         headers: key.collect(),
         body: body.to_string(),
     }
@@ -369,13 +373,15 @@ pub(super) fn ledger_write(write: &Write) -> Request {
 fn item(item: &Item) -> Value {
     let mut value = json!({
         "id": item.id, "debit_account": item.from, "credit_account": item.to,
-        "amount": item.amount.to_string(), "code": item.code,
+        "amount_minor": item.amount.to_string(), "code": item.code,
     });
     let fields = value.as_object_mut().expect("it is one");
     if item.of.is_some() {
         // The accounts are those of the earlier transfer.
         fields.retain(|name, _| !name.ends_with("_account"));
-        fields.retain(|name, _| name != "amount" || item.amount > 0);
+    }
+    if item.sweep || item.of.is_some() && item.amount == 0 {
+        fields.remove("amount_minor");
     }
     // The id of a transaction stands for all postings. Its first posting has a name of its own.
     let of = item.of.as_deref().map(|of| match of.contains('/') {
@@ -391,7 +397,7 @@ fn item(item: &Item) -> Value {
     if item.sweep {
         value["amount"] = json!("available");
         if item.amount > 0 {
-            value["max_amount"] = json!(item.amount.to_string());
+            value["max_amount_minor"] = json!(item.amount.to_string());
         }
     }
     if !item.metadata.is_empty() {

@@ -325,7 +325,7 @@ fn begin(nodes: &mut Nodes, options: &Options, has_bank: bool) -> anyhow::Result
     for (name, balance) in opening.balances.iter().filter(|(_, balance)| **balance > 0) {
         let transfer = json!({
             "id": format!("{}{name}", export::SETUP), "debit_account": bank::MINT, "credit_account": name,
-            "amount": balance.to_string(), "code": 1,
+            "amount_minor": balance.to_string(), "code": 1,
         });
         last = last.max(ask("/v1/transfers", &transfer.to_string())?);
     }

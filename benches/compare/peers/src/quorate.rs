@@ -125,9 +125,10 @@ impl Quorate {
         };
         let (debit, credit) = self.random.accounts(self.options.accounts);
         let amount = least + self.random.below(1000);
+        let (whole, cents) = (amount / 100, amount % 100);
         write!(
             self.body,
-            r#"","debit_account":"bench:{debit:08}","credit_account":"bench:{credit:08}","amount":"{amount}"{kind},"code":1}}"#
+            r#"","debit_account":"bench:{debit:08}","credit_account":"bench:{credit:08}","amount":"{whole}.{cents:02}"{kind},"code":1}}"#
         )
     }
 
@@ -136,7 +137,7 @@ impl Quorate {
             .write_all(br#"","postings":[{"kind":"capture","of":""#)?;
         self.id(Step::Hold, number)?;
         self.body.write_all(
-            br#"","code":1,"fee":{"account":"bench:fees","share":"2.9%","amount":"30"}}]}"#,
+            br#"","code":1,"fee":{"account":"bench:fees","share":"2.9%","amount":"0.30"}}]}"#,
         )
     }
 
@@ -157,7 +158,7 @@ impl Quorate {
 }
 
 /// Returns why a response does not count. A repeated transfer costs less than a new one, and a batch
-/// with a refused row has the status 207.
+/// with a refused row has the status 422.
 fn flaw(status: u16, body: &[u8]) -> Option<String> {
     if !matches!(status, 200 | 201) {
         let problem = serde_json::from_slice::<Problem>(body);

@@ -25,24 +25,19 @@ fn amount(json: &str) -> Option<u128> {
     let body = format!("{{\"amount\":{json}}}");
     read_object(body.as_bytes(), |fields| fields.amount("amount"))
         .ok()??
-        .minor(2)
+        .minor("amount", 2)
         .ok()
 }
 
 #[test]
-fn an_amount_is_a_decimal_or_digits_or_an_exact_integer() {
+fn an_amount_is_text_with_a_point() {
     assert_eq!(amount("\"12.5\""), Some(1250));
     assert_eq!(amount("\"12.0000\""), Some(1200));
     assert_eq!(amount("\"0\""), Some(0));
-    assert_eq!(amount("\"1250\""), Some(1250));
-    assert_eq!(amount("1250"), Some(1250));
-    assert_eq!(amount("9007199254740991"), Some((1 << 53) - 1));
-    assert_eq!(
-        amount("\"340282366920938463463374607431768211455\""),
-        Some(u128::MAX)
-    );
     for bad in [
-        "9007199254740992",
+        "\"1250\"",
+        "1250",
+        "\"1.500\"",
         "-1",
         "1.0",
         "1e3",
@@ -65,15 +60,31 @@ fn an_amount_is_a_decimal_or_digits_or_an_exact_integer() {
 }
 
 #[test]
+fn minor_units_are_digits_in_a_field_of_their_own() {
+    let minor = |fields: &str| {
+        let body = format!("{{{fields}}}");
+        let sent = read_object(body.as_bytes(), |fields| fields.amount("amount"));
+        sent.ok()??.minor("amount", 2).ok()
+    };
+    let largest = format!(r#""amount_minor":"{}""#, u128::MAX);
+    assert_eq!(minor(&largest), Some(u128::MAX));
+    for bad in [
+        r#""amount_minor":12"#,
+        r#""amount_minor":"12.0""#,
+        r#""amount_minor":null"#,
+        r#""amount_minor":"12","amount":"0.12""#,
+    ] {
+        assert_eq!(minor(bad), None, "{bad}");
+    }
+}
+
+#[test]
 fn a_wrong_amount_is_refused_with_the_right_way_to_write_it() {
     for (json, expected) in [
         ("12.50", "in a string, such as \"12.50\""),
         ("\"12,50\"", "in a string, such as \"12.50\""),
         ("\"-5\"", "swap the accounts instead"),
-        (
-            "9007199254740993",
-            "send it as a string, \"9007199254740993\"",
-        ),
+        ("12", r#"write "12.0", or "amount_minor": "12""#),
         ("true", "not a boolean"),
         ("null", "must not be null"),
     ] {

@@ -10,7 +10,7 @@ fn body(transfers: &Value) -> Vec<u8> {
 }
 
 fn transfer(id: &str) -> Value {
-    json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "1" })
+    json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount_minor": "1" })
 }
 
 #[test]

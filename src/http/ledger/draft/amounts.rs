@@ -49,14 +49,14 @@ pub async fn resolve_amounts<'a>(
         };
         draft.amount = unresolved
             .amount
-            .minor(scale)
+            .minor(field, scale)
             .map_err(|why| wrong(field, why))?;
         let mut parts = Vec::new();
         for part in &unresolved.parts {
             call.check_access(Scope::Ledger, Access::Write, &part.account)?;
             let fixed = part
                 .amount
-                .minor(scale)
+                .minor("amount", scale)
                 .map_err(|why| wrong(field_of(part.role), why))?;
             parts.push(draft.part(part, fixed));
         }

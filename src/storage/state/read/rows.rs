@@ -86,6 +86,8 @@ pub struct TransferRow {
     pub credit_account: String,
     /// Id of the ledger of the debit account. `None` if the transfer was refused because one of its accounts did not exist.
     pub ledger: Option<String>,
+    /// Scale of that ledger.
+    pub scale: Option<u8>,
     /// Amount in minor units.
     pub amount: u128,
     /// Code for the kind of transfer, chosen by the client.

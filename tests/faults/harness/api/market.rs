@@ -78,16 +78,19 @@ fn order(order: &Order) -> Value {
     if order.kind != Kind::Transfer {
         body["kind"] = json!(order.kind);
     }
-    if let Some(amount) = order.amount {
-        body["amount"] = json!(amount.to_string());
-    }
-    if order.sweep.is_some() {
-        let number = body["amount"].take();
-        (body["amount"], body["max_amount"]) = match order.source {
-            Source::Available => (json!("available"), number),
-            Source::Owed => (json!("owed"), number),
-            Source::Both => (json!("available"), json!("owed")),
-        };
+    let number = order.amount.map(|amount| amount.to_string());
+    match order.sweep.as_ref().map(|_| order.source) {
+        None if number.is_none() => {}
+        None => body["amount_minor"] = json!(number),
+        Some(Source::Available) => {
+            (body["amount"], body["max_amount_minor"]) = (json!("available"), json!(number))
+        }
+        Some(Source::Owed) => {
+            (body["amount"], body["max_amount_minor"]) = (json!("owed"), json!(number))
+        }
+        Some(Source::Both) => {
+            (body["amount"], body["max_amount"]) = (json!("available"), json!("owed"))
+        }
     }
     match order.statement {
         None => {}
@@ -112,7 +115,7 @@ fn order(order: &Order) -> Value {
     }
     let mut splits = Vec::new();
     for part in &order.parts {
-        let mut fields = json!({"account": part.account, "amount": part.fixed.to_string(), "share": format!("{}%", part.percent)});
+        let mut fields = json!({"account": part.account, "amount_minor": part.fixed.to_string(), "share": format!("{}%", part.percent)});
         if part.code != 0 {
             fields["code"] = json!(part.code);
         }

@@ -229,13 +229,13 @@ impl Load {
             let _ = write!(
                 body,
                 "{comma}{{\"id\":\"{name}{client}-{number}-{at}\",\"debit_account\":\"v{debit}\",\
-                 \"credit_account\":\"v{credit}\",\"amount\":\"{amount}\",\"code\":1,\"linked\":{linked}}}"
+                 \"credit_account\":\"v{credit}\",\"amount_minor\":\"{amount}\",\"code\":1,\"linked\":{linked}}}"
             );
         }
         body.push_str("]}");
         let request = Request {
             method: "POST",
-            path: "/v1/transfers/batch?timeout=5s".to_owned(),
+            path: "/v1/transfers/batch?timeout=5s&on_refusal=result".to_owned(),
             body,
             headers: if is_direct(client) {
                 vec![(FORWARDED, "1".to_owned())]

@@ -118,6 +118,7 @@ impl Reading<'_> {
                 },
                 debit_account: debit.id,
                 credit_account: credit.id,
+                scale: debit.scale.filter(|_| credit.ledger.is_some()),
                 ledger: debit.ledger.filter(|_| credit.ledger.is_some()),
                 amount: record.amount,
                 code: record.code,
@@ -203,6 +204,7 @@ impl Reading<'_> {
         let marks = live.accounts.marks(number);
         Ok(AccountOfTransfer {
             id: fixed.id,
+            scale: Some(ledger.fixed.scale),
             ledger: Some(ledger.fixed.id),
             has_changes: marks & HAS_CHANGES != 0,
         })
@@ -221,6 +223,7 @@ struct AccountOfTransfer {
     id: String,
     /// Id of its ledger. `None` if the account does not exist.
     ledger: Option<String>,
+    scale: Option<u8>,
     /// Set if the metadata of a transfer that debits the account was changed.
     has_changes: bool,
 }
