@@ -82,15 +82,15 @@ def open_wallet(name):
     ask("POST", "/v1/ledgers", {"id": name, "asset": "USD", "scale": 2})
     for account in ["bank", "shop", "wallet"]:
         ask("POST", "/v1/accounts", {"id": f"{name}:{account}", "ledger": name})
-    deposit = {"id": f"{name}:deposit", "debit_account": f"{name}:bank", "credit_account": f"{name}:wallet", "amount": "150000"}
+    deposit = {"id": f"{name}:deposit", "debit_account": f"{name}:bank", "credit_account": f"{name}:wallet", "amount": "1500.00"}
     ask("POST", "/v1/transfers", deposit)
 
 
 def test_statement(browser):
     """The transfers of an account have a running balance. The address leads others to the same period, and a file contains it."""
     open_wallet("books")
-    order = {"debit_account": "books:wallet", "credit_account": "books:shop", "amount": "2550"}
-    ask("POST", "/v1/transactions", {"id": "books:1", "metadata": {"order": "17"}, "postings": [order, {**order, "amount": "100"}]})
+    order = {"debit_account": "books:wallet", "credit_account": "books:shop", "amount": "25.50"}
+    ask("POST", "/v1/transactions", {"id": "books:1", "metadata": {"order": "17"}, "postings": [order, {**order, "amount": "1.00"}]})
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?ledger=books")
@@ -103,13 +103,13 @@ def test_statement(browser):
     tab.shoot("statement")
 
     today = datetime.datetime.now(datetime.UTC).date()
-    page.get_by_label("First day (UTC)").fill(str(today + datetime.timedelta(days=1)))
+    page.get_by_label("First day").fill(str(today + datetime.timedelta(days=1)))
     expect(balances).to_have_text(["1,473.50", "1,473.50"])
     other = Tab(browser)
     other.page.goto(page.url)
     expect(other.page.locator("#transfers td:last-child")).to_have_text(["1,473.50", "1,473.50"])
     other.end()
-    page.get_by_label("First day (UTC)").fill("")
+    page.get_by_label("First day").fill("")
     page.get_by_label("Last day (included)").fill(str(today))
     expect(page.locator("#funds")).to_contain_text("Balance at the end of")
     expect(balances).to_have_count(5)
@@ -170,7 +170,7 @@ def test_holds(browser):
 def test_metadata(browser):
     """Transfers are found by their metadata, which can be changed there."""
     open_wallet("find")
-    order = {"debit_account": "find:wallet", "credit_account": "find:shop", "amount": "100"}
+    order = {"debit_account": "find:wallet", "credit_account": "find:shop", "amount": "1.00"}
     for name, metadata in {"a": {"order": "77"}, "b": {"order": "77", "sent by": "x", "via": "the web"}, "c": {"order": "7"}}.items():
         ask("POST", "/v1/transfers", {**order, "id": f"find:{name}", "metadata": metadata})
     tab = Tab(browser)
@@ -187,7 +187,7 @@ def test_metadata(browser):
     expect(other.page.locator("#payment-list tbody tr")).to_have_text([re.compile("find:b")])
     other.end()
     tomorrow = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=1)
-    page.get_by_label("First day (UTC)").fill(str(tomorrow))
+    page.get_by_label("First day").fill(str(tomorrow))
     expect(page.locator("main")).to_contain_text("No payment matches")
     for text in ["order=77 order=7", "via=" + "x" * 65, "via="]:
         find(page, text)
@@ -221,7 +221,7 @@ def test_metadata(browser):
 def test_metadata_of_postings(browser):
     """The form changes the whole payment, unless the user chooses a posting."""
     open_wallet("parts")
-    order = {"debit_account": "parts:wallet", "credit_account": "parts:shop", "amount": "100"}
+    order = {"debit_account": "parts:wallet", "credit_account": "parts:shop", "amount": "1.00"}
     ask("POST", "/v1/transactions", {"id": "parts:1", "metadata": {"order": "7"}, "postings": [order, order]})
     tab = Tab(browser)
     page = tab.page
@@ -330,10 +330,33 @@ def test_credit(browser):
 
     # The page of a refused transaction names the posting that has passed the limit.
     posting = {"debit_account": "credit:card", "credit_account": "credit:shop", "amount": "30.00"}
-    ask("POST", "/v1/transactions/batch", {"transactions": [{"id": "credit:1", "postings": [posting, posting]}]})
+    ask("POST", "/v1/transactions/batch?on_refusal=result", {"transactions": [{"id": "credit:1", "postings": [posting, posting]}]})
     tab.open("ledger?transfer=credit:1")
     expect(page.locator("h1")).to_have_text("30.00 USD Refused")
     expect(page.locator("#timeline li", has_text="credit:1/2")).to_contain_text("exceeds_credits")
+    tab.end()
+
+
+def test_sides(browser):
+    """An account gets its normal side without a limit, and the limit of that side later. Its sums have the same sign."""
+    open_wallet("side")
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=side")
+    fill_in(page, "New account", {"id": "assets:till", "side": re.compile("^debits")})
+    expect(page.locator("#accounts")).to_contain_text("assets:till")
+    pay("side:1", {"debit_account": "assets:till", "credit_account": "side:shop", "amount": "30.00"})
+    button(page, "Refresh").click()
+    expect(page.locator("#accounts tr", has_text="assets:").locator("td:last-child")).to_have_text(["debit 30.00"] * 2)
+    tab.open("ledger?ledger=side&tab=month")
+    expect(page.locator("#groups td:last-child")).to_have_text(["debit 30.00", "30.00"])
+    button(page, "Close the books").click()
+    expect(page.locator("dialog [name=zone]")).to_have_value("")
+    tab.open("ledger?account=assets:till&tab=history")
+    fill_in(page, "Add a limit", {"credit": "5"})
+    expect(page.locator("#funds")).to_contain_text("Can spend35.00 USD")
+    expect(page.locator("#changed")).to_contain_text("Limit none → credits must not exceed debits")
+    expect(button(page, "Add a limit")).to_have_count(0)
     tab.end()
 
 
@@ -366,7 +389,6 @@ def test_groups(browser):
     page.locator("#accounts .group a").first.click()
     expect(page.locator("#totals")).to_have_text("sellers:20.00 USD2 accounts")
     page.get_by_label("At the end of").fill("2020-01-31")
-    page.get_by_label("Count by").select_option("date")
     expect(page.locator("#totals b")).to_have_text("10.00 USD")
     expect(page.locator("#accounts td:last-child")).to_have_text(["10.00", "0.00"])
     assert export(page)[1].startswith("sellers:a,0.00,10.00,10.00,USD")
@@ -471,6 +493,7 @@ def test_cart(browser):
     expect(heading).to_have_text("100.00 USD Held")
     button(page, "Capture").click()
     page.get_by_label("Take a fee").check()
+    expect(page.locator("dialog [name=share], dialog [name=fixed]")).to_have_count(1)
     fill_in(page, "Capture", {"share": "10", "fee_account": "cart:bank"})
     expect(heading).to_have_text("100.00 USD Captured")
     fill_in(page, "Refund", {"target": re.compile("^books ")})
@@ -500,8 +523,8 @@ def test_payment_list(browser):
     parts = {"fee": {"account": "list:bank", "share": "10%"}, "splits": [{"account": "list:ann", "amount": "5.00", "name": "tip"}]}
     pay("list:hold", move("list", "wallet", "shop", "40.00", kind="hold"), order="31")
     pay("list:paid", {"kind": "capture", "of": "list:hold", **parts})
-    pay("list:back", {"kind": "refund", "of": "list:paid", "amount": "8.00", "force": True})
-    ask("POST", "/v1/transfers/batch", {"transfers": [move("list", "ann", "bank", "99.00", id="list:much")]})
+    pay("list:back", {"kind": "refund", "of": "list:paid", "amount": "8.00", "chargeback": True})
+    ask("POST", "/v1/transfers/batch?on_refusal=result", {"transfers": [move("list", "ann", "bank", "99.00", id="list:much")]})
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?ledger=list&tab=payments")
@@ -560,7 +583,7 @@ def test_pages_of_payments(browser):
     expect(ids).to_have_text(["many:3", *(f"many:{number}" for number in reversed(numbers) if number != 3), "many:deposit"])
     expect(states).to_have_text(["Partly refunded", *["Captured"] * 69, "Posted"])
     assert len(requests) == 2, requests
-    tab.open("ledger?ledger=many&tab=payments&until=2020-01-31&by=date")
+    tab.open("ledger?ledger=many&tab=payments&until=2020-01-31")
     expect(states).to_have_text([*["Captured"] * 66, "Partly refunded", *["Captured"] * 3])
     tab.end()
 

@@ -15,7 +15,7 @@ def test_dispute(browser: Browser) -> None:
     fee, tax = {"account": "won:bank", "share": "20%", "code": 20}, {"account": "won:tax", "share": "16%", "code": 16}
     for ride in ["won:a", "won:b"]:
         pay(ride, move("won", "wallet", "shop", "100.00", code=7, fee=fee, splits=[tax]))
-        pay(f"{ride}-back", {"kind": "refund", "of": ride, "force": True, "keep_fee": True})
+        pay(f"{ride}-back", {"kind": "refund", "of": ride, "chargeback": True, "keep_fee": True})
     ask("PUT", "/v1/accounts/won:wallet/freeze", {"frozen": "debits"})
     tab = Tab(browser)
     page = tab.page
@@ -132,6 +132,21 @@ def test_kept_fee(browser: Browser) -> None:
     tab.end()
 
 
+def test_fee_after_a_kept_half(browser: Browser) -> None:
+    """The form for the rest of a payment lists the part of the fee that then moves."""
+    open_wallet("half")
+    pay("half:1", move("half", "wallet", "shop", "100.00", fee={"account": "half:bank", "amount": "9.99"}))
+    pay("half:back", {"kind": "refund", "of": "half:1", "amount": "50.00", "keep_fee": True})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?transfer=half:1")
+    button(page, "Refund").click()
+    expect(page.locator("dialog li b")).to_have_text(["50.00 USD", "5.00 USD"])
+    fill_in(page, "Refund", {})
+    expect(page.locator(".news")).to_contain_text("A fee of 5.00 USD was returned")
+    tab.end()
+
+
 def test_fare_and_tip(browser: Browser) -> None:
     """A void is no second charge. A fare that has neither a name nor a payee of its own is refunded with its fee."""
     open_wallet("fare")
@@ -171,7 +186,7 @@ def test_amounts(browser: Browser) -> None:
 
 
 def test_dates(browser: Browser) -> None:
-    """A refund does not show the date of its payment. A date that is no day gets the warning of the node."""
+    """A refund does not show the date of its payment. A date that is no day is refused."""
     open_wallet("day")
     pay("day:1", move("day", "wallet", "shop", "9.00"), date="2020-01-31", order="5")
     pay("day:back", {"kind": "refund", "of": "day:1"})
@@ -182,19 +197,12 @@ def test_dates(browser: Browser) -> None:
     expect(page.locator("#payment-list .date")).to_have_text(["", ""])
     page.get_by_label("Kind").select_option("transfer")
     expect(page.locator("#payment-list .date")).to_have_text(["dated 2020-01-31", ""])
-    warning, date = page.locator("#warning"), page.locator("#facts dt:text-is('Date') + dd")
-    with page.expect_response("**/v1/transfers") as sent:
-        fill_in(page, "New transfer", move("day", "wallet", "shop", "1", pairs="date=2020/01/15"))
-    expect(warning).to_contain_text(sent.value.headers["quorate-warning"])
-    tab.shoot("warning")
+    fill_in(page, "New transfer", move("day", "wallet", "shop", "1", pairs="date=2020/01/15"))
+    expect(page.get_by_role("alert")).to_contain_text("invalid_value")
+    fill_in(page, "New transfer", {"pairs": ""})
     page.locator(".news a").click()
-    expect(date).to_have_text(sent.value.json()["created_at"][:10])
-    button(page, "Dismiss").click()
-    expect(warning).to_have_count(0)
-    for text, warnings in [("soon", 1), ("2020-01-15", 0)]:
-        fill_in(page, "Edit metadata", {"name": "date", "value": text})
-        expect(page.locator("#facts .pair")).to_have_text(f"date: {text}")
-        expect(warning).to_have_count(warnings)
+    date = page.locator("#facts dt:text-is('Date') + dd")
+    fill_in(page, "Edit metadata", {"name": "date", "value": "2020-01-15"})
     expect(date).to_have_text("2020-01-15")
     tab.end()
 
@@ -208,7 +216,6 @@ def test_statement_by_date(browser: Browser) -> None:
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?account=stay:shop")
-    expect(page.get_by_label("Count by")).to_have_value("")
     page.get_by_label("Month").fill("2020-02")
     balances = page.locator("#transfers td:last-child")
     expect(balances).to_have_text(["1.00", "1,201.00", "1,197.00", "1,197.00"])
@@ -221,7 +228,7 @@ def test_statement_by_date(browser: Browser) -> None:
     expect(page.locator("#transfers .badge")).to_have_text("Final")
     expect(page.get_by_label("Month")).to_have_value("2020-02")
     tab.shoot("statement-by-date")
-    tab.open("ledger?ledger=stay&until=2020-01-31&by=date")
+    tab.open("ledger?ledger=stay&until=2020-01-31")
     page.get_by_role("link", name="stay:shop", exact=True).click()
     expect(balances).to_have_text(["0.00", "1.00", "1.00"])
     tab.end()

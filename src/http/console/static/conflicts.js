@@ -2,7 +2,7 @@
 
 import { html, useRef, useState } from './vendor/preact.js';
 import { json } from './api.js';
-import { Act, Empty, money } from './parts.js';
+import { Act, Empty, decimal, money } from './parts.js';
 import { simulate } from './masters.js';
 import { members, urlOf, useSeen } from './watch.js';
 
@@ -16,6 +16,7 @@ const ATTEMPTS = 8;
 const PRICES = [1000, 1500, 2500, 4000];
 
 const pick = (list) => list[Math.floor(Math.random() * list.length)];
+const inAsset = (units) => decimal(money(units, SCALE), SCALE);
 
 async function prepare(run) {
   const post = (path, value) => json('', 'POST', path, value);
@@ -24,7 +25,7 @@ async function prepare(run) {
     id: `${run}:${name}`, ledger: LEDGER, limits: { debits_must_not_exceed_credits: limited },
   });
   await Promise.all([account('bank', false), account('wallet', true), ...Array.from({ length: SHOPS }, (_, shop) => account(`shop-${shop + 1}`, false))]);
-  await post('/v1/transfers', { id: `${run}:start`, debit_account: `${run}:bank`, credit_account: `${run}:wallet`, amount: `${START}` });
+  await post('/v1/transfers', { id: `${run}:start`, debit_account: `${run}:bank`, credit_account: `${run}:wallet`, amount: inAsset(START) });
 }
 
 /** Sends a transfer to a node, and after an unknown outcome to the others. The id makes that safe. Returns the result in a word. */
@@ -48,7 +49,7 @@ async function spend(run, node, began, note) {
   for (let number = 1; number <= ATTEMPTS; number += 1) {
     const payment = { node, to: `shop-${1 + Math.floor(Math.random() * SHOPS)}`, amount: pick(PRICES), at: performance.now() - began };
     const transfer = {
-      id: `${run}:${node}-${number}`, debit_account: `${run}:wallet`, credit_account: `${run}:${payment.to}`, amount: `${payment.amount}`,
+      id: `${run}:${node}-${number}`, debit_account: `${run}:wallet`, credit_account: `${run}:${payment.to}`, amount: inAsset(payment.amount),
     };
     note({ ...payment, result: await pay(node, transfer) });
     await new Promise((resolve) => setTimeout(resolve, Math.random() * 40));

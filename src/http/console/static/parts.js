@@ -56,7 +56,7 @@ export function money(amount, scale) {
 }
 
 /**
- * Returns a typed amount in its shortest form with a point, which makes the node read it in the unit of the asset.
+ * Returns a typed amount in its shortest form with a point, which the API demands. A form needs none, because it names the asset.
  * `scale` serves only to refuse 12.500 and 12,500 for dollars, whose meaning depends on the country.
  */
 export function decimal(text, scale) {

@@ -3,8 +3,8 @@
 import { html } from '../vendor/preact.js';
 import { may } from '../identity.js';
 import { Act, Empty, Loading, Pending, Refresh, Tabs, address, useData } from '../parts.js';
-import { Export, Marks, Metadata, Tile, Trail, dayAfter } from './elements.js';
-import { CreditLimit, EditMetadata, Freeze, NewTransfer } from './forms.js';
+import { Export, Marks, Metadata, Tile, Trail, byDate, dayAfter } from './elements.js';
+import { AddLimit, CreditLimit, EditMetadata, Freeze, NewTransfer } from './forms.js';
 import { History } from './history.js';
 import { PaymentList } from './payments.js';
 import { get, getPayments, ledgerOfAccount, patch } from './requests.js';
@@ -57,15 +57,13 @@ export function Account({ shown, turn, done, refresh }) {
   const showsHolds = shown.tab === 'holds';
   const showsHistory = shown.tab === 'history';
   const showsStatement = !showsHolds && !showsHistory;
-  // Only a statement has a period, and one by date has its own closing balance.
-  const until = !showsStatement || shown.by ? undefined : shown.until;
-  const load = async () => (showsHolds ? getWithHolds(path) : { account: await get(path, { at: dayAfter(until) }), until });
+  // Only a statement has a period.
+  const until = showsStatement ? shown.until : undefined;
+  const load = async () => (showsHolds ? getWithHolds(path) : { account: await get(path, byDate({ at: dayAfter(until) })), until });
   const state = useData(load, [showsHolds, until, turn]);
   const holds = state.data?.holds;
   const account = state.data?.account;
   const ledger = account && ledgerOfAccount(account);
-  // The balance of another day remains until the one of this day arrives, which can fail.
-  const balance = state.data?.until === until ? account?.balance.balance : undefined;
   const tab = (name, label) => ({ label, href: address('ledger', { ...shown, tab: name }), isCurrent: shown.tab === name });
   const mayWrite = may('ledger:write', id);
   const close = async () => {
@@ -77,7 +75,7 @@ export function Account({ shown, turn, done, refresh }) {
       <${Refresh} source=${state.source} refresh=${refresh} />
       ${account && html`<div class="actions">
         ${mayWrite && !account.closed && html`<${NewTransfer} ledger=${ledger} from=${id} done=${done} />`}
-        ${!state.data.until && html`<${CreditLimit} account=${account} ledger=${ledger} done=${done} />
+        ${!state.data.until && html`<${AddLimit} ...${{ account, ledger, done }} /><${CreditLimit} ...${{ account, ledger, done }} />
           <${Freeze} account=${account} done=${done} />`}
         ${mayWrite && html`<${Act} act=${close}>${account.closed ? 'Reopen account' : 'Close account'}<//>`}</div>`}</div>
     <${Pending} of=${state} />
@@ -90,6 +88,6 @@ export function Account({ shown, turn, done, refresh }) {
       <section class="card">
         ${showsHolds && (holds ? html`<${Holds} ...${holds} done=${done} />` : !state.failure && html`<${Loading} />`)}
         ${showsHistory && html`<${History} ...${{ path, turn }} />`}
-        ${showsStatement && html`<${Statement} ...${{ account, balance, ledger, shown, turn }} />`}
+        ${showsStatement && html`<${Statement} ...${{ account, ledger, shown, turn }} />`}
       </section>`}`;
 }

@@ -3,7 +3,7 @@
 import { html, useState } from '../vendor/preact.js';
 import { maySome } from '../identity.js';
 import { Empty, Pending, Problem, money, useData, useList, useSettled, utcClock } from '../parts.js';
-import { Day, DayBasis, Export, Filter, Marks, Tile, dayAfter, link } from './elements.js';
+import { Day, Export, Filter, Marks, Side, Tile, byDate, dayAfter, link } from './elements.js';
 import { LIMIT, get, sumsOf } from './requests.js';
 
 /** The number of groups that get a tile. */
@@ -32,22 +32,22 @@ function Table({ ledger, filter, groups, shown, turn, last }) {
   if (!rows) return html`<${Pending} of=${list} />`;
   if (!rows.length && !more) {
     if (filter.status) return html`<${Empty} title=${`No ${filter.prefix ? 'such ' : ''}account is ${STATUSES[filter.status]}`} />`;
-    return filter.prefix || filter.at
-      ? html`<${Empty} title="No account matches">Enter fewer letters of the id, or a later day.<//>`
+    return filter.prefix
+      ? html`<${Empty} title="No account matches">Enter fewer letters of the id.<//>`
       : html`<${Empty} title="No accounts yet">
         ${maySome('ledger:write') && 'Create two with "New account", such as bank and buyers:alice.'}<//>`;
   }
   const moved = (last?.postings ?? [last]).flatMap((row) => [row?.debit_account, row?.credit_account]);
   const amount = (units) => units != null && money(units, ledger.scale);
   const groupOf = ({ id }) => groups.find(({ prefix }) => id.startsWith(prefix));
-  const groupRow = ({ prefix, accounts, balance }) => html`<tr key=${`group ${prefix}`} class="group">
+  const groupRow = ({ prefix, accounts, balance, ...group }) => html`<tr key=${`group ${prefix}`} class="group">
     <th scope="row">${link({ ...shown, prefix }, prefix)} <small>${count(accounts)}</small></th>
-    <td class="extra"></td><td class="number">${amount(balance)}</td></tr>`;
+    <td class="extra"></td><td class="number"><${Side} of=${group} />${amount(balance)}</td></tr>`;
   const accountRow = (row, kind = '') => html`<tr key=${row.id} class=${`${kind} ${moved.includes(row.id) ? 'chosen' : ''}`}>
-    <th scope="row">${link({ ledger: ledger.id, account: row.id, until: filter.at && shown.until, by: filter.by }, row.id)}
+    <th scope="row">${link({ ledger: ledger.id, account: row.id, until: filter.at && shown.until }, row.id)}
       ${' '}<small>${row.metadata?.name}</small><${Marks} account=${row} /></th>
     <td class="number extra quiet">${amount(row.available)}</td>
-    <td class="number">${row.normal_side === 'debit' && html`<small>debit </small>`}${amount(row.balance.balance)}</td></tr>`;
+    <td class="number"><${Side} of=${row} />${amount(row.balance.balance)}</td></tr>`;
   const nested = () => [
     ...groups.flatMap((group) => [
       groupRow(group),
@@ -73,7 +73,7 @@ export function Balances({ ledger, root, shown, turn, last, children }) {
   const until = useSettled(shown.until);
   const { status } = shown;
   // A status describes the present.
-  const past = until && !status ? { at: dayAfter(until), by: shown.by } : {};
+  const past = status ? {} : byDate({ at: dayAfter(until) });
   // Further letters only narrow the groups, so typing asks for no new sums.
   const group = prefix.slice(0, Math.max(prefix.lastIndexOf(':') + 1, root.length));
   const summed = { prefix: group, ...past };
@@ -97,8 +97,7 @@ export function Balances({ ledger, root, shown, turn, last, children }) {
       <div class="bar">
         <${Filter} label="Id begins with" name="prefix" type="search" placeholder=${root} shown=${shown} />
         <${Filter} label="Status" name="status" options=${STATUSES} shown=${shown} />
-        ${!status && html`<${Day} label="At the end of" name="until" shown=${shown} />
-          ${shown.until && html`<${DayBasis} shown=${shown} />`}`}</div>
+        ${!status && html`<${Day} label="At the end of" name="until" shown=${shown} />`}</div>
       <${Table} key=${JSON.stringify(filter)} groups=${status ? [] : groups} ...${{ ledger, filter, shown, turn, last }} />
     </section>${children}</div>`;
 }

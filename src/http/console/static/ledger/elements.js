@@ -25,7 +25,7 @@ export const nameOf = ({ role, name }) => (role === 'fee' ? role : [role, name].
 export const postingLabel = (row) =>
   `${row.name ?? row.role ?? ''} ${withAsset(row.amount, row.ledger)}, ${row.debit_account} → ${row.credit_account}`.trim();
 
-/** Days and times are in UTC, so that everyone who opens an address sees the same statement. */
+/** Times are in UTC, so that everyone who opens an address sees the same statement. */
 export const moment = (time) => time.slice(0, 19).replace('T', ' ');
 
 function addDays(day, days) {
@@ -33,7 +33,7 @@ function addDays(day, days) {
   return Number.isNaN(+other) ? day : other.toISOString().slice(0, 10);
 }
 
-/** Users name the last day of a period, and the API wants the moment when it is over. */
+/** Users name the last day of a period, and the API wants the day after it. */
 export const dayAfter = (day) => addDays(day, 1);
 export const dayBefore = (day) => addDays(day, -1);
 
@@ -53,7 +53,7 @@ export function dated(rows) {
   return dates.some((date) => !rows[0].created_at.startsWith(date)) && `dated ${dates.join(', ')}`;
 }
 
-/** Lists show the date that the node has given. The metadata `date` can differ from it, if it is no day or is inherited. */
+/** Lists show the date that the node has given. The metadata `date` can differ from it, if it is inherited. */
 export const withoutDate = (pairs) => Object.fromEntries(Object.entries(pairs ?? {}).filter(([name]) => name !== 'date'));
 
 /**
@@ -78,16 +78,16 @@ export const change = (shown, name) => (event) =>
 export const Filter = ({ name, shown, ...rest }) => html`
   <${rest.options ? Select : Field} value=${shown[name] ?? ''} onInput=${change(shown, name)} ...${rest} />`;
 
-/** Dates of payments are in the time zone of their ledger, and all other days in UTC. */
-export const Day = ({ label, name, shown }) => html`
-  <${Filter} label=${shown.by ? label : `${label} (UTC)`} type="date" name=${name} shown=${shown} />`;
+/** A day is a date of the ledger. Lists demand `by`, and so does a leader of 0.1.7 for all other reads. */
+export const byDate = (days) => (Object.values(days).some(Boolean) ? { ...days, by: 'date' } : {});
+
+export const Day = (rest) => html`<${Filter} type="date" ...${rest} />`;
 
 export const Period = ({ shown }) => html`
-  <${Day} label="First day" name="from" shown=${shown} />
-  <${Filter} label="Last day (included)" type="date" name="until" shown=${shown} />`;
+  <${Day} label="First day" name="from" shown=${shown} /><${Day} label="Last day (included)" name="until" shown=${shown} />`;
 
-export const DayBasis = ({ shown }) => html`
-  <${Filter} label="Count by" name="by" options=${{ '': 'time of posting', date: 'date of payment' }} shown=${shown} />`;
+/** Marks a balance that counts debits minus credits. */
+export const Side = ({ of }) => of.normal_side === 'debit' && html`<small>debit </small>`;
 
 export const Export = ({ name, path, values, label = 'Export CSV' }) => html`
   <${Act} act=${() => download(name, path, values)}>${label}<//>`;

@@ -34,11 +34,12 @@ export const metadataOf = ({ note, pairs }) =>
 
 export const Force = () => html`<${Check} label="Force: ignore limits, freezes and closed accounts" name="force" />`;
 
-export function Fee({ ledger, payer = 'the payee' }) {
+/** A fixed fee is offered only for one posting, because several would each pay it. */
+export function Fee({ ledger, isForSeveral }) {
   const [hasFee, setHasFee] = useState(false);
-  return html`<${Check} label=${`Take a fee from ${payer}`} set=${setHasFee} />
+  return html`<${Check} label=${`Take a fee from ${isForSeveral ? 'each posting' : 'the payee'}`} set=${setHasFee} />
     ${hasFee && html`<${Field} label="Share in %" name="share" inputmode="decimal" />
-      <${Amount} ledger=${ledger} label="Fixed fee" name="fixed" />
+      ${!isForSeveral && html`<${Amount} ledger=${ledger} label="Fixed fee" name="fixed" />`}
       <${AccountField} ledger=${ledger} label="Fee account" name="fee_account" required />
       <${Select} label="Round the share" name="remainder" options=${{ payee: 'down', fee: 'up' }} />`}`;
 }
@@ -131,6 +132,21 @@ export function CreditLimit({ account, ledger, done }) {
     <${Amount} ledger=${ledger} defaultValue=${money(limit, ledger.scale)} required /><//>`;
 }
 
+/** Returns the limit that keeps a balance on this side from going below zero. */
+const limitOf = (side) => ({ [side === 'debit' ? 'credits_must_not_exceed_debits' : 'debits_must_not_exceed_credits']: true });
+
+export function AddLimit({ account, ledger, done }) {
+  const send = async ({ credit }) => {
+    await patch(`/v1/accounts/${account.id}`, { limits: limitOf(account.normal_side), credit_limit: optionalAmount(credit, ledger) });
+    done();
+  };
+  return !Object.values(account.limits).includes(true) && may('ledger:write') && html`<${Dialog} title="Add a limit" label="Save" send=${send}>
+    <p>The account can then not spend more than it has. A debt stays as it is. The limit cannot be removed.</p>
+    <${Amount} ledger=${ledger} label="Plus a credit limit" name="credit" placeholder="none" /><//>`;
+}
+
+const SIDES = { credit: 'credits, as for a wallet or revenue', debit: 'debits, as for a bank account or an expense' };
+
 function Limit({ ledger }) {
   const [isLimited, setLimited] = useState(false);
   return html`<${Check} label="It cannot spend more than it has" name="limited" set=${setLimited} />
@@ -138,11 +154,13 @@ function Limit({ ledger }) {
 }
 
 export function NewAccount({ ledger, done }) {
-  const send = async ({ id, name, limited, credit }) => {
+  const send = async ({ id, name, side, limited, credit }) => {
     await post('/v1/accounts', {
       id,
       ledger: ledger.id,
-      limits: { debits_must_not_exceed_credits: Boolean(limited) },
+      // The default is not sent, because a leader of 0.1.7 lacks the field.
+      normal_side: side === 'debit' ? side : undefined,
+      limits: limited && limitOf(side),
       credit_limit: optionalAmount(credit, ledger),
       metadata: name ? { name } : undefined,
     });
@@ -151,7 +169,8 @@ export function NewAccount({ ledger, done }) {
   return maySome('ledger:write') && html`<${Dialog} title="New account" label="Create" send=${send}>
     <p>A colon in the id puts the account into a group with a sum.</p>
     <${Field} label="Id" name="id" placeholder="such as sellers:acme" required />
-    <${Field} label="Name" name="name" /><${Limit} ledger=${ledger} /><//>`;
+    <${Field} label="Name" name="name" />
+    <div class="wide"><${Select} label="Its balance grows with" name="side" options=${SIDES} /></div><${Limit} ledger=${ledger} /><//>`;
 }
 
 const ZONES = ['UTC', ...Intl.supportedValuesOf('timeZone')];

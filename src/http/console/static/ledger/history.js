@@ -10,10 +10,11 @@ const EVENTS = {
   transfer: 'Transfer', hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund',
 };
 const LABELS = {
-  amount: 'Amount', credit_limit: 'Credit limit', closed: 'Closed', frozen: 'Frozen', status: 'Status', remaining: 'Held', dispute: 'Dispute',
+  amount: 'Amount', limits: 'Limit', credit_limit: 'Credit limit', closed: 'Closed', frozen: 'Frozen', status: 'Status', remaining: 'Held',
+  dispute: 'Dispute',
 };
 const AMOUNTS = ['amount', 'credit_limit', 'remaining'];
-/** The other fields of a new object never change, or always begin with the same value. */
+/** The fields that the creation of an object shows. */
 const OF_NEW = ['amount', 'credit_limit', 'dispute'];
 
 const quiet = (text) => html`<span class="quiet">${text}</span>`;
@@ -22,6 +23,7 @@ function textOf(name, value, scale) {
   if (value === undefined) return undefined;
   if (AMOUNTS.includes(name)) return money(value, scale);
   if (name === 'closed') return value ? 'yes' : 'no';
+  if (name === 'limits') return Object.keys(value).filter((limit) => value[limit]).join(', ').replaceAll('_', ' ') || undefined;
   return value;
 }
 

@@ -2,8 +2,8 @@
 
 import { html, useState } from '../vendor/preact.js';
 import { may } from '../identity.js';
-import { Act, Action, Dialog, Empty, Field, Pending, Select, address, money, useData } from '../parts.js';
-import { Export, Finality, MONTH, Tile, dayAfter, dayBefore, endOf, link } from './elements.js';
+import { Act, Action, Dialog, Empty, Field, Pending, address, money, useData } from '../parts.js';
+import { Export, Finality, MONTH, Side, Tile, byDate, dayAfter, dayBefore, endOf, link } from './elements.js';
 import { Zone, Zones, ownZone } from './forms.js';
 import { LIMIT, get, getTree, put } from './requests.js';
 
@@ -16,16 +16,18 @@ function Sums({ id, title, rows, name, ledger }) {
   return rows.length > 0 && html`<section class="card scroll"><table id=${id}>
     <thead><tr><th>${title}</th>${['Debits', 'Credits', 'Net'].map((text) => html`<th class="number">${text}</th>`)}</tr></thead>
     <tbody>${rows.slice(0, limit).map((row) => html`<tr><td>${name(row)}</td>
-      ${[row.debits_posted, row.credits_posted, row.balance].map((units) => html`
-        <td class="number">${money(units, ledger.scale)}</td>`)}</tr>`)}</tbody></table>
+      ${[row.debits_posted, row.credits_posted].map((units) => html`<td class="number">${money(units, ledger.scale)}</td>`)}
+      <td class="number"><${Side} of=${row} />${money(row.balance, ledger.scale)}</td></tr>`)}</tbody></table>
     ${rows.length > limit && html`<button type="button" onClick=${() => setLimit(limit + LIMIT)}>More</button>`}</section>`;
 }
 
 /** Returns the groups that have moved money, and a row without a prefix for the remaining accounts. */
 function groupsOf(sums) {
-  const rest = ['debits_posted', 'credits_posted', 'balance'].map((field) =>
-    [field, `${sums.groups.reduce((left, group) => left - BigInt(group[field]), BigInt(sums[field]))}`]);
-  const rows = sums.groups.length ? [...sums.groups, Object.fromEntries(rest)] : [];
+  const [debits, credits] = ['debits_posted', 'credits_posted'].map((field) =>
+    sums.groups.reduce((left, group) => left - BigInt(group[field]), BigInt(sums[field])));
+  const balance = sums.normal_side === 'debit' ? debits - credits : credits - debits;
+  const rest = { debits_posted: `${debits}`, credits_posted: `${credits}`, balance, normal_side: sums.normal_side };
+  const rows = sums.groups.length ? [...sums.groups, rest] : [];
   return rows.filter((row) => row.debits_posted !== '0' || row.credits_posted !== '0');
 }
 
@@ -39,10 +41,10 @@ function Turnover({ ledger, month, filter, shown, turn }) {
       <div class="actions"><${Export} name=${`${ledger.id}-turnover-${month}`} path=${path}
         values=${{ ...filter, depth: sums.groups.length ? 1 : 0 }} /></div></div>
     <div class="tiles" id="totals">${tile('Debits', sums.debits_posted)}${tile('Credits', sums.credits_posted)}
-      ${tile('Credits minus debits', sums.balance)}</div>
+      ${tile(sums.normal_side === 'debit' ? 'Debits minus credits' : 'Credits minus debits', sums.balance)}</div>
     <${Sums} id="groups" title="Group" rows=${groupsOf(sums)} ledger=${ledger}
       name=${({ prefix }) => (prefix ? link({ ...shown, prefix }, prefix) : 'others')} />
-    <${Sums} id="codes" title="Code" rows=${sums.codes} ledger=${ledger}
+    <${Sums} id="codes" title="Code" rows=${sums.codes.map((row) => ({ normal_side: sums.normal_side, ...row }))} ledger=${ledger}
       name=${({ code }) => link({ ...shown, code: `${code}` }, code)} />
     ${!sums.codes.length && html`<${Empty} title="No money has moved">Choose another month, or fewer filters.<//>`}`;
 }
@@ -94,8 +96,9 @@ export function Month({ ledger, root, shown, turn, done }) {
   const close = state.data;
   if (!close) return html`<${Pending} of=${state} />`;
   const month = MONTH.test(shown.month) ? shown.month : thisMonth();
-  const { zone = close.time_zone, by = 'date', prefix = root, code } = shown;
-  const filter = { from: `${month}-01`, to: endOf(month), time_zone: zone, by: by === 'date' && by, prefix, code };
+  // A ledger without a zone reports UTC, which the form of the close must not offer as if someone had chosen it.
+  const { zone = close.has_time_zone ? close.time_zone : '', prefix = root, code } = shown;
+  const filter = { ...byDate({ from: `${month}-01`, to: endOf(month) }), time_zone: zone, prefix, code };
   // A turnover can read many transfers, so typing alone asks for none.
   const show = (values) => {
     location.hash = address('ledger', { ...shown, ...values });
@@ -103,10 +106,9 @@ export function Month({ ledger, root, shown, turn, done }) {
   const key = JSON.stringify(filter);
   return html`<${Pending} of=${state} /><${Action} key=${key} class="bar" label="Show" send=${show}>
       <${Field} label="Month" name="month" type="month" pattern=${MONTH.source} placeholder="2026-01" defaultValue=${month} required />
-      <${Zone} defaultValue=${zone} />
+      <${Zone} defaultValue=${zone} required=${false} placeholder=${close.time_zone} />
       <${Field} label="Account begins with" name="prefix" size="12" defaultValue=${prefix} />
-      <${Field} label="Code" name="code" size="6" inputmode="numeric" placeholder="all" defaultValue=${code} />
-      <${Select} label="Count by" name="by" initial=${by} options=${{ date: 'date of payment', time: 'time of posting' }} /><//>
+      <${Field} label="Code" name="code" size="6" inputmode="numeric" placeholder="all" defaultValue=${code} /><//>
     <${Zones} />
     <div class="panels"><div><${Turnover} key=${key} ...${{ ledger, month, filter, shown, turn }} /></div>
       <${Close} ...${{ ledger, close, month, zone, done }} /></div>`;

@@ -35,6 +35,7 @@ function News({ answer }) {
   const { data: rows } = useData(() => withLedgers(answer.postings ?? [answer]), []);
   return rows && html`<p>${answer.result === 'exists' && 'Nothing new was sent. Earlier, '}
     ${rows.length > NAMED ? `${rows.length} postings for ${total(rows)} were recorded. ` : rows.map(sentenceOf)}
+    ${answer.skipped && `Nothing was left of ${answer.skipped.map(({ id, name }) => name ?? id).join(', ')}. `}
     ${link({ ledger: rows[0].ledger.id, transfer: answer.id }, 'Show')}</p>`;
 }
 

@@ -4,8 +4,8 @@ import { html } from '../vendor/preact.js';
 import { maySome } from '../identity.js';
 import { Empty, Pending, useList, useSettled } from '../parts.js';
 import {
-  DayBasis, Export, Filter, Gap, Metadata, Period, Route, State,
-  accountLink, dated, dayAfter, link, moment, nameOf, total, withAsset, withoutDate,
+  Export, Filter, Gap, Metadata, Period, Route, State,
+  accountLink, byDate, dated, dayAfter, link, moment, nameOf, total, withAsset, withoutDate,
 } from './elements.js';
 import { distinct, hasMoved, isPaid, mergedMetadata, principal, withoutParts } from './postings.js';
 import { LIMIT, getPayments } from './requests.js';
@@ -123,10 +123,9 @@ export function Payments({ ledger, root, metadata, shown, turn, done }) {
   const until = useSettled(shown.until);
   const prefix = useSettled(shown.prefix);
   const author = useSettled(shown.author);
-  const hasPeriod = from || until;
   const status = shown.status === 'forced' ? { forced: true } : { status: shown.status };
   const { kind, dispute } = shown;
-  const chosen = { kind, dispute, ...status, prefix, author, from, to: dayAfter(until), by: hasPeriod && shown.by, ...metadata };
+  const chosen = { kind, dispute, ...status, prefix, author, ...byDate({ from, to: dayAfter(until) }), ...metadata };
   const filter = { ...chosen, ledger: ledger.id, prefix: prefix || root };
   return html`<section class="card">
     <div class="title"><h2>${metadata ? `Payments with ${shown.find}` : 'Payments'}</h2><div class="actions">
@@ -136,7 +135,7 @@ export function Payments({ ledger, root, metadata, shown, turn, done }) {
       <${Filter} label="Chargebacks" name="dispute" options=${DISPUTES} shown=${shown} />
       <${Filter} label="Account begins with" name="prefix" size="12" placeholder=${root} shown=${shown} />
       <${Filter} label="Author" name="author" size="12" placeholder="name of a token" shown=${shown} />
-      <${Period} shown=${shown} />${hasPeriod && html`<${DayBasis} shown=${shown} />`}</div>
+      <${Period} shown=${shown} /></div>
     <${PaymentList} key=${JSON.stringify(filter)} filter=${{ ...filter, sort: '-created_at', limit: TRANSACTIONS * LIMIT }}
       turn=${turn} done=${done}>
       ${Object.values(chosen).some(Boolean)

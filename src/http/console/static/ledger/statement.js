@@ -1,15 +1,15 @@
-// The statement of an account, by time of posting or by date.
+// The statement of an account, as a whole by time of posting, and for a period by date.
 
 import { html, useState } from '../vendor/preact.js';
 import { Empty, Field, Loading, Pending, address, grouped, money, rewrite, useList, useSettled } from '../parts.js';
 import {
-  Badges, DayBasis, Finality, MONTH, Metadata, Period,
-  accountLink, dated, dayAfter, dayBefore, endOf, moment, nameOf, transferLink, withoutDate,
+  Badges, Finality, MONTH, Metadata, Period,
+  accountLink, byDate, dated, dayAfter, dayBefore, endOf, moment, nameOf, transferLink, withoutDate,
 } from './elements.js';
 import { LIMIT, LONG_MS, get } from './requests.js';
 
 /** Returns the parameters of the statement that the address names. */
-export const periodOf = ({ from, until, by }) => ({ from, to: dayAfter(until), by });
+export const periodOf = ({ from, until }) => byDate({ from, to: dayAfter(until) });
 
 const Table = ({ when, list, isEmpty, children }) => html`<${Pending} of=${list} /><table id="transfers" class="flow">
     <thead><tr><th>${when}</th><th>Payment</th><th>Other account</th><th class="number">Amount</th>
@@ -28,9 +28,9 @@ const Line = ({ ledger, row, when, other, isGain, amount, balance, children }) =
   <td class="number">${balance}</td></tr>`;
 
 /** The newest transfer comes first. The statement of the node lacks this order and the states, so the page reads the transfers. */
-function ByTime({ account, balance, ledger, period, turn }) {
+function ByTime({ account, ledger, turn }) {
   const path = `/v1/accounts/${account.id}/transfers`;
-  const list = useList((cursor) => get(path, { ...period, sort: '-created_at', limit: LIMIT, cursor }), [turn]);
+  const list = useList((cursor) => get(path, { sort: '-created_at', limit: LIMIT, cursor }), [turn]);
   if (!list.rows) return html`<${Pending} of=${list} />`;
   const sign = (isDebit) => (isDebit === (account.normal_side === 'debit') ? 1n : -1n);
   const lines = list.rows.map((row) => {
@@ -44,15 +44,15 @@ function ByTime({ account, balance, ledger, period, turn }) {
     };
   });
   const amount = (units) => money(units, ledger.scale);
-  const total = (text, units) => units !== undefined && html`<${Total} balance=${amount(units)}>${text}<//>`;
+  const total = (text, units) => html`<${Total} balance=${amount(units)}>${text}<//>`;
   const oldest = lines.at(-1);
   return html`<${Table} when="Time (UTC)" list=${list} isEmpty=${!oldest}>
-    ${total('Closing balance', lines[0]?.balance ?? balance)}
+    ${total('Closing balance', lines[0]?.balance ?? 0n)}
     ${lines.map(({ row, other, change, balance }) => html`<${Line} key=${row.id} ...${{ ledger, row, other }}
         when=${html`${moment(row.created_at)}<div class="date">${dated([row])}</div>`}
         isGain=${change > 0} amount=${amount(row.amount)} balance=${amount(balance)}>
       <small>${nameOf(row)}</small><${Badges} row=${row} /><//>`)}
-    ${!list.more && total('Opening balance', oldest ? oldest.balance - oldest.change : balance)}<//>`;
+    ${!list.more && total('Opening balance', oldest ? oldest.balance - oldest.change : 0n)}<//>`;
 }
 
 /** The lines, their order and their balances are those of the node. */
@@ -78,24 +78,23 @@ function monthOf({ from = '', until }) {
   return MONTH.test(month) && from === daysOf(month).from && until === daysOf(month).until ? month : '';
 }
 
-/** Selects the days of a month, and counts by date as the books do. */
+/** Selects the days of a month. */
 function MonthChoice({ shown }) {
   // The address has no place for a month that is half typed.
   const [typed, setTyped] = useState(null);
   const choose = ({ target: { value } }) => {
     setTyped(value);
-    if (MONTH.test(value)) rewrite(address('ledger', { ...shown, ...daysOf(value), by: 'date' }));
+    if (MONTH.test(value)) rewrite(address('ledger', { ...shown, ...daysOf(value) }));
   };
   return html`<${Field} label="Month" type="month" placeholder="2026-01" value=${typed ?? monthOf(shown)}
     onInput=${choose} onBlur=${() => setTyped(null)} />`;
 }
 
-/** `balance` is that of the account at the end of the period, by time of posting. */
 export function Statement({ shown, ...rest }) {
   const period = periodOf(shown);
   const key = JSON.stringify(period);
   // A statement by date can read many transfers, so not every keystroke asks for one.
   const isSettled = useSettled(key) === key;
-  return html`<div class="bar"><${MonthChoice} shown=${shown} /><${Period} shown=${shown} /><${DayBasis} shown=${shown} /></div>
+  return html`<div class="bar"><${MonthChoice} shown=${shown} /><${Period} shown=${shown} /></div>
     ${isSettled ? html`<${period.by ? ByDate : ByTime} key=${key} period=${period} ...${rest} />` : html`<${Loading} />`}`;
 }

@@ -64,8 +64,8 @@ function Step({ title, main, targets, Fields, request, done }) {
     <${Choice} targets=${targets} Fields=${Fields} /><//>`;
 }
 
-const Effects = ({ rows, effect }) => html`<ul class="wide effects">${rows.map((row) => html`
-  <li><b>${withAsset(leftOf(row), row.ledger)}</b> ${effect(row)} <small>${nameOf(row)}</small></li>`)}</ul>`;
+const Effects = ({ rows, effect, amountOf = leftOf }) => html`<ul class="wide effects">${rows.map((row) => html`
+  <li><b>${withAsset(amountOf(row), row.ledger)}</b> ${effect(row)} <small>${nameOf(row)}</small></li>`)}</ul>`;
 
 const PartialAmount = ({ row }) => html`<div class="wide">
   <${Amount} ledger=${row.ledger} placeholder="all that is left" /></div>`;
@@ -74,7 +74,7 @@ function CaptureFields({ rows, single }) {
   const ledgers = distinct(rows.map((row) => row.ledger));
   return html`<${Effects} rows=${rows} effect=${(row) => `is held for ${row.credit_account}`} />
     ${single && html`<${PartialAmount} row=${single} /><${Check} label="Keep the rest held" name="keep" />`}
-    ${ledgers.length === 1 && html`<${Fee} ledger=${ledgers[0]} payer=${single ? 'the payee' : 'each posting'} />`}`;
+    ${ledgers.length === 1 && html`<${Fee} ledger=${ledgers[0]} isForSeveral=${!single} />`}`;
 }
 
 const capture = (target, values) => target.references.map((of) => ({
@@ -98,8 +98,16 @@ export function Settle({ payment, main, done }) {
     <${Step} title="Void" targets=${voidable} Fields=${VoidFields} request=${release} done=${done} />`;
 }
 
+/** A fee or split goes back with the fraction of its payment that is left, so what an earlier refund has kept of it stays. */
+function returnOf(row, rows) {
+  const [left, payment] = [BigInt(leftOf(row)), rows.find((other) => other.id === row.part_of)];
+  if (!payment) return left;
+  const share = BigInt(row.amount) - BigInt(row.amount) * BigInt(payment.refunded ?? 0) / BigInt(payment.amount);
+  return share < left ? share : left;
+}
+
 /** The money that a refund or a reversal moves back. */
-const Returns = ({ rows, single }) => html`<${Effects} rows=${rows}
+const Returns = ({ rows, single }) => html`<${Effects} rows=${rows} amountOf=${(row) => returnOf(row, rows)}
     effect=${(row) => `${single ? 'can go' : 'goes'} back from ${row.credit_account} to ${row.debit_account}`} />
   ${single && html`<${PartialAmount} row=${single} />`}
   ${single && rows.length > 1 && html`<p class="quiet">A part of the amount returns the same part of each fee and split above.</p>`}`;
