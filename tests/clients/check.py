@@ -23,6 +23,7 @@ from amounts import Amounts
 from disturbances import Disturbances, Forks
 from operations import Operations, ProxiedOperations
 from payments import Payments, ProxiedPayments
+from round_trip import RoundTrip  # noqa: F401
 from rules import Bursts, Rules
 from support import CLUSTER, FULL, HERE, LONG_TTL, NODE, NUMBERS, PYTHON, SHORT_TTL, WORK, Case, Failure
 from support import Proxy, any_request, fields, forward, hang, problem, run
@@ -79,7 +80,7 @@ class Requests:
             self.pay(self.q, "100.01")
         self.assertEqual(caught.exception.code, "exceeds_credits")
         with self.fails("Refused", "(credit_account_not_found)"):
-            self.connect(*CLUSTER.urls).transfer(f"{self.tid}2", self.wallet, "nobody", "1")
+            self.connect(*CLUSTER.urls).transfer(f"{self.tid}2", self.wallet, "nobody", "1.00")
 
     def test_amounts_are_exact_in_every_scale(self):
         for scale, amount, minor in [(0, "70", "70"), (8, "0.00000001", "1"), (2, f"{2**128 // 100}.55", str(2**128 - 1))]:
@@ -115,10 +116,10 @@ class Requests:
 
     def test_holds_are_captured_voided_and_refunded(self):
         hold, capture, void, refund = (f"{self.tid}{step}" for step in "hcvr")
-        self.assertEqual(self.q.hold(hold, self.wallet, self.bank, "30", expires_in=600)["remaining"], "30.00")
+        self.assertEqual(self.q.hold(hold, self.wallet, self.bank, "30.00", expires_in=600)["remaining"], "30.00")
         self.assertIn("expires_at", CLUSTER.ask("GET", f"/v1/transfers/{hold}"))
         self.assertEqual(self.q.account(self.wallet)["available"], "70.00")
-        steps = self.connect(*CLUSTER.urls).capture(capture, hold, amount="10", keep=True)
+        steps = self.connect(*CLUSTER.urls).capture(capture, hold, amount="10.00", keep=True)
         steps += self.q.void(void, hold) + self.q.refund(refund, capture, amount="2.5")
         self.assertEqual(fields(steps, "kind", "of", "amount"), [("capture", hold, "10.00"), ("void", hold, "20.00"), ("refund", capture, "2.50")])
         self.assertEqual(self.balance(), "92.50")
@@ -128,8 +129,8 @@ class Requests:
             return [self.posting(amount) for amount in amounts]
 
         with self.fails("Refused", "exceeds_credits"):
-            self.q.transaction(f"{self.tid}x", postings("60", "60"))
-        self.assertEqual(fields(self.q.transaction(self.tid, postings("1", "2")), "amount", "created"), [("1.00", True), ("2.00", True)])
+            self.q.transaction(f"{self.tid}x", postings("60.00", "60.00"))
+        self.assertEqual(fields(self.q.transaction(self.tid, postings("1.00", "2.00")), "amount", "created"), [("1.00", True), ("2.00", True)])
         self.assertEqual(self.balance(), "97.00")
         self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid), "amount"), [("1.00",), ("2.00",)])
 
@@ -143,7 +144,7 @@ class Requests:
 
     def test_lists_have_all_pages_and_keep_to_their_period(self):
         ids = [f"{self.tid}{number}" for number in range(1001)]
-        batch = [{"id": id, "debit_account": self.wallet, "credit_account": self.bank, "amount": "1"} for id in ids]
+        batch = [{"id": id, "debit_account": self.wallet, "credit_account": self.bank, "amount": "0.01"} for id in ids]
         CLUSTER.ask("POST", "/v1/transfers/batch", {"transfers": batch})
         time = self.q.get_transfer(ids[0])["created_at"]
         self.assertEqual([row["id"] for row in self.q.transfers(self.wallet, since=time)], ids)
@@ -225,12 +226,20 @@ class Retries:
         client = self.connect(url, ca=ca, token=run(*admin, "init", "--member", f"1={node.peer},{url}"))
         client.create_ledger("usd", "USD", 2)
         accounts = [client.create_account(id, "usd")["id"] for id in ("shop:a", "shop:b", "other")]
-        client.transfer("out", accounts[0], accounts[2], "2")
+        client.transfer("out", accounts[0], accounts[2], "2.00")
         token.write_text(run(*admin, "token", "create", "shop", "--scope", "ledger:write:shop:"))
-        self.assertEqual(self.connect(url, ca=ca, token_file=str(token)).transfer("t", *accounts[:2], "1")["amount"], "1.00")
+        self.assertEqual(self.connect(url, ca=ca, token_file=str(token)).transfer("t", *accounts[:2], "1.00")["amount"], "1.00")
         self.assertEqual(fields(self.connect(url, ca=ca, token_file=str(token)).transfers(accounts[0]), "amount"), [("2.00",), ("1.00",)])
         with self.fails("Unauthorized", "does not have the scope ledger:write"):
-            self.connect(url, ca=ca, token_file=str(token)).transfer("foreign", "other", "bank", "1")
+            self.connect(url, ca=ca, token_file=str(token)).transfer("foreign", "other", "bank", "1.00")
+        # This token cannot read ledgers.
+        client.create_ledger("jpy", "JPY", 0)
+        limited = self.connect(url, ca=ca, token_file=str(token))
+        yen = [client.create_account(id, "jpy")["id"] for id in ("shop:c", "shop:d")]
+        with self.fails("Invalid", '"500.0"'):
+            limited.create_account("shop:e", "usd", credit_limit="500")
+        other = self.connect(url, ca=ca, token=run(*admin, "token", "create", "tokyo", "--scope", "ledger:write:shop:"))
+        self.assertEqual(fields([other.transfer("y", *yen, "12"), *other.refund("z", "y", amount="5")], "amount"), [("12",), ("5",)])
         self.assertEqual(client.get_transfer("t")["author"], "shop")
         self.assertEqual(fields(client.transfers(author="shop"), "id", "author"), [("t", "shop")])
         feed = client.feed(author="shop", since="0")
@@ -405,7 +414,7 @@ class Kills:
             for done in range(1, total // workers + 1):
                 permits.acquire()
                 client, timeout = clients[worker % 3], 0.5
-                while not ended.is_set() and not settle(count, transfer, id := next(ids), self.bank, account, "1"):
+                while not ended.is_set() and not settle(count, transfer, id := next(ids), self.bank, account, "1.00"):
                     pass
                 if ended.is_set():
                     return
@@ -421,7 +430,7 @@ class Kills:
                     seen = -float(bank["balance"])
                 if done % 10 == 0:
                     try:
-                        self.assertIsNone(settle(count, transfer, next(ids), self.wallet, account, "500"))
+                        self.assertIsNone(settle(count, transfer, next(ids), self.wallet, account, "500.00"))
                     except Failure as failure:
                         self.assertEqual(failure.code, "exceeds_credits")
 
@@ -459,6 +468,11 @@ class Blocking(Library, Forks, Case):
     def test_a_small_decimal_is_accepted_as_str_writes_it(self):
         self.q.create_ledger(self.tid, "BTC", 8)
         self.assertEqual(self.q.transfer(self.tid, *self.open("a", "b", ledger=self.tid), "5.0E-7")["amount"], "0.00000050")
+
+    def test_a_decimal_is_a_number_whose_last_zeros_mean_nothing(self):
+        self.assertEqual(self.pay(self.q, {"decimal": "1.500"})["amount"], "1.50")
+        with self.fails("Invalid", "decimal point"):
+            self.pay(self.q, {"decimal": "1.2E+2"})
 
     def test_a_time_without_a_zone_is_refused(self):
         with self.fails("Invalid", "time zone"):

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds and installs the clients for Python and TypeScript, and tests them. Also tests the rules of all clients with Rust and the command
-# line, and runs the recipes of docs/clients.md in all four languages.
+# line, runs the recipes of docs/clients.md in all four languages, and sends printed amounts back through each door.
 #
 #   tests/clients/client-check.sh           each client posts 400 transfers while 2 leaders are killed
 #   tests/clients/client-check.sh release   10,000 transfers and 20 leaders; also installs the clients from a folder and from git
@@ -24,6 +24,7 @@ need_python_tools
 NODE_TOOLS=$(node_tools) || skip "the tools for TypeScript cannot be installed from npm"
 provide chromium || true
 CHROMIUM=$(find_chromium)
+POSTGRES=$(postgres_folder 2>/dev/null) || POSTGRES=
 CLIENT_PYTHON=${QUORATE_PYTHON:-python3}
 RECIPES=${QUORATE_RECIPES:+$(realpath "$QUORATE_RECIPES")}
 if [[ -z ${QUORATE_BIN:-} && -z $RECIPES ]]; then
@@ -34,7 +35,7 @@ fi
 prepare_nodes 800
 tolerate_load
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-clients.XXXXXX")
-export PYTHON_TOOLS NODE_TOOLS CHROMIUM RECIPES WORK
+export PYTHON_TOOLS NODE_TOOLS CHROMIUM POSTGRES RECIPES WORK
 trap 'rm --recursive --force "$WORK"' EXIT
 trap 'exit 130' INT TERM
 

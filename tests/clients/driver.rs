@@ -101,7 +101,7 @@ async fn execute(object: Option<Object>, call: Call) -> Result<Returned, Error> 
             Value::Null
         }
         (Some(Object::Client(client)), "transfer") => {
-            let amount: Amount = text(3).parse().expect("an amount");
+            let amount: Amount = text(3).parse()?;
             let posting = NewPosting::transfer(text(1), text(2), amount);
             let terms = TransactionTerms::new(text(0), posting);
             json!({ "created": client.post(&terms).await?.is_new() })

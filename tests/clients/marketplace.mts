@@ -67,5 +67,5 @@ console.log("All sellers:", sellers.balance, sellers.asset);
 
 // After the close, the figures of January never change.
 await q.closeLedger("usd", "2026-02-01");
-const revenue = await q.turnover("usd", "fees", { from: "2026-01-01", to: "2026-02-01", by: "date" });
+const revenue = await q.turnover("usd", "fees", { from: "2026-01-01", to: "2026-02-01" });
 console.log("Revenue of January:", revenue.balance, revenue.asset);

@@ -63,5 +63,5 @@ print("All sellers:", sellers.balance, sellers.asset)
 
 # After the close, the figures of January never change.
 q.close_ledger("usd", "2026-02-01")
-revenue = q.turnover("usd", "fees", from_="2026-01-01", to="2026-02-01", by="date")
+revenue = q.turnover("usd", "fees", from_="2026-01-01", to="2026-02-01")
 print("Revenue of January:", revenue.balance, revenue.asset)

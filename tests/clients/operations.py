@@ -20,21 +20,6 @@ class Operations:
     def posting(self, amount, **members):
         return new("Posting", debit_account=self.wallet, credit_account=self.bank, amount=amount, **members)
 
-    def test_only_a_bare_whole_number_gets_a_warning(self):
-        self.q.warnings()
-        self.q.create_ledger(f"{self.name}-jpy", "JPY", 0)
-        yen = [self.q.create_account(f"{self.name}:{side}", f"{self.name}-jpy")["id"] for side in "ab"]
-        self.q.transfer(f"{self.tid}y", *yen, "12")
-        self.q.refund(f"{self.tid}yr", f"{self.tid}y", amount="5")
-        self.assertEqual([self.pay(self.q, amount)["amount"] for amount in (new("MinorUnits", count=1200), "12.0")], ["12.00"] * 2)
-        self.assertEqual(self.q.warnings(), [])
-        self.assertEqual([self.pay(self.q, "12")["amount"] for _ in range(2)], ["12.00"] * 2)
-        [warning] = self.q.warnings()
-        self.assertIn("12 was read as 12.00", warning)
-        self.connect(*CLUSTER.urls).refund(f"{self.tid}r", self.tid, amount="5")
-        [warning] = self.q.warnings()
-        self.assertIn("5 was read as 5.00", warning)
-
     def test_unclear_amounts_and_filters_are_refused(self):
         for count in (-1, 1.5, "5", True):
             with self.fails("Invalid", "minor units must be"):
@@ -47,14 +32,18 @@ class Operations:
             ({"newest": True}, "no option newest"),
             ({"limit": -1}, "limit must"),
             ({"metadata": {"order": None}}, "needs a value"),
-            ({"to": "2030-01-01", "until": "2031-01-01"}, "either"),
+            ({"to": "2030-01-01", "until": "2031-01-01", "by": "date"}, "either"),
+            ({"from_": "2030-01-01"}, "2030-01-01T00:00:00Z"),
+            ({"until": "2030-01-01", "time_zone": "UTC"}, "day of posting"),
         ]:
             with self.fails("Invalid", text):
                 list(self.q.transfers(self.wallet, **options))
+        with self.fails("Invalid", "2030-01-01T00:00:00Z"):
+            self.q.feed(since="2030-01-01").next()
         self.assertEqual(self.balance(), "100.00")
 
     def test_times_and_durations_have_the_types_of_the_language(self):
-        past, future = {"time": "2020-01-01T10:00:00+02:00"}, {"time": "2100-01-01"}
+        past, future = {"time": "2020-01-01T10:00:00+02:00"}, {"time": "2100-01-01T00:00:00+00:00"}
         self.assertEqual(ids(self.q.transfers(self.wallet, from_=past, to=future)), [self.name])
         self.assertEqual([*self.q.transfers(self.wallet, from_=future), *self.q.transfers(self.wallet, to=past)], [])
         self.assertIsNone(self.q.get_account(self.wallet, at=past))
@@ -85,12 +74,24 @@ class Operations:
             self.q.delete("none")
 
     def test_holds_count_against_a_credit_limit(self):
-        card = self.q.create_account(f"{self.name}:card", self.name, credit_limit="50")["id"]
+        card = self.q.create_account(f"{self.name}:card", self.name, credit_limit="50.00")["id"]
         self.q.hold(self.tid, card, self.bank, "30.00")
         self.assertEqual(fields([self.q.account(card)], "credit_limit", "spendable", "debits_pending"), [("50.00", "20.00", "30.00")])
         self.assertEqual(self.q.change_account(card, credit_limit=new("MinorUnits", count=3500))["spendable"], "5.00")
         with self.fails("Refused", "exceeds_credits"):
             self.q.transfer(f"{self.tid}x", card, self.bank, "5.01")
+
+    def test_an_account_has_its_normal_side_and_gets_a_limit_later(self) -> None:
+        till = self.q.create_account(f"{self.name}:assets:till", self.name, normal_side="debit")["id"]
+        self.q.transfer(self.tid, till, self.wallet, "30.00")
+        rows = [self.q.account(till), *self.q.sums(self.name, f"{self.name}:", depth=1)["groups"], self.q.turnover(self.name, till)]
+        self.assertEqual(fields(rows, "normal_side", "balance"), [("debit", "30.00")] * 3)
+        self.assertEqual(fields([self.q.account(self.wallet), self.q.sums(self.name, self.wallet)], "normal_side"), [("credit",)] * 2)
+        self.assertEqual(self.q.change_account(till, credits_must_not_exceed_debits=True, credit_limit="5.00")["spendable"], "35.00")
+        with self.fails("Refused", "exceeds_debits"):
+            self.q.transfer(f"{self.tid}x", self.wallet, till, "35.01")
+        [added] = self.q.account_history(till, newest_first=True, limit=1)
+        self.assertEqual([added["changes"][0][when]["limits"]["credits_must_not_exceed_debits"] for when in ("before", "after")], [False, True])
 
     def test_the_open_holds_at_the_index_of_an_account_are_those_of_its_state(self):
         self.q.hold(self.tid, self.wallet, self.bank, "30.00")
@@ -122,14 +123,14 @@ class Operations:
 
     def test_a_fee_above_zero_is_a_second_posting(self):
         account = self.q.create_account(f"{self.name}:fees", self.name)["id"]
-        cases = [({"amount": "0.00"}, []), ({"share": "2.9%"}, ["0.57"]), ({"share": "2.9%", "amount": "1", "remainder": "fee"}, ["1.58"])]
+        cases = [({"amount": "0.00"}, []), ({"share": "2.9%"}, ["0.57"]), ({"share": "2.9%", "amount": "1.00", "remainder": "fee"}, ["1.58"])]
         for number, (fee, expected) in enumerate(cases):
             paid = self.q.transfer(f"{self.tid}{number}", self.wallet, self.bank, "19.99", fee=new("Fee", account=account, **fee))
             self.assertEqual([row["amount"] for row in self.q.get_transaction(paid["id"])], ["19.99", *expected])
         self.assertEqual(fields(self.q.change_transaction(paid["id"], metadata={"a": "b"}), "metadata"), [({"a": "b"},)] * 2)
 
     def test_each_row_of_a_batch_has_its_result(self):
-        amounts = ["1", "0.50", new("MinorUnits", count=5), "2.00", "500.00"]
+        amounts = ["1.00", "0.50", new("MinorUnits", count=5), "2.00", "500.00"]
         rows = [new("NewTransfer", id=f"{self.tid}{at}", posting=self.posting(amount), linked=at == 3) for at, amount in enumerate(amounts)]
         self.assertEqual([row["code"] for row in self.q.transfer_batch(rows)], [None, None, None, "chain_failed", "exceeds_credits"])
         rows = [new("NewTransaction", id=f"{self.tid}{name}", postings=[self.posting("30.00")] * 2) for name in "ab"]
@@ -153,7 +154,9 @@ class Operations:
         sums = self.q.sums(self.name, f"{self.name}:", depth=1)
         self.assertEqual(fields([sums, *sums["groups"]], "accounts", "credits_posted", "balance"), [(3, "107.00", "0.00"), (1, "7.00", "7.00")])
         february = {"time": "2020-02-01"}
-        for moment, debits, balance in [({"at_index": before}, "100.00", "100.00"), ({"at": february, "by": "date"}, "7.00", "-7.00")]:
+        for moment, debits, balance in [
+            ({"at_index": before}, "100.00", "100.00"), ({"at": february, "by": "date"}, "7.00", "-7.00"), ({"at": "2020-02-01"}, "7.00", "-7.00"),
+        ]:
             self.assertEqual(fields([self.q.trial_balance(self.name, **moment)], "debits_posted", "balanced"), [(debits, True)])
             rows = [self.q.sums(self.name, self.wallet, **moment), *self.q.accounts(ledger=self.name, prefix=self.wallet, **moment)]
             self.assertEqual(fields(rows, "balance"), [(balance,)] * 2)

@@ -15,17 +15,17 @@ class Payments:
     def test_a_cart_is_captured_with_parts_and_refunded_by_name(self):
         (fees, courier), paid = self.open("fees", "courier"), f"{self.tid}c"
         self.q.transaction(self.tid, [self.posting("30.00", kind="hold", name="books"), self.posting("70.00", kind="hold", name="bikes")])
-        fee, split = new("Fee", account=fees, share="10%", code=7), new("Split", account=courier, amount="2", name="post", code=8)
+        fee, split = new("Fee", account=fees, share="10%", code=7), new("Split", account=courier, share="20%", name="post", code=8)
         books, _, _, bikes, *parts = self.q.capture(paid, self.tid, fee=fee, splits=[split])
         self.assertEqual(fields([books], "name", "role", "part_of", "of_id", "forced"), [("books", None, None, self.tid, False)])
         self.assertEqual(
             fields(parts, "name", "role", "part_of", "amount", "code"),
-            [("bikes.fee", "fee", bikes["id"], "7.00", 7), ("bikes.post", "split", bikes["id"], "2.00", 8)],
+            [("bikes.fee", "fee", bikes["id"], "7.00", 7), ("bikes.post", "split", bikes["id"], "14.00", 8)],
         )
-        back = self.connect(*CLUSTER.urls).refund(f"{self.tid}r", f"{paid}/bikes", amount="35")
-        self.assertEqual(fields(back, "amount", "of_id"), list(zip(["35.00", "3.50", "1.00"], ids([bikes, *parts]), strict=True)))
+        back = self.connect(*CLUSTER.urls).refund(f"{self.tid}r", f"{paid}/bikes", amount="35.00")
+        self.assertEqual(fields(back, "amount", "of_id"), list(zip(["35.00", "3.50", "7.00"], ids([bikes, *parts]), strict=True)))
         back = self.q.refund(f"{self.tid}k", f"{paid}/books", keep_fee=True)
-        self.assertEqual(fields(back, "name", "amount"), [("books", "30.00"), ("books.post", "2.00")])
+        self.assertEqual(fields(back, "name", "amount"), [("books", "30.00"), ("books.post", "6.00")])
 
     def test_splits_need_no_fee(self):
         [author] = self.open("author")
@@ -40,8 +40,10 @@ class Payments:
         yen = new("Posting", debit_account=buyer, credit_account=seller, amount="9000", kind="hold", name="yen")
         self.q.transaction(self.tid, [self.posting("1.00", kind="hold", name="dollars"), yen])
         self.assertEqual(fields(self.q.capture(f"{self.tid}a", f"{self.tid}/yen", amount="10", keep=True), "amount"), [("10",)])
-        self.q.void(f"{self.tid}v", f"{self.tid}/dollars")
-        rest = self.q.capture(f"{self.tid}b", self.tid, fee=new("Fee", account=fees, amount="30"))
+        for of in (self.tid, f"{self.tid}/dollars", f"{self.tid}/1"):
+            with self.fails("Invalid", "decimal point"):
+                self.q.capture(f"{self.tid}x", of, amount="1")
+        rest = self.q.capture(f"{self.tid}b", f"{self.tid}/2.all", fee=new("Fee", account=fees, amount="30"))
         self.assertEqual(fields(rest, "amount"), [("8990",), ("30",)])
 
     def test_a_won_dispute_makes_the_payment_refundable_again(self):
@@ -63,6 +65,8 @@ class Payments:
 
     def test_only_a_chargeback_has_a_dispute_and_a_lost_one_cannot_be_won(self) -> None:
         [fees], goodwill, chargeback = self.open("fees"), f"{self.tid}g", f"{self.tid}c"
+        with self.fails("Invalid", "whether it is a chargeback"):
+            self.q.refund(goodwill, self.name, amount="10.00", force=True)
         self.q.refund(goodwill, self.name, amount="10.00", force=True, chargeback=False)
         with self.fails("Refused", "wrong_kind"):
             self.q.win_dispute(f"{self.tid}x", goodwill)
@@ -76,10 +80,7 @@ class Payments:
     def test_a_step_names_the_postings_that_it_skips(self) -> None:
         self.q.transaction(self.tid, [self.posting("1.00", kind="hold", name=name) for name in ("books", "bikes")])
         self.q.void(f"{self.tid}v", f"{self.tid}/bikes")
-        self.q.warnings()
         self.assertEqual(self.q.skipped_by_capture(f"{self.tid}c", self.tid), [{"id": f"{self.tid}/2", "name": "bikes"}])
-        [warning] = self.q.warnings()
-        self.assertIn("bikes", warning)
 
     def test_a_debt_is_paid_with_all_that_is_owed(self) -> None:
         [loan] = self.open("loan")
@@ -97,7 +98,7 @@ class Payments:
         with self.fails("Refused"):
             self.q.set_time_zone(self.tid, "UTC")
         self.q.transfer(self.tid, self.bank, self.wallet, "7.00", metadata={"date": "2020-01-31"})
-        self.assertEqual(self.q.account(self.wallet, at="2020-02-01", by="date")["balance"], "7.00")
+        self.assertEqual(self.q.account(self.wallet, at="2020-02-01")["balance"], "7.00")
 
     def test_a_wrong_refund_is_reversed_without_force(self):
         self.q.refund(self.tid, self.name, amount="30.00")
@@ -105,6 +106,13 @@ class Payments:
         self.assertEqual(fields([self.q.get_transfer(self.name)], "refundable", "dispute"), [("100.00", None)])
         with self.fails("Refused", "wrong_kind"):
             self.q.refund(f"{self.tid}x", self.name, reversal=True)
+
+    def test_a_refund_of_a_refund_says_whether_it_is_a_reversal(self) -> None:
+        self.q.refund(self.tid, self.name, amount="30.00")
+        with self.fails("Refused", "reversal"):
+            self.q.refund(f"{self.tid}r", self.tid)
+        self.assertEqual(fields(self.q.refund(f"{self.tid}r", self.tid, reversal=False), "reversal", "amount"), [(False, "30.00")])
+        self.assertEqual(self.q.get_transfer(self.name)["refundable"], "70.00")
 
     def test_a_step_keeps_the_code_of_its_posting_unless_it_names_one(self):
         fee = new("Fee", account=self.open("fees")[0], share="10%", code=20)
@@ -138,7 +146,7 @@ class Payments:
         forced = [
             self.q.transfer(f"{self.tid}f", self.wallet, self.bank, "1.00", force=True),
             *self.q.capture(f"{self.tid}c", hold, force=True),
-            *self.q.refund(f"{self.tid}r", self.name, amount="1.00", force=True),
+            *self.q.refund(f"{self.tid}r", self.name, amount="1.00", force=True, chargeback=False),
         ]
         self.assertTrue(self.q.hold(f"{self.tid}fh", self.wallet, self.bank, "1.00", force=True)["forced"])
         self.assertIsNone(self.q.unfreeze_account(self.wallet)["frozen"])
@@ -151,7 +159,7 @@ class Payments:
         self.q.hold(other, other, self.bank, "5.00")
         settled = ids(self.q.transaction(self.tid, [new("Posting", kind="capture", of=of) for of in (hold, other)]))
         for options, expected in [
-            ({}, [hold, self.tid]), ({"from_": "2020-01-01"}, [hold, self.tid]), ({"side": "debit", "code": 0}, [hold, self.tid]),
+            ({}, [hold, self.tid]), ({"from_": "2020-01-01", "by": "date"}, [hold, self.tid]), ({"side": "debit", "code": 0}, [hold, self.tid]),
             ({"status": "posted"}, [self.tid]), ({"kind": "hold"}, [hold]), ({"newest_first": True, "limit": 1}, [self.tid]),
             ({"steps": True}, [hold, other, *settled]), ({"steps": False}, []),
         ]:
@@ -193,29 +201,15 @@ class Payments:
         for day in ("2020-01-31", "2020-02-01", "2020-01-05", "2019-12-31"):
             self.q.transfer(f"{self.tid}{day}", self.bank, self.wallet, "1.00", metadata={"date": day})
         self.assertEqual(self.q.get_transfer(f"{self.tid}2020-01-05")["date"], "2020-01-05")
-        lines = self.q.statement(self.wallet, by="date", from_="2020-01-01", to={"time": "2020-02-01"}, time_zone="Europe/Berlin")
+        lines = self.q.statement(self.wallet, from_="2020-01-01", to="2020-02-01", time_zone="Europe/Berlin")
         expected = [("2020-01-01", "1.00"), ("2020-01-05", "2.00"), ("2020-01-31", "3.00"), ("2020-02-01", "3.00")]
         self.assertEqual(fields(lines, "date", "balance"), expected)
         # These zones are 25 hours apart, so they never have the same day.
         [west], [east] = (self.q.transfers(self.wallet, limit=1, time_zone=f"Pacific/{zone}") for zone in ("Pago_Pago", "Kiritimati"))
         self.assertLess(west["date"], east["date"])
 
-    def test_the_warnings_of_a_node_are_passed_on(self):
-        self.q.warnings()
-        self.q.change_transfer(self.name, metadata={"date": "2020-01-15"})
-        self.assertEqual(self.q.warnings(), [])
-        odd = {"date": "2020/01/15"}
-        for write, text in [
-            (lambda: self.q.transfer(self.tid, self.wallet, self.bank, "1.00", metadata=odd), "date"),
-            (lambda: self.q.transfer_batch([new("NewTransfer", id=f"{self.tid}b", posting=self.posting("1.00"), metadata=odd)]), "date"),
-            (lambda: self.q.change_transfer(self.name, metadata=odd), "date"),
-        ]:
-            write()
-            [warning] = self.q.warnings()
-            self.assertIn(text, warning)
-
     def test_histories_and_the_feed_have_the_values_before_and_after(self):
-        for limit in ("5", "7.50"):
+        for limit in ("5.00", "7.50"):
             self.q.change_account(self.wallet, credit_limit=limit)
         hold = self.q.hold(self.tid, self.wallet, self.bank, "9.00")["id"]
         self.q.capture(f"{hold}-paid", hold, amount="4.00")
@@ -242,10 +236,11 @@ class Payments:
             self.assertEqual(fields([feed.next()["transfer"]], "id", "date"), [(self.tid, "2020-02-03")])
             feed.stop()
 
-    def test_a_time_zone_moves_days_but_not_moments(self):
-        for start, expected in [("2020-01-01", "2019-12-31T11:00"), ({"time": "2020-01-01T00:00:00+00:00"}, "2020-01-01T00:00")]:
-            opening, *_ = self.q.statement(self.wallet, from_=start, time_zone="Pacific/Auckland")
-            self.assertIn(expected, opening["time"])
+    def test_a_day_is_a_date_and_a_moment_is_a_time_of_posting(self):
+        self.q.transfer(self.tid, self.bank, self.wallet, "7.00", metadata={"date": "2019-12-31"})
+        for start, expected in [("2020-01-01", "7.00"), ({"time": "2020-01-01T00:00:00+00:00"}, "0.00")]:
+            opening, *_ = self.q.statement(self.wallet, from_=start)
+            self.assertEqual(opening["balance"], expected)
         for read, id in [(self.q.account, self.wallet), (self.q.get_account, self.wallet), (self.q.trial_balance, self.name)]:
             with self.fails("Refused", "Nowhere"):
                 read(id, at="2020-01-01", time_zone="Nowhere")
@@ -253,6 +248,15 @@ class Payments:
 
 class ProxiedPayments:
     """Tests that lose or choose the answers."""
+
+    def test_the_warnings_of_a_node_are_passed_on(self):
+        def warn(request):
+            status, headers, body = forward(request)
+            return status, {**headers, "quorate-warning": "take care"}, body
+
+        self.q.warnings()
+        self.pay(self.connect(self.proxy(warn)))
+        self.assertEqual(self.q.warnings(), ["take care"])
 
     def test_a_freeze_settles_an_unknown_outcome_only_with_an_idempotency_key(self):
         single, several, batch = (self.proxy(None, forward) for _ in range(3))

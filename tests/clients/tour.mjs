@@ -28,11 +28,11 @@ await call(201, "POST", "/v1/ledgers", { id: ledger, asset: "USD", scale: 2 });
 await call(201, "POST", "/v1/accounts", { id: bank, ledger });
 await call(201, "POST", "/v1/accounts", { id: alice, ledger, limits: { debits_must_not_exceed_credits: true } });
 
-const transfer = { id: `${prefix}-1`, debit_account: bank, credit_account: alice, amount: 1250 };
+const transfer = { id: `${prefix}-1`, debit_account: bank, credit_account: alice, amount: "12.50" };
 const first = await call(201, "POST", "/v1/transfers", transfer);
 const again = await call(200, "POST", "/v1/transfers", transfer);
 assert.deepEqual([first.body.result, again.body.result], ["created", "exists"]);
-const overdraft = { id: `${prefix}-2`, debit_account: alice, credit_account: bank, amount: 9999 };
+const overdraft = { id: `${prefix}-2`, debit_account: alice, credit_account: bank, amount: "99.99" };
 const refusal = await call(422, "POST", "/v1/transfers", overdraft);
 assert.equal(refusal.body.code, "exceeds_credits");
 

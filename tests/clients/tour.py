@@ -44,11 +44,11 @@ expect(201, call("POST", "/v1/accounts", {"id": bank, "ledger": ledger}))
 limits = {"debits_must_not_exceed_credits": True}
 expect(201, call("POST", "/v1/accounts", {"id": alice, "ledger": ledger, "limits": limits}))
 
-transfer = {"id": f"{prefix}-1", "debit_account": bank, "credit_account": alice, "amount": "1250"}
+transfer = {"id": f"{prefix}-1", "debit_account": bank, "credit_account": alice, "amount": "12.50"}
 first, _ = expect(201, call("POST", "/v1/transfers", transfer))
 again, _ = expect(200, call("POST", "/v1/transfers", transfer))
 assert (first["result"], again["result"]) == ("created", "exists"), (first, again)
-overdraft = {"id": f"{prefix}-2", "debit_account": alice, "credit_account": bank, "amount": "9999"}
+overdraft = {"id": f"{prefix}-2", "debit_account": alice, "credit_account": bank, "amount": "99.99"}
 refusal, _ = expect(422, call("POST", "/v1/transfers", overdraft))
 assert refusal["code"] == "exceeds_credits", refusal
 
@@ -61,7 +61,7 @@ assert headers["Consistency-Effective"] == "follower", headers
 
 table, _ = expect(200, call("GET", f"/v1/accounts/{alice}/transfers", headers={"Accept": "text/csv"}))
 rows = list(csv.DictReader(io.StringIO(table.decode())))
-assert [(row["id"], row["amount"]) for row in rows] == [(f"{prefix}-1", "1250")], rows
+assert [(row["id"], row["decimal_amount"]) for row in rows] == [(f"{prefix}-1", "12.50")], rows
 totals, _ = expect(200, call("GET", f"/v1/ledgers/{ledger}/trial-balance"))
 assert totals["balanced"] is True, totals
 

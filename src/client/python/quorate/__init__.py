@@ -18,7 +18,7 @@ from ._key_transactions import Comparison, KeyTransaction, Operation, OperationR
 from ._lock import Lock, LockLost
 from ._records import (
     Account, BatchResult, Change, CodeSums, Entry, Event, Group, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction,
-    NewTransfer, Page, Posting, Response, SkippedPosting, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
+    NewTransfer, Page, Posting, Response, Side, SkippedPosting, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
 )
 from ._times import Duration, Time, Zone
 from ._token import File
@@ -28,7 +28,7 @@ __all__ = [
     "Error", "Refused", "Unauthorized", "Unavailable", "Unknown", "LockLost",
     "Amount", "Available", "BankFee", "Fee", "MinorUnits", "Owed", "Split", "Duration", "Time", "Zone",
     "AccountFilter", "Moment", "Period", "StatementFilter", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
-    "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "StatementLine", "Sums", "TrialBalance", "Turnover",
+    "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "Side", "StatementLine", "Sums", "TrialBalance", "Turnover",
     "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "SkippedPosting", "Transaction", "Transfer",
     "Fact", "ObjectChange",
     "Change", "Comparison", "Entry", "KeyHistory", "KeyTransaction", "Lease", "Listing", "Operation", "OperationResult",

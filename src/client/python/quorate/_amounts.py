@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,6 +9,8 @@ from decimal import Decimal
 from typing import Literal, Union
 
 DECIMAL = re.compile(r"([0-9]+)(?:\.([0-9]+))?")
+# In many countries, 1.500 is fifteen hundred. Without the last zero, it has too many places for a ledger that could mistake it.
+THOUSANDS = re.compile(r"[1-9][0-9]*\.[0-9]{2}0")
 
 
 @dataclass(frozen=True)
@@ -23,7 +24,8 @@ class MinorUnits:
             raise ValueError(f"minor units must be a whole number without a sign, not {self.count!r}")
 
 
-#: An amount in the asset, such as "12.50". Numbers are refused: a float is not exact, and an int could mean minor units.
+#: An amount in the asset, such as "12.50". It needs its point unless the ledger has no decimal places, because 12 could mean minor units.
+#: A float is refused, because it is not exact.
 Amount = Union[Decimal, str]
 
 
@@ -91,41 +93,46 @@ def digits_of(amount: Amount) -> tuple[str, str]:
     return parts[1], parts[2] or ""
 
 
-def amount_text(amount: Amount | MinorUnits | None) -> str | None:
-    """Writes an amount for the API, which reads a number without a point as minor units."""
+def amount_field(name: str, amount: Amount | MinorUnits | None) -> dict[str, str]:
+    """Writes an amount for the API. Text always gets a point, because a node of 0.1.7 reads digits alone as minor units."""
     if amount is None:
-        return None
+        return {}
     if isinstance(amount, MinorUnits):
-        return str(amount.count)
+        return {f"{name}_minor": str(amount.count)}
     whole, fraction = digits_of(amount)
-    return f"{whole}.{fraction.rstrip('0') or 0}"
+    # The zeros at the end of a number mean nothing, but in text they can stand for thousands.
+    if not isinstance(amount, str) or "E" in amount:
+        fraction = fraction.rstrip("0")
+    return {name: f"{whole}.{fraction or 0}"}
 
 
-def check_places(amounts: Iterable[Amount | MinorUnits], scale: int) -> None:
-    for whole, fraction in (digits_of(amount) for amount in amounts if not isinstance(amount, MinorUnits)):
-        if fraction[scale:].strip("0"):
+def is_whole(amount: Amount) -> bool:
+    whole, fraction = digits_of(amount)
+    return not fraction and bool(whole.strip("0"))
+
+
+def may_have_thousands(amount: Amount) -> bool:
+    return isinstance(amount, str) and bool(THOUSANDS.fullmatch(amount))
+
+
+def is_doubtful(amount: Amount | MinorUnits | None) -> bool:
+    """Tells whether the writer may have meant another amount, so that it must be checked before it is sent."""
+    return amount is not None and not isinstance(amount, MinorUnits) and (is_whole(amount) or may_have_thousands(amount))
+
+
+def check_amounts(amounts: Iterable[Amount | MinorUnits | None], scale: int | None) -> None:
+    """Refuses the amounts that do not fit a ledger with this scale, which is None if it is not known."""
+    for amount in amounts:
+        if amount is None or isinstance(amount, MinorUnits):
+            continue
+        whole, fraction = digits_of(amount)
+        if is_whole(amount) and scale != 0:
+            raise ValueError(
+                f'the amount {whole} needs a name or a decimal point: write quorate.MinorUnits({whole}) for minor units, '
+                f'or "{whole}.{"0" * (scale or 1)}" for the unit of the asset'
+            )
+        if scale is not None and (fraction[scale:].strip("0") or (scale < 3 and may_have_thousands(amount))):
             raise ValueError(f"the amount {whole}.{fraction} has more than the {scale} decimal places of its ledger")
-
-
-class WholeNumbers:
-    """Warns of an amount such as "12", which could mean minor units. It warns only once, so that a busy program does not flood its log."""
-
-    def __init__(self) -> None:
-        self._has_warned = False
-
-    def check(self, amounts: Iterable[Amount | MinorUnits | None], scale: int | None = None) -> None:
-        for amount in amounts:
-            if isinstance(amount, Decimal) or (isinstance(amount, str) and "." not in amount):
-                whole, fraction = digits_of(amount)
-                if not fraction and whole.strip("0") and scale != 0 and not self._has_warned:
-                    self._warn(whole, scale)
-
-    def _warn(self, whole: str, scale: int | None) -> None:
-        self._has_warned = True
-        read = f"{whole}.{'0' * (scale or 1)}"
-        logging.getLogger("quorate").warning(
-            'the amount %s was read as %s in the asset, not as minor units: write "%s" or quorate.MinorUnits(%s)', whole, read, read, whole
-        )
 
 
 def to_decimal(minor: str, scale: int) -> Decimal:

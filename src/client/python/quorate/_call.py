@@ -23,6 +23,7 @@ from ._fate import Fate, MadeKey, Request
 from ._headers import Headers
 from ._http import Connection, Pool, encode
 from ._io import Io, NotSent, TimedOut
+from ._minor_units import respell
 from ._token import File, Token
 from ._turns import CALLS_MAX
 
@@ -32,7 +33,7 @@ Level = Literal["leader", "lease", "follower"]
 # A node sends an event at least every five seconds.
 SILENCE_MAX = 12
 PAGE_ROWS_MAX = 1000
-# A read has some fields only if the header `Prefer` asks for them.
+# A node of 0.1.7 shows these fields only if the header `Prefer` asks for them.
 OPTIONAL_FIELDS = "refunds, authors, dates, disputes"
 # The requests that have keys, or whose responses have.
 WITH_KEYS = re.compile(r"\w+ /v1/kv(/|$|-txn|-watch|-history)|GET /v1/leases/")
@@ -237,6 +238,8 @@ class Caller:
                 if status == 401 and self._token.header(was_refused=True) != token:
                     continue
                 if status >= 400 and "code" in data and "outcome" in data:
+                    if status == 400 and respell(request, data):
+                        continue
                     fate.node_answered(status, data)
                 else:
                     fate.stranger_answered(endpoint, url, status)

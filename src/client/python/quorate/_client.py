@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from datetime import date
 from decimal import Decimal
 from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable, Iterable, Literal, Mapping, Sequence
 
-from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, WholeNumbers, amount_text, check_places
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_field, check_amounts, is_doubtful
 from ._call import Caller, Json, Level, Source, keyed, present, segment
 from ._end_mark import headers_of
 from ._errors import Error, Refused, Unknown
 from ._filters import (
-    AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, to_query, transaction_list, transfer_list,
+    AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter, report_query, transaction_list, transfer_list,
 )
 from ._history import Fact, history_list, to_fact
 from ._key_transactions import Comparison, KeyTransaction, Operation, comparison_row, operation_row, to_key_transaction
@@ -19,11 +20,11 @@ from ._lock import Lock, locked
 from ._postings import amounts_of, is_about_amount, posting_row
 from ._records import (
     Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, NewTransaction, NewTransfer, Page, Posting,
-    Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
+    Response, Side, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
     to_account, to_batch_result, to_bytes, to_change, to_close, to_entry, to_lease, to_ledger, to_page, to_skipped, to_sums,
     to_transfer, to_trial_balance, to_turnover, unit_of,
 )
-from ._times import Duration, Time, Zone, to_duration, to_time
+from ._times import Duration, Time, Zone, is_day, to_duration, to_time
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -38,7 +39,6 @@ class AsyncClient:
 
     def __init__(self, caller: Caller) -> None:
         self._caller = caller
-        self._whole_numbers = WholeNumbers()
         # The decimal places of accounts and ledgers. They can differ only in another history of the cluster.
         self._units: dict[tuple[str, str, str], Unit] = {}
 
@@ -91,15 +91,15 @@ class AsyncClient:
 
     async def trial_balance(self, ledger: str, **moment: Unpack[Moment]) -> TrialBalance:
         """Sums the debits and the credits of all accounts of a ledger."""
-        return to_trial_balance(await self._read(f"/v1/ledgers/{segment(ledger)}/trial-balance", to_query(moment, Moment)))
+        return to_trial_balance(await self._read(f"/v1/ledgers/{segment(ledger)}/trial-balance", report_query(moment, Moment)))
 
     async def sums(self, ledger: str, prefix: str, *, depth: int = 0, **moment: Unpack[Moment]) -> Sums:
         """Sums the accounts whose ids begin with `prefix`, with `depth` levels of groups."""
-        return to_sums(await self._read(f"/v1/ledgers/{segment(ledger)}/sums", {"prefix": prefix, "depth": depth, **to_query(moment, Moment)}))
+        return to_sums(await self._read(f"/v1/ledgers/{segment(ledger)}/sums", {"prefix": prefix, "depth": depth, **report_query(moment, Moment)}))
 
     async def turnover(self, ledger: str, prefix: str, *, depth: int = 0, **options: Unpack[TurnoverFilter]) -> Turnover:
         """Sums the debits and credits of a period for the accounts whose ids begin with `prefix`, by groups and by codes."""
-        query = {"prefix": prefix, "depth": depth, **to_query(options, TurnoverFilter)}
+        query = {"prefix": prefix, "depth": depth, **report_query(options, TurnoverFilter)}
         return to_turnover(await self._read(f"/v1/ledgers/{segment(ledger)}/turnover", query))
 
     async def close_ledger(self, ledger: str, before: date | str, *, time_zone: Zone | None = None) -> LedgerClose:
@@ -126,17 +126,15 @@ class AsyncClient:
 
     async def create_account(
         self, id: str, ledger: str, *, debits_must_not_exceed_credits: bool = False, credits_must_not_exceed_debits: bool = False,
-        credit_limit: Amount | MinorUnits | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
+        normal_side: Side | None = None, credit_limit: Amount | MinorUnits | None = None, code: int | None = None,
+        metadata: Mapping[str, str] = {},
     ) -> Account:
         """Creates an account, or finds the existing one with the same fields. Its balance may go below zero by `credit_limit`."""
-        self._whole_numbers.check([credit_limit])
-        limits = {
-            "debits_must_not_exceed_credits": debits_must_not_exceed_credits,
-            "credits_must_not_exceed_debits": credits_must_not_exceed_debits,
-        }
+        if is_doubtful(credit_limit):
+            check_amounts([credit_limit], await self._scale_of_ledger(ledger))
         body = present({
-            "id": id, "ledger": ledger, "limits": {name: value for name, value in limits.items() if value is not False},
-            "credit_limit": amount_text(credit_limit), "code": code, "metadata": dict(metadata),
+            "id": id, "ledger": ledger, "limits": limits_row(debits_must_not_exceed_credits, credits_must_not_exceed_debits),
+            "normal_side": normal_side, **amount_field("credit_limit", credit_limit), "code": code, "metadata": dict(metadata),
         })
         return self._account((await self._caller.call("POST", "/v1/accounts", body=body, headers=keyed())).data)
 
@@ -146,9 +144,9 @@ class AsyncClient:
     ) -> Account:
         """Reads an account that must exist: as it is now, right before `at`, or after the log entry `at_index`.
 
-        With `by="date"`, a transfer counts on its `date`.
+        If `at` is a day, a transfer counts on its `date`.
         """
-        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone, "by": by}
+        query = report_query({"at": at, "at_index": at_index, "time_zone": time_zone, "by": by}, Moment)
         return self._account(await self._read(f"/v1/accounts/{segment(id)}", query))
 
     async def get_account(
@@ -156,29 +154,38 @@ class AsyncClient:
         by: Literal["date"] | None = None,
     ) -> Account | None:
         """Reads an account as `account` does. Returns None if there is none."""
-        query = {"at": to_time(at), "at_index": at_index, "time_zone": time_zone, "by": by}
+        query = report_query({"at": at, "at_index": at_index, "time_zone": time_zone, "by": by}, Moment)
         row = await self._find(f"/v1/accounts/{segment(id)}", "account_not_found", query)
         return None if row is None else self._account(row)
 
     async def accounts(self, *, limit: int | None = None, **options: Unpack[AccountFilter]) -> AsyncGenerator[Account, None]:
         """Lists accounts by id, or with `status` in the order of their creation."""
-        async for page in self._caller.pages(Source("/v1/accounts", to_query(options, AccountFilter)), limit):
+        async for page in self._caller.pages(Source("/v1/accounts", report_query(options, AccountFilter)), limit):
             # The scales are noted at once, because the history can change while the caller iterates.
             for account in [self._account(row) for row in page["data"]]:
                 yield account
 
     async def account_page(self, *, limit: int | None = None, cursor: str | None = None, **options: Unpack[AccountFilter]) -> Page[Account]:
         """Reads one page of `accounts`. `cursor` is the `next_cursor` of the page before it."""
-        page = await self._read("/v1/accounts", {**to_query(options, AccountFilter), "limit": limit, "cursor": cursor})
+        page = await self._read("/v1/accounts", {**report_query(options, AccountFilter), "limit": limit, "cursor": cursor})
         return to_page(page, [self._account(row) for row in page["data"]])
 
     async def change_account(
-        self, id: str, *, closed: bool | None = None, credit_limit: Amount | MinorUnits | None = None,
+        self, id: str, *, closed: bool | None = None, debits_must_not_exceed_credits: bool | None = None,
+        credits_must_not_exceed_debits: bool | None = None, credit_limit: Amount | MinorUnits | None = None,
         metadata: Mapping[str, str | None] = {}, idempotency_key: str | None = None,
     ) -> Account:
-        """Closes or reopens an account, or changes its credit limit or metadata. None removes a pair of the metadata."""
-        self._whole_numbers.check([credit_limit])
-        body = present({"closed": closed, "credit_limit": amount_text(credit_limit), "metadata": dict(metadata) or None})
+        """Closes or reopens an account, adds a limit, or changes its credit limit or metadata. None removes a pair of the metadata.
+
+        A limit cannot be removed. To add a second one, name both.
+        """
+        if is_doubtful(credit_limit):
+            check_amounts([credit_limit], await self._certain_scale(Posting(id, id)))
+        limits = (debits_must_not_exceed_credits, credits_must_not_exceed_debits)
+        body = present({
+            "closed": closed, "limits": None if limits == (None, None) else limits_row(*limits),
+            **amount_field("credit_limit", credit_limit), "metadata": dict(metadata) or None,
+        })
         return self._account((await self._caller.call("PATCH", f"/v1/accounts/{segment(id)}", body=body, headers=keyed(idempotency_key))).data)
 
     async def freeze_account(
@@ -221,12 +228,12 @@ class AsyncClient:
 
     async def refund(
         self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep_fee: bool = False, force: bool = False,
-        reversal: bool = False, chargeback: Literal[False] | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
+        reversal: bool | None = None, chargeback: Literal[False] | None = None, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transaction:
         """Moves money back, by default all that is left, with the same fraction of each split and, unless `keep_fee` is set, of the fee.
 
-        With `reversal`, `of` is a wrong refund, whose payment becomes refundable again. `chargeback=False` says that a forced refund
-        is no chargeback, or that a reversal withdraws a wrong one.
+        If `of` is a refund, `reversal` must say whether it was wrong, so that its payment becomes refundable again. A forced refund needs
+        `chargeback=False`, and so does the reversal of a wrong chargeback.
         """
         posting = Posting(
             amount=amount, kind="refund", of=of, code=code, keep_fee=keep_fee, force=force, reversal=reversal, chargeback=chargeback,
@@ -257,12 +264,16 @@ class AsyncClient:
 
     async def transfer_batch(self, transfers: Iterable[NewTransfer], *, idempotency_key: str | None = None) -> list[BatchResult]:
         """Posts transfers in order, in one request. The refusal of a row is a result, not an error."""
-        rows = [{"id": new.id, **self._batch_row(new.posting), "metadata": dict(new.metadata), "linked": new.linked} for new in transfers]
+        transfers = list(transfers)
+        rows = [{"id": new.id, **posting_row(new.posting), "metadata": dict(new.metadata), "linked": new.linked} for new in transfers]
+        await self._check_doubtful([new.posting for new in transfers])
         return await self._batch("/v1/transfers/batch", {"transfers": rows}, idempotency_key)
 
     async def transaction_batch(self, transactions: Iterable[NewTransaction], *, idempotency_key: str | None = None) -> list[BatchResult]:
         """Posts transactions in order, in one request. The refusal of one of them is a result, not an error."""
-        rows = [{"id": new.id, "postings": list(map(self._batch_row, new.postings)), "metadata": dict(new.metadata)} for new in transactions]
+        transactions = list(transactions)
+        rows = [{"id": new.id, "postings": list(map(posting_row, new.postings)), "metadata": dict(new.metadata)} for new in transactions]
+        await self._check_doubtful([posting for new in transactions for posting in new.postings])
         return await self._batch("/v1/transactions/batch", {"transactions": rows}, idempotency_key)
 
     async def change_transfer(self, id: str, *, metadata: Mapping[str, str | None], idempotency_key: str | None = None) -> Transfer:
@@ -320,7 +331,7 @@ class AsyncClient:
                 yield await self._transfer(row)
 
     async def account_history(self, id: str, *, newest_first: bool = False, limit: int | None = None) -> AsyncGenerator[Fact, None]:
-        """Lists the creation of an account, and each change of its credit limit, its freeze, its metadata and whether it is closed."""
+        """Lists the creation of an account, and each change of its limits, its freeze, its metadata and whether it is closed."""
         async for page in self._caller.pages(history_list("accounts", id, newest_first), limit):
             for row in page["data"]:
                 yield to_fact(row)
@@ -333,7 +344,7 @@ class AsyncClient:
 
     async def statement(self, account: str, **period: Unpack[StatementFilter]) -> AsyncGenerator[StatementLine, None]:
         """Lists the opening balance, each transfer and the closing balance."""
-        async for page in self._caller.pages(Source(f"/v1/accounts/{segment(account)}/statement", to_query(period, StatementFilter))):
+        async for page in self._caller.pages(Source(f"/v1/accounts/{segment(account)}/statement", report_query(period, StatementFilter))):
             for row in page["data"]:
                 debit, credit = (None if row.get(side) is None else Decimal(row[side]) for side in ("debit", "credit"))
                 yield StatementLine(
@@ -348,11 +359,17 @@ class AsyncClient:
 
         `closes` adds the events of the kinds `close` and `time_zone`, which can change the dates of earlier transfers.
         """
+        if is_day(start := to_time(since)):
+            raise ValueError(f"the feed begins at a moment, and not on a day: write a time such as {start}T00:00:00Z")
         headers = {"prefer": "changes,closes" if closes else "changes"}
-        async for id, kind, sent in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, to_time(since), headers):
+        async for id, kind, sent in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, start, headers):
             if kind != "progress":
                 data, fact = sent["data"], to_fact({**sent, "kind": kind})
-                yield Event(id, kind, await self._transfer(data) if data.get("id") and "amount" in data else None, data, fact)
+                transfer = await self._transfer(data) if data.get("id") and "amount" in data else None
+                if transfer and transfer.asset:
+                    # A node of 0.1.7 does not send it.
+                    data.setdefault("decimal_amount", f"{transfer.amount:f}")
+                yield Event(id, kind, transfer, data, fact)
 
     async def get(self, key: str, *, at_index: str | None = None) -> Entry | None:
         """Reads a key as it is now, or after the log entry `at_index`. Returns None if it does not exist."""
@@ -510,50 +527,67 @@ class AsyncClient:
         return await self._post("/v1/transfers", id, [posting], lambda rows: {**rows[0], "metadata": dict(metadata)})
 
     async def _post(self, path: str, id: str, postings: list[Posting], body: Callable[[list[Json]], Json]) -> Transaction:
-        for posting in postings:
-            if posting.of is None and posting.amount is not None:
-                # The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
-                try:
-                    self._whole_numbers.check(amounts_of(posting), (await self._unit(vars(posting), "leader")).scale)
-                except Refused as refusal:
-                    # The node refuses the write too, and then names the scope that the payment needs.
-                    if refusal.problem.get("status") != 403:
-                        raise
-        posted = await self._send(path, id, postings, body)
-        # Only the result tells in which asset a step has moved money.
-        if amounts := [amount for posting in postings if posting.of is not None for amount in amounts_of(posting)]:
-            scales = (-int(row.amount.as_tuple().exponent) for row in posted if row.kind in ("capture", "refund"))
-            self._whole_numbers.check(amounts, max(scales, default=0))
-        return posted
-
-    async def _send(self, path: str, id: str, postings: list[Posting], body: Callable[[list[Json]], Json]) -> Transaction:
         """Leaves decimals to the node. If it refuses a surplus decimal place, that is an invalid argument."""
+        rows = list(map(posting_row, postings))
+        await self._check_doubtful(postings)
+        for posting in postings:
+            if posting.of is None and posting.amount is not None and not self._known_unit(vars(posting)):
+                # The result needs this unit. After the write, a failed read would turn a success into `Unknown`.
+                await self._certain_scale(posting)
         try:
-            return await self._write("POST", path, id, {"id": id, **body(list(map(posting_row, postings)))})
+            return await self._write("POST", path, id, {"id": id, **body(rows)})
         except Refused as refusal:
             if is_about_amount(refusal):
                 for posting in postings:
-                    if (amounts := amounts_of(posting)) and (scale := await self._certain_scale(posting)) is not None:
-                        check_places(amounts, scale)
+                    if amounts := amounts_of(posting):
+                        check_amounts(amounts, await self._certain_scale(posting))
             raise
 
+    async def _check_doubtful(self, postings: list[Posting]) -> None:
+        """Refuses amounts such as "12" before anything is sent, unless their ledger leaves no doubt about them."""
+        if not (doubtful := [posting for posting in postings if any(map(is_doubtful, amounts_of(posting)))]):
+            return
+        uses = Counter(account for posting in doubtful for account in (posting.debit_account, posting.credit_account))
+        for posting in doubtful:
+            amounts = amounts_of(posting)
+            # The credit account is read first. In a payroll, one read of the payer serves all rows.
+            if posting.of is None and uses[posting.debit_account] > uses[posting.credit_account]:
+                posting = Posting(posting.credit_account, posting.debit_account)
+            check_amounts(amounts, await self._certain_scale(posting))
+
     async def _certain_scale(self, posting: Posting) -> int | None:
-        """Returns None if the scale depends on the posting that the node chooses for `of`."""
-        rows = [vars(posting)] if posting.of is None else await self._candidates(posting.of)
-        # A follower may not know a new account yet.
-        scales = {(await self._unit(row, "leader")).scale for row in rows}
+        """Returns None if the scale depends on the posting that the node chooses for `of`, or if the token may not read it."""
+        try:
+            rows = [vars(posting)] if posting.of is None else await self._candidates(posting.of)
+            # A follower may not know a new account yet.
+            scales = {(await self._unit(row, "leader")).scale for row in rows}
+        except Refused as refusal:
+            # The write gets the refusal that names the scope which it needs, or what is wrong with an id.
+            if refusal.problem.get("status") not in (400, 403):
+                raise
+            return None
         return scales.pop() if len(scales) == 1 else None
 
-    async def _candidates(self, of: str) -> list[Json]:
-        """Reads all transfers that `of` can stand for. Returns none for a form that is not valid in a path, such as a name."""
-        query = {"consistency": "leader"}
+    async def _scale_of_ledger(self, id: str) -> int | None:
+        """Returns None if the token may not read it."""
+        if unit := self._units.get((self._caller.history, "ledger", id)):
+            return unit.scale
         try:
-            whole = None if "/" in of else await self._find(f"/v1/transactions/{segment(of)}", "transfer_not_found", query)
-            return whole["postings"] if whole else [await self._read(f"/v1/transfers/{segment(of)}", query)]
+            return to_ledger(await self._read(f"/v1/ledgers/{segment(id)}", {"consistency": "leader"})).scale
         except Refused as refusal:
-            if refusal.problem.get("status") != 400:
+            if refusal.problem.get("status") != 403:
                 raise
-            return []
+            return None
+
+    async def _candidates(self, of: str) -> list[Json]:
+        """Reads all transfers that `of` can stand for."""
+        query, (id, _, part) = {"consistency": "leader"}, of.partition("/")
+        part = part.removesuffix(".all")
+        whole = None if part.isdigit() else await self._find(f"/v1/transactions/{segment(id)}", "transfer_not_found", query)
+        if whole is None:
+            return [await self._read(f"/v1/transfers/{segment(f'{id}/{part}' if part.isdigit() else id)}", query)]
+        postings = [row for row in whole["postings"] if row.get("kind") != "void"]
+        return [row for row in postings if row.get("name") == part] or postings
 
     async def _write(self, method: str, path: str, id: str, body: Json, headers: Mapping[str, str] = {}) -> Transaction:
         data = (await self._caller.call(method, path, body=body, headers=headers)).data
@@ -563,14 +597,15 @@ class AsyncClient:
             # The error of a read would tell the caller that nothing was written.
             raise Unknown(f"a node has accepted {id}, but its answer cannot be read: {error}", headers.get("idempotency-key")) from error
 
-    def _batch_row(self, posting: Posting) -> Json:
-        self._whole_numbers.check(amounts_of(posting))
-        return posting_row(posting)
-
     async def _batch(self, path: str, body: Json, idempotency_key: str | None) -> list[BatchResult]:
         # Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.
-        data = (await self._caller.call("POST", path, body=body, headers=keyed(idempotency_key))).data
+        data = (await self._caller.call("POST", path, {"on_refusal": "result"}, body, keyed(idempotency_key))).data
         return [to_batch_result(row) for row in data["results"]]
+
+
+def limits_row(debits_must_not_exceed_credits: bool | None, credits_must_not_exceed_debits: bool | None) -> Json:
+    limits = {"debits_must_not_exceed_credits": debits_must_not_exceed_credits, "credits_must_not_exceed_debits": credits_must_not_exceed_debits}
+    return present(limits)
 
 
 def condition(tag: str | None) -> dict[str, str]:

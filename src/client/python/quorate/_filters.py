@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from typing import Literal, TypedDict
 
 from ._call import Json, Source, segment
-from ._times import Time, Zone, to_time
+from ._times import Time, Zone, is_day, to_time
 
 
 class Moment(TypedDict, total=False):
-    """Right before `at`, or after the log entry `at_index`. With `by="date"`, a transfer counts on its `date`."""
+    """Right before `at`, or after the log entry `at_index`. If `at` is a day, a transfer counts on its `date`."""
 
     at: Time | None
     at_index: str | None
@@ -29,7 +29,7 @@ class Period(TypedDict, total=False):
 
 
 class StatementFilter(Period, total=False):
-    """With `by="date"`, the period consists of days, and a transfer counts on its `date`."""
+    """In a period of days, a transfer counts on its `date`. A list takes days only with `by="date"`."""
 
     by: Literal["date"] | None
 
@@ -109,12 +109,29 @@ def to_query(options: Mapping[str, object], form: type) -> Json:
     return query
 
 
+def report_query(options: Mapping[str, object], form: type) -> Json:
+    query = to_query(options, form)
+    # A node of 0.1.7 would count by the time of posting.
+    return {"by": "date", **query} if first_day(query) else query
+
+
+def list_query(options: Mapping[str, object], form: type) -> Json:
+    query = to_query(options, form)
+    if "by" not in query and (day := first_day(query)):
+        raise ValueError(f'{day} could be the date of a transfer or its day of posting: add by="date", or write a time such as {day}T00:00:00Z')
+    return query
+
+
+def first_day(query: Json) -> str | None:
+    return next((query[name] for name in TIME_PARAMETERS.values() if is_day(query.get(name))), None)
+
+
 def transaction_list(account: str | None, options: TransactionFilter) -> Source:
-    return Source("/v1/transactions", {**to_query(options, TransactionFilter), "account": account})
+    return Source("/v1/transactions", {**list_query(options, TransactionFilter), "account": account})
 
 
 def transfer_list(account: str | None, options: TransferFilter) -> Source:
-    query = to_query(options, TransferFilter)
+    query = list_query(options, TransferFilter)
     steps = query.pop("steps", None)
     if steps is None and options.get("metadata"):
         return Source("/v1/transfers", {**query, "account": account, "inherit": "true"})

@@ -4,22 +4,25 @@ from __future__ import annotations
 
 import re
 
-from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_text
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_field
 from ._call import Json, present
 from ._errors import Refused
 from ._records import Posting
 from ._times import to_duration
 
 # Their defaults are not sent, because a single transfer lacks some of these fields.
-ONLY_IF_SET = {"splits", "force", "keep_fee", "reversal", "optional"}
+ONLY_IF_SET = {"splits", "force", "keep_fee", "optional"}
 
 
 def posting_row(posting: Posting) -> Json:
+    # A node of 0.1.7 would guess whether such a refund opens a dispute.
+    if posting.kind == "refund" and posting.force and not posting.reversal and posting.chargeback is None and posting.dispute is None:
+        raise ValueError("a forced refund must say whether it is a chargeback: add chargeback=False, or call the method chargeback")
     row = {name: value for name, value in vars(posting).items() if value is not None and (value or name not in ONLY_IF_SET)}
-    if isinstance(posting.amount, (Available, Owed)):
-        row.update(present({"amount": "owed" if isinstance(posting.amount, Owed) else "available", "max_amount": maximum_text(posting.amount)}))
-    elif posting.amount is not None:
-        row["amount"] = amount_text(posting.amount)
+    if isinstance(amount := row.pop("amount", None), (Available, Owed)):
+        row.update({"amount": "owed" if isinstance(amount, Owed) else "available", **maximum_field(amount)})
+    else:
+        row.update(amount_field("amount", amount))
     if posting.expires_in is not None:
         row["expires_in"] = to_duration(posting.expires_in)
     if posting.splits:
@@ -31,16 +34,16 @@ def posting_row(posting: Posting) -> Json:
     return row
 
 
-def maximum_text(amount: Available | Owed) -> str | None:
+def maximum_field(amount: Available | Owed) -> dict[str, str]:
     if not isinstance(amount.max_amount, Owed):
-        return amount_text(amount.max_amount)
+        return amount_field("max_amount", amount.max_amount)
     if amount.max_amount.max_amount is not None:
         raise ValueError("an amount can have only one maximum: a number, or Owed()")
-    return "owed"
+    return {"max_amount": "owed"}
 
 
 def part_row(part: Fee | Split | BankFee) -> Json:
-    return present({**vars(part), "amount": amount_text(part.amount)})
+    return present({**vars(part), "amount": None, **amount_field("amount", part.amount)})
 
 
 def amounts_of(posting: Posting) -> list[Amount | MinorUnits]:

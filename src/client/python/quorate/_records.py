@@ -15,6 +15,8 @@ from ._history import Fact
 from ._times import Duration, to_timedelta
 
 T = TypeVar("T")
+#: The side whose transfers raise a balance.
+Side = Literal["debit", "credit"]
 
 
 @dataclass(frozen=True)
@@ -38,8 +40,8 @@ class Posting:
     force: bool = False
     #: A refund leaves the fee where it is.
     keep_fee: bool = False
-    #: A refund takes back the refund `of`, whose payment becomes refundable again.
-    reversal: bool = False
+    #: Required if `of` is a refund. True takes it back, so that its payment is refundable again. With False, the payer pays anew.
+    reversal: bool | None = None
     #: A transaction skips this posting if its amount is `Available` or `Owed`, and there is nothing to take.
     optional: bool = False
     #: True makes a refund a chargeback. False says that a forced refund is none, or that a reversal withdraws a wrong one.
@@ -118,7 +120,7 @@ class TrialBalance:
 
 @dataclass(frozen=True)
 class Group:
-    """The accounts with a prefix. `balance` is credits minus debits. `groups` has the longer prefixes up to the next colon."""
+    """The accounts with a prefix. `groups` has the longer prefixes up to the next colon."""
 
     prefix: str
     accounts: int
@@ -126,6 +128,8 @@ class Group:
     credits_posted: Decimal
     balance: Decimal
     groups: list[Group]
+    #: The side on which `balance` counts: debit only if all accounts have that normal side.
+    normal_side: Side
 
 
 @dataclass(frozen=True)
@@ -139,7 +143,7 @@ class Sums(Group):
 
 @dataclass(frozen=True)
 class CodeSums:
-    """What the transfers with one code add to a turnover. `balance` is credits minus debits."""
+    """What the transfers with one code add to a turnover. `balance` counts on the `normal_side` of the turnover."""
 
     code: int
     debits_posted: Decimal
@@ -188,6 +192,7 @@ class Account:
     final: bool | None = field(default=None, compare=False)
     #: The frozen sides. None if there are none, and for a past balance.
     frozen: Literal["debits", "credits", "both"] | None = field(default=None, compare=False)
+    normal_side: Side = field(default="credit", compare=False)
     #: The log index of this state. None in a list or an event.
     index: str | None = field(default=None, compare=False, repr=False)
 
@@ -283,7 +288,10 @@ class StatementLine:
 
 @dataclass(frozen=True)
 class Event:
-    """A change of the ledger. `transfer` and `data` show the object as it is when the node reads the event, `data` in minor units."""
+    """A change of the ledger. `transfer` and `data` show the object as it is when the node reads the event.
+
+    `data` is the object of the API. Its `decimal_amount` is in the unit of the asset, but its `amount` is in minor units.
+    """
 
     id: str
     kind: str
@@ -376,7 +384,7 @@ def to_trial_balance(row: Json) -> TrialBalance:
 
 def to_group(row: Json, scale: int) -> Group:
     groups = [to_group(group, scale) for group in row["groups"]]
-    return Group(row["prefix"], int(row["accounts"]), *posted_sums(row, scale), Decimal(row["display"]), groups)
+    return Group(row["prefix"], int(row["accounts"]), *posted_sums(row, scale), Decimal(row["display"]), groups, row.get("normal_side", "credit"))
 
 
 def to_sums(row: Json) -> Sums:
@@ -401,7 +409,8 @@ def to_account(row: Json) -> Account:
     amounts = {name: to_optional_decimal(row.get(name), scale_of(row)) for name in names}
     return Account(
         row["id"], row["ledger"], row["balance"]["asset"], Decimal(row["balance"]["display"]), index=row.get("index"),
-        closed=row["closed"], code=row["code"], metadata=row["metadata"], final=row.get("final"), frozen=row.get("frozen"), **amounts,
+        closed=row["closed"], code=row["code"], metadata=row["metadata"], final=row.get("final"), frozen=row.get("frozen"),
+        normal_side=row["normal_side"], **amounts,
     )
 
 

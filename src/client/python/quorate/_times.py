@@ -7,7 +7,7 @@ from datetime import date, datetime, timedelta, timezone
 from typing import Union
 from zoneinfo import ZoneInfo
 
-#: A `datetime` with a time zone, a `date`, which means its midnight in `time_zone` or in UTC, or one of them as in RFC 3339.
+#: A `datetime` with a time zone, which is a time of posting, a `date`, which is a date of the ledger, or one of them as in RFC 3339.
 Time = Union[datetime, date, str]
 #: A time zone of the IANA database, such as "Europe/Berlin".
 Zone = Union[ZoneInfo, str]
@@ -23,6 +23,11 @@ def to_time(time: Time | None) -> str | None:
             raise ValueError(f"the time {time} needs a time zone")
         time = time.astimezone(timezone.utc)
     return time.isoformat() if isinstance(time, date) else time
+
+
+def is_day(time: object) -> bool:
+    """Tells whether a result of `to_time` is a day, and no moment."""
+    return isinstance(time, str) and bool(re.fullmatch(r"[0-9]{4}-[0-9]{2}-[0-9]{2}", time))
 
 
 def to_timedelta(text: str) -> timedelta:

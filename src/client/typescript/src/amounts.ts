@@ -1,6 +1,9 @@
 // Amounts, fees and splits. Conversions use digits only, because numbers are not exact.
 
-/** An amount in the asset, such as "12.50". Numbers are refused, because they are not exact. */
+/**
+ * An amount in the asset, such as "12.50". It needs its point unless the ledger has no decimal places, because 12 could mean minor units.
+ * Numbers are refused, because they are not exact.
+ */
 export type Amount = string;
 
 /** See `minorUnits`. */
@@ -70,29 +73,38 @@ function digitsOf(amount: Amount): { whole: string; fraction: string } {
   return { whole: parts[1]!, fraction: parts[2] ?? "" };
 }
 
-/** Writes an amount for the API, which reads a number without a point as minor units. */
+/** Writes an amount for the API, unless it is in minor units. It always gets a point, because a node of 0.1.7 reads digits alone as those. */
 export function amountText(amount: Amount | MinorUnits | undefined): string | undefined {
-  if (amount === undefined) return undefined;
-  if (amount instanceof MinorUnits) return amount.count.toString();
+  if (amount === undefined || amount instanceof MinorUnits) return undefined;
   const { whole, fraction } = digitsOf(amount);
   return `${whole}.${fraction || "0"}`;
 }
 
-export function checkPlaces(amounts: (Amount | MinorUnits)[], scale: number): void {
-  const surplus = amounts.find((amount) => !(amount instanceof MinorUnits) && /[1-9]/.test(digitsOf(amount).fraction.slice(scale)));
-  if (surplus !== undefined) throw new TypeError(`the amount ${surplus} has more than the ${scale} decimal places of its ledger`);
+/** Writes minor units for a field such as `amount_minor`. */
+export function minorText(amount: Amount | MinorUnits | undefined): string | undefined {
+  return amount instanceof MinorUnits ? amount.count.toString() : undefined;
 }
 
-/** Warns of an amount such as "12", which could mean minor units. It warns only once, so that a busy program does not flood its log. */
-export class WholeNumbers {
-  #hasWarned = false;
+const WHOLE = /^0*[1-9]\d*$/;
+/** In many countries, 1.500 is fifteen hundred. Without the last zero, it has too many places for a ledger that could mistake it. */
+const THOUSANDS = /^[1-9]\d*\.\d\d0$/;
 
-  check(amounts: (Amount | MinorUnits | undefined)[], scale?: number): void {
-    const whole = amounts.find((amount) => typeof amount === "string" && /^0*[1-9]\d*$/.test(amount));
-    if (whole === undefined || scale === 0 || this.#hasWarned) return;
-    this.#hasWarned = true;
-    const read = `${whole}.${"0".repeat(scale ?? 1)}`;
-    console.warn(`the amount ${whole} was read as ${read} in the asset, not as minor units: write "${read}" or quorate.minorUnits(${whole})`);
+/** Tells whether the writer may have meant another amount, so that it must be checked before it is sent. */
+export function isDoubtful(amount: Amount | MinorUnits | undefined): boolean {
+  return typeof amount === "string" && (WHOLE.test(amount) || THOUSANDS.test(amount));
+}
+
+/** Refuses the amounts that do not fit a ledger with this scale, which is undefined if it is not known. */
+export function checkAmounts(amounts: (Amount | MinorUnits | undefined)[], scale: number | undefined): void {
+  for (const amount of amounts) {
+    if (amount === undefined || amount instanceof MinorUnits) continue;
+    if (WHOLE.test(amount) && scale !== 0) {
+      const advice = `write quorate.minorUnits(${amount}n) for minor units, or "${amount}.${"0".repeat(scale ?? 1)}" for the unit of the asset`;
+      throw new TypeError(`the amount ${amount} needs a name or a decimal point: ${advice}`);
+    }
+    if (scale !== undefined && (/[1-9]/.test(digitsOf(amount).fraction.slice(scale)) || (scale < 3 && THOUSANDS.test(amount)))) {
+      throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
+    }
   }
 }
 

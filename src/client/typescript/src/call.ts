@@ -3,6 +3,7 @@
 import { Endpoints } from "./endpoints.js";
 import { EventParser } from "./events.js";
 import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
+import { respell } from "./minor-units.js";
 import type { Token } from "./token.js";
 import { END_MARK, Limit, type Reply, TIMER_MAX, type Transport, withoutEndMark } from "./transport.js";
 import { Turns } from "./turns.js";
@@ -68,7 +69,7 @@ interface Answer extends Received {
 /** A node sends an event at least every five seconds. */
 const SILENCE_MAX = 12_000;
 const PAGE_ROWS_MAX = 1000;
-/** A read has some fields only if the header `Prefer` asks for them. */
+/** A node of 0.1.7 shows these fields only if the header `Prefer` asks for them. */
 const OPTIONAL_FIELDS = "refunds, authors, dates, disputes";
 /** The requests that have keys, or whose responses have. */
 const WITH_KEYS = /^(\w+ \/v1\/kv(\/|$|-txn|-watch|-history)|GET \/v1\/leases\/)/;
@@ -281,6 +282,7 @@ export class Caller {
         }
         if (reply.status === 401 && this.#token(true) !== token) continue;
         if (reply.status >= 400 && data?.code && data.outcome) {
+          if (reply.status === 400 && respell(request, data)) continue;
           fate.nodeAnswered(reply.status, data);
         } else {
           fate.strangerAnswered(endpoint, url.origin, reply.status);

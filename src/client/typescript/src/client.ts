@@ -1,6 +1,6 @@
 // The requests of the client.
 
-import { type Amount, type Available, type MinorUnits, type Owed, WholeNumbers, amountText, checkPlaces, placesOf } from "./amounts.js";
+import { type Amount, type Available, type MinorUnits, type Owed, amountText, checkAmounts, isDoubtful, minorText } from "./amounts.js";
 import { type Caller, type Json, type Level, type Query, keyed, only, segment, sleep } from "./call.js";
 import { Refused, Unknown } from "./errors.js";
 import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
@@ -11,12 +11,12 @@ import { type Lock, locked } from "./lock.js";
 import { amountsOf, isAboutAmount, postingRow, toSkipped } from "./postings.js";
 import type {
   Account, BatchResult, Change, Entry, Event, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting, NewTransaction,
-  NewTransfer, Page, Response, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
+  NewTransfer, Page, Response, Side, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover, Unit,
 } from "./records.js";
 import {
   toAccount, toBytes, toChange, toClose, toEntry, toLease, toLedger, toPage, toSums, toTransfer, toTrialBalance, toTurnover, unitOf,
 } from "./records.js";
-import { type Duration, type Time, toDuration, toSeconds, toTime } from "./times.js";
+import { type Duration, type Time, isDay, toDuration, toSeconds, toTime } from "./times.js";
 
 const UNITS_MAX = 10_000;
 /** Milliseconds between two requests for a close. The node waits too, before it answers that the close is not complete. */
@@ -31,6 +31,7 @@ type Keyed = { idempotencyKey?: string };
 type Conditional = Keyed & { ifTag?: string };
 /** Null removes a pair. */
 type MetadataChange = Keyed & { metadata: Record<string, string | null> };
+type Limits = { debitsMustNotExceedCredits?: boolean; creditsMustNotExceedDebits?: boolean; creditLimit?: Amount | MinorUnits };
 /** The greatest number of rows. */
 type Limited = { limit?: number };
 /** `cursor` is the `nextCursor` of the page before. */
@@ -42,6 +43,11 @@ const condition = (tag?: string): Record<string, string> => (tag === undefined ?
 
 const newUnits = (history: string | undefined) => ({ history, ofAccount: new Map<string, Unit>(), ofLedger: new Map<string, Unit>() });
 
+function limitFields({ debitsMustNotExceedCredits: debits, creditsMustNotExceedDebits: credits, creditLimit }: Limits): Json {
+  const limits = (debits ?? credits) === undefined ? undefined : { debits_must_not_exceed_credits: debits, credits_must_not_exceed_debits: credits };
+  return { limits, credit_limit: amountText(creditLimit), credit_limit_minor: minorText(creditLimit) };
+}
+
 function keyHeader({ idempotencyKey, ...rest }: Keyed): Record<string, string> {
   only(rest);
   return keyed(idempotencyKey);
@@ -50,7 +56,6 @@ function keyHeader({ idempotencyKey, ...rest }: Keyed): Record<string, string> {
 /** A client; see `connect`. A call throws `Refused`, `Unavailable` or `Unknown` if it fails. */
 export class Client {
   readonly #caller: Caller;
-  readonly #wholeNumbers = new WholeNumbers();
   /** The units of accounts and ledgers. They can differ only in another history of the cluster. */
   #units = newUnits(undefined);
 
@@ -122,7 +127,7 @@ export class Client {
   /** Closes all days before `before`, such as "2026-02-01", and waits until their sums are stored. This cannot be undone. */
   async closeLedger(ledger: string, before: Time, { timeZone, ...rest }: { timeZone?: string } = {}): Promise<LedgerClose> {
     only(rest);
-    const [path, body] = [`/v1/ledgers/${segment(ledger)}/close`, { before: toTime(before), time_zone: timeZone }];
+    const [path, body] = [`/v1/ledgers/${segment(ledger)}/close`, { before: toTime(before, "date"), time_zone: timeZone }];
     let row = await this.#caller.call("PUT", path, { body });
     try {
       // Only a repetition makes a new leader continue.
@@ -145,21 +150,12 @@ export class Client {
   }
 
   /** Creates an account, or finds the existing one with the same fields. Its balance may go below zero by `creditLimit`. */
-  async createAccount(
-    id: string,
-    ledger: string,
-    options: Described & {
-      debitsMustNotExceedCredits?: boolean;
-      creditsMustNotExceedDebits?: boolean;
-      creditLimit?: Amount | MinorUnits;
-      code?: number;
-    } = {},
-  ): Promise<Account> {
-    const { debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit, code, metadata, ...rest } = options;
+  async createAccount(id: string, ledger: string, options: Described & Limits & { normalSide?: Side; code?: number } = {}): Promise<Account> {
+    const { debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit, normalSide, code, metadata, ...rest } = options;
     only(rest);
-    this.#wholeNumbers.check([creditLimit]);
-    const limits = { debits_must_not_exceed_credits: debitsMustNotExceedCredits, credits_must_not_exceed_debits: creditsMustNotExceedDebits };
-    const body = { id, ledger, limits, credit_limit: amountText(creditLimit), code, metadata };
+    if (isDoubtful(creditLimit)) checkAmounts([creditLimit], await this.#scaleOfLedger(ledger));
+    const limits = limitFields({ debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit });
+    const body = { id, ledger, ...limits, normal_side: normalSide, code, metadata };
     return this.#account(await this.#caller.call("POST", "/v1/accounts", { body, headers: keyed() }));
   }
 
@@ -185,11 +181,11 @@ export class Client {
     return toPage(page, this.#accounts(page));
   }
 
-  /** Closes or reopens an account, or changes its credit limit or metadata. */
-  async changeAccount(id: string, change: Partial<MetadataChange> & { closed?: boolean; creditLimit?: Amount | MinorUnits }): Promise<Account> {
-    const { closed, creditLimit, metadata, ...key } = change;
-    this.#wholeNumbers.check([creditLimit]);
-    const body = { closed, credit_limit: amountText(creditLimit), metadata };
+  /** Closes or reopens an account, adds a limit, or changes its credit limit or metadata. To add a second limit, name both. */
+  async changeAccount(id: string, change: Partial<MetadataChange> & Limits & { closed?: boolean }): Promise<Account> {
+    const { closed, debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit, metadata, ...key } = change;
+    if (isDoubtful(creditLimit)) checkAmounts([creditLimit], await this.#certainScale({ debitAccount: id, creditAccount: id }));
+    const body = { closed, ...limitFields({ debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit }), metadata };
     return this.#account(await this.#caller.call("PATCH", `/v1/accounts/${segment(id)}`, { body, headers: keyHeader(key) }));
   }
 
@@ -237,8 +233,8 @@ export class Client {
 
   /**
    * Moves money back, by default all that is left, with the same fraction of each split and, unless `keepFee` is set, of the fee.
-   * With `reversal`, `of` is a wrong refund, whose payment becomes refundable again.
-   * `chargeback: false` says that a forced refund is no chargeback, or that a reversal withdraws a wrong one.
+   * If `of` is a refund, `reversal` must say whether it was wrong, so that its payment becomes refundable again.
+   * A forced refund needs `chargeback: false`, and so does the reversal of a wrong chargeback.
    */
   refund(
     id: string,
@@ -271,19 +267,23 @@ export class Client {
 
   /** Posts transfers in order, in one request. The refusal of a row is a result, not an error. */
   async transferBatch(transfers: Iterable<NewTransfer>, key: Keyed = {}): Promise<BatchResult[]> {
-    const rows = Array.from(transfers, ({ id, posting, metadata, linked, ...rest }) => {
+    const all = [...transfers];
+    const rows = all.map(({ id, posting, metadata, linked, ...rest }) => {
       only(rest);
-      return { id, ...this.#batchRow(posting), metadata, linked };
+      return { id, ...postingRow(posting), metadata, linked };
     });
+    await this.#checkDoubtful(all.map(({ posting }) => posting));
     return this.#batch("/v1/transfers/batch", { transfers: rows }, key);
   }
 
   /** Posts transactions in order, in one request. The refusal of one of them is a result, not an error. */
   async transactionBatch(transactions: Iterable<NewTransaction>, key: Keyed = {}): Promise<BatchResult[]> {
-    const rows = Array.from(transactions, ({ id, postings, metadata, ...rest }) => {
+    const all = [...transactions];
+    const rows = all.map(({ id, postings, metadata, ...rest }) => {
       only(rest);
-      return { id, postings: postings.map((posting) => this.#batchRow(posting)), metadata };
+      return { id, postings: postings.map(postingRow), metadata };
     });
+    await this.#checkDoubtful(all.flatMap(({ postings }) => postings));
     return this.#batch("/v1/transactions/batch", { transactions: rows }, key);
   }
 
@@ -347,7 +347,7 @@ export class Client {
     for await (const row of this.#caller.rows({ path: `/v1/transfers/${segment(id)}/steps` })) yield this.#transfer(row);
   }
 
-  /** Lists the creation of an account, and each change of its credit limit, its freeze, its metadata and whether it is closed. */
+  /** Lists the creation of an account, and each change of its limits, its freeze, its metadata and whether it is closed. */
   async *accountHistory(id: string, { limit, ...options }: HistoryOptions = {}): AsyncGenerator<Fact, void> {
     for await (const row of this.#caller.rows(historyList("accounts", id, options), limit)) yield toFact(row);
   }
@@ -372,11 +372,15 @@ export class Client {
   async *feed(options: Following<Time> & { ledger?: string; author?: string; closes?: boolean } = {}): AsyncGenerator<Event, void> {
     const { ledger, author, since, closes, signal, ...rest } = options;
     only(rest);
+    if (isDay(since)) throw new TypeError(`the feed begins at a moment, and not on a day: write a time such as ${since}T00:00:00Z`);
     const headers = { prefer: closes ? "changes,closes" : "changes" };
     for await (const { id, kind, data: sent } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal, headers)) {
       if (kind === "progress") continue;
       const [data, fact] = [sent.data, toFact({ ...sent, kind })];
-      yield { id, kind, transfer: data.id && data.amount ? await this.#transfer(data) : null, data, fact };
+      const transfer = data.id && data.amount ? await this.#transfer(data) : null;
+      // A node of 0.1.7 does not send it.
+      if (transfer?.asset) data.decimal_amount ??= transfer.amount;
+      yield { id, kind, transfer, data, fact };
     }
   }
 
@@ -574,62 +578,75 @@ export class Client {
     return this.#post("/v1/transfers", id, [posting], ([row]) => Object.assign(row!, { id, metadata }));
   }
 
-  async #post(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
-    for (const posting of postings) {
-      if (posting.of === undefined && posting.amount !== undefined) {
-        // The result needs this unit too. After the write, a failed read would turn a success into `Unknown`.
-        const accounts = { debit_account: posting.debitAccount, credit_account: posting.creditAccount };
-        try {
-          this.#wholeNumbers.check(amountsOf(posting), (this.#knownUnit(accounts) ?? (await this.#unit(accounts, "leader"))).scale);
-        } catch (error) {
-          // The node refuses the write too, and then names the scope that the payment needs.
-          if (!(error instanceof Refused && error.problem.status === 403)) throw error;
-        }
-      }
-    }
-    const posted = await this.#send(path, id, postings, body);
-    const steps = postings.filter(({ of }) => of !== undefined);
-    if (steps.length === 0) return posted;
-    // Only the result tells in which asset a step has moved money.
-    const scales = posted.filter(({ kind }) => kind === "capture" || kind === "refund").map(({ amount }) => placesOf(amount));
-    this.#wholeNumbers.check(steps.flatMap(amountsOf), Math.max(0, ...scales));
-    return posted;
-  }
-
   /** Leaves decimals to the node. If it refuses a surplus decimal place, that is an invalid argument. */
-  async #send(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
+  async #post(path: string, id: string, postings: NewPosting[], body: (rows: Json[]) => Json): Promise<Transaction> {
+    const rows = postings.map(postingRow);
+    await this.#checkDoubtful(postings);
+    for (const [place, posting] of postings.entries()) {
+      // The result needs this unit. After the write, a failed read would turn a success into `Unknown`.
+      if (posting.of === undefined && posting.amount !== undefined && !this.#knownUnit(rows[place]!)) await this.#certainScale(posting);
+    }
     try {
-      return await this.#write("POST", path, id, body(postings.map(postingRow)));
+      return await this.#write("POST", path, id, body(rows));
     } catch (error) {
       if (!isAboutAmount(error)) throw error;
       for (const posting of postings) {
         const amounts = amountsOf(posting);
-        const scale = amounts.length > 0 ? await this.#certainScale(posting) : undefined;
-        if (scale !== undefined) checkPlaces(amounts, scale);
+        if (amounts.length > 0) checkAmounts(amounts, await this.#certainScale(posting));
       }
       throw error;
     }
   }
 
-  /** Returns undefined if the scale depends on the posting that the node chooses for `of`. */
+  /** Refuses amounts such as "12" before anything is sent, unless their ledger leaves no doubt about them. */
+  async #checkDoubtful(postings: NewPosting[]): Promise<void> {
+    const doubtful = postings.filter((posting) => amountsOf(posting).some(isDoubtful));
+    if (doubtful.length === 0) return;
+    const uses = new Map<string | undefined, number>();
+    for (const account of doubtful.flatMap((row) => [row.debitAccount, row.creditAccount])) uses.set(account, (uses.get(account) ?? 0) + 1);
+    for (const posting of doubtful) {
+      const { debitAccount, creditAccount, of } = posting;
+      // The credit account is read first. In a payroll, one read of the payer serves all rows.
+      const isPayerCommon = uses.get(debitAccount)! > uses.get(creditAccount)!;
+      const asked = isPayerCommon ? { debitAccount: creditAccount, creditAccount: debitAccount, of } : posting;
+      checkAmounts(amountsOf(posting), await this.#certainScale(asked));
+    }
+  }
+
+  /** Returns undefined if the scale depends on the posting that the node chooses for `of`, or if the token may not read it. */
   async #certainScale({ debitAccount, creditAccount, of }: NewPosting): Promise<number | undefined> {
-    const rows = of === undefined ? [{ debit_account: debitAccount, credit_account: creditAccount }] : await this.#candidates(of);
     const scales = new Set<number>();
-    // A follower may not know a new account yet.
-    for (const row of rows) scales.add((await this.#unit(row, "leader")).scale);
+    try {
+      const rows = of === undefined ? [{ debit_account: debitAccount, credit_account: creditAccount }] : await this.#candidates(of);
+      // A follower may not know a new account yet.
+      for (const row of rows) scales.add((await this.#unit(row, "leader")).scale);
+    } catch (error) {
+      // The write gets the refusal that names the scope which it needs, or what is wrong with an id.
+      if (error instanceof Refused && [400, 403].includes(error.problem.status)) return undefined;
+      throw error;
+    }
     return scales.size === 1 ? [...scales][0] : undefined;
   }
 
-  /** Reads all transfers that `of` can stand for. Returns none for a form that is not valid in a path, such as a name. */
-  async #candidates(of: string): Promise<Json[]> {
-    const query = { consistency: "leader" };
+  /** Returns undefined if the token may not read it. */
+  async #scaleOfLedger(ledger: string): Promise<number | undefined> {
     try {
-      const whole = of.includes("/") ? null : await this.#find(`/v1/transactions/${segment(of)}`, "transfer_not_found", query);
-      return whole?.postings ?? [await this.#read(`/v1/transfers/${segment(of)}`, query)];
+      return (this.#knownUnit({ ledger }) ?? (await this.#read(`/v1/ledgers/${segment(ledger)}`, { consistency: "leader" }))).scale;
     } catch (error) {
-      if (error instanceof Refused && error.problem.status === 400) return [];
+      if (error instanceof Refused && error.problem.status === 403) return undefined;
       throw error;
     }
+  }
+
+  /** Reads all transfers that `of` can stand for. */
+  async #candidates(of: string): Promise<Json[]> {
+    const [query, [id, part = ""]] = [{ consistency: "leader" }, of.split("/")];
+    const isNumbered = /^\d+(\.all)?$/.test(part);
+    const whole = isNumbered ? null : await this.#find(`/v1/transactions/${segment(id)}`, "transfer_not_found", query);
+    if (!whole) return [await this.#read(`/v1/transfers/${segment(isNumbered ? of.replace(/\.all$/, "") : id)}`, query)];
+    const postings: Json[] = whole.postings.filter(({ kind }: Json) => kind !== "void");
+    const named = postings.filter(({ name }) => name === part);
+    return named.length > 0 ? named : postings;
   }
 
   async #write(method: string, path: string, id: string, body: Json, headers: Record<string, string> = {}): Promise<Transaction> {
@@ -642,14 +659,9 @@ export class Client {
     }
   }
 
-  #batchRow(posting: NewPosting): Json {
-    this.#wholeNumbers.check(amountsOf(posting));
-    return postingRow(posting);
-  }
-
   async #batch(path: string, body: Json, key: Keyed): Promise<BatchResult[]> {
     // Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.
-    const { results } = await this.#caller.call("POST", path, { body, headers: keyHeader(key) });
+    const { results } = await this.#caller.call("POST", path, { query: { on_refusal: "result" }, body, headers: keyHeader(key) });
     return results.map(({ id, result, code = null, detail = null, posting = null, amount = null, skipped }: Json) => (
       { id, result, code, detail, posting, minorUnits: amount, ...(skipped && { skipped: toSkipped({ skipped }) }) }
     ));

@@ -2,9 +2,9 @@
 
 import { type Query, type Source, only, segment } from "./call.js";
 import type { Metadata, Transfer } from "./records.js";
-import { type Time, toTime } from "./times.js";
+import { type Time, isDay, toTime } from "./times.js";
 
-/** Right before `at`, or after the log entry `atIndex`. With `by`, a transfer counts on its `date`. */
+/** Right before `at`, or after the log entry `atIndex`. If `at` is a day, a transfer counts on its `date`. */
 export interface Moment {
   at?: Time;
   atIndex?: string;
@@ -23,7 +23,7 @@ export interface Period {
   timeZone?: string;
 }
 
-/** With `by`, the period consists of days, and a transfer counts on its `date`. */
+/** In a period of days, a transfer counts on its `date`. A list takes days only with `by`. */
 export interface StatementFilter extends Period {
   by?: "date";
 }
@@ -70,15 +70,19 @@ export interface TransferFilter extends TransactionFilter {
   steps?: boolean;
 }
 
+/** Without `by`, a node of 0.1.7 would count days by the time of posting. */
+const byDays = (...bounds: (Time | undefined)[]) => (bounds.some(isDay) ? "date" : undefined);
+
 export function momentQuery({ at, atIndex, by, timeZone, ...rest }: Moment): Query {
   only(rest);
-  return { at: toTime(at, { by, timeZone }), at_index: atIndex, by, time_zone: timeZone };
+  return { at: toTime(at, by), at_index: atIndex, by: by ?? byDays(at), time_zone: timeZone };
 }
 
 export function periodQuery({ from, to, since, until, by, timeZone, ...rest }: StatementFilter): Query {
   only(rest);
   if ((from && since) || (to && until)) throw new TypeError("give either from and to, or since and until");
-  return { from: toTime(from ?? since, { by, timeZone }), to: toTime(to ?? until, { by, timeZone }), by, time_zone: timeZone };
+  const [start, end] = [from ?? since, to ?? until];
+  return { from: toTime(start, by), to: toTime(end, by), by: by ?? byDays(start, end), time_zone: timeZone };
 }
 
 export function turnoverQuery({ code, ...period }: TurnoverFilter): Query {
@@ -96,6 +100,10 @@ export function accountQuery({ ledger, prefix, ids, status, code, metadata = {},
 
 function postingQuery(filter: TransactionFilter): Query {
   const { account, ledger, prefix, metadata = {}, kind, status, side, author, forced, dispute, newestFirst, atIndex, ...rest } = filter;
+  const day = [rest.from, rest.since, rest.to, rest.until].find(isDay);
+  if (day && !rest.by) {
+    throw new TypeError(`${day} could be the date of a transfer or its day of posting: add by: "date", or write a time such as ${day}T00:00:00Z`);
+  }
   const sort = newestFirst ? "-created_at" : undefined;
   const query = { account, ledger, prefix, kind, status, side, author, forced, dispute, sort, at_index: atIndex };
   return { ...query, ...metadataQuery(metadata), ...turnoverQuery(rest) };

@@ -11,6 +11,7 @@ export interface FieldValues {
   /** The first open day of a ledger. */
   closedBefore?: string;
   limits?: { debitsMustNotExceedCredits: boolean; creditsMustNotExceedDebits: boolean };
+  normalSide?: "debit" | "credit";
   creditLimit?: Amount;
   closed?: boolean;
   frozen?: "debits" | "credits" | "both" | "none";

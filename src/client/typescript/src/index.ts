@@ -18,7 +18,8 @@ export type { Comparison, KeyTransaction, Operation, OperationResult } from "./k
 export { type Lock, LockLost } from "./lock.js";
 export type {
   Account, BatchResult, Change, CodeSums, Entry, Event, Group, KeyHistory, Lease, Ledger, LedgerClose, Listing, Metadata, NewPosting,
-  NewTransaction, NewTransfer, Page, Posting, Response, SkippedPosting, StatementLine, Sums, Transaction, Transfer, TrialBalance, Turnover,
+  NewTransaction, NewTransfer, Page, Posting, Response, Side, SkippedPosting, StatementLine, Sums, Transaction, Transfer, TrialBalance,
+  Turnover,
 } from "./records.js";
 export type { Duration, Time } from "./times.js";
 

@@ -1,6 +1,6 @@
 // Writes postings as the API takes them.
 
-import { type Amount, Available, type Fee, type MinorUnits, Owed, type Split, amountText } from "./amounts.js";
+import { type Amount, Available, type Fee, type MinorUnits, Owed, type Split, amountText, minorText } from "./amounts.js";
 import { type Json, only } from "./call.js";
 import { Refused } from "./errors.js";
 import type { NewPosting, SkippedPosting } from "./records.js";
@@ -16,33 +16,37 @@ export function postingRow(posting: NewPosting): Json {
   for (const field of Object.keys(posting)) if (!FIELDS.has(field)) only({ [field]: true });
   const { debitAccount, creditAccount, kind, of, keep, expiresIn, code, fee, splits, name } = posting;
   const { force, keepFee, reversal, optional, chargeback, bankFee, dispute } = posting;
-  const { amount, max_amount } = amountFields(posting.amount);
+  // A node of 0.1.7 would guess whether such a refund opens a dispute.
+  if (kind === "refund" && force && !reversal && chargeback === undefined && dispute === undefined) {
+    throw new TypeError("a forced refund must say whether it is a chargeback: add chargeback: false, or call the method chargeback");
+  }
+  const { amount, amount_minor, max_amount, max_amount_minor } = amountFields(posting.amount);
   const row: Json = {
     debit_account: debitAccount, credit_account: creditAccount, kind, of, keep, expires_in: toDuration(expiresIn), code, name, chargeback, dispute,
-    amount, max_amount,
+    reversal, amount, amount_minor, max_amount, max_amount_minor,
   };
   if (fee !== undefined) row.fee = partRow(fee);
   // Their defaults are not sent, because a single transfer lacks some of these fields.
   if (splits !== undefined && splits.length !== 0) row.splits = splits.map(partRow);
   if (force) row.force = force;
   if (keepFee) row.keep_fee = keepFee;
-  if (reversal) row.reversal = reversal;
   if (optional) row.optional = optional;
   if (bankFee !== undefined) row.bank_fee = partRow(bankFee);
   return row;
 }
 
 function amountFields(amount: NewPosting["amount"]): Json {
-  if (amount instanceof Owed) return { amount: "owed", max_amount: amountText(amount.maxAmount) };
-  if (!(amount instanceof Available)) return { amount: amountText(amount) };
-  if (!(amount.maxAmount instanceof Owed)) return { amount: "available", max_amount: amountText(amount.maxAmount) };
+  const atMost = (most: Amount | MinorUnits | undefined) => ({ max_amount: amountText(most), max_amount_minor: minorText(most) });
+  if (amount instanceof Owed) return { amount: "owed", ...atMost(amount.maxAmount) };
+  if (!(amount instanceof Available)) return { amount: amountText(amount), amount_minor: minorText(amount) };
+  if (!(amount.maxAmount instanceof Owed)) return { amount: "available", ...atMost(amount.maxAmount) };
   if (amount.maxAmount.maxAmount !== undefined) throw new TypeError("an amount can have only one maximum: a number, or owed()");
   return { amount: "available", max_amount: "owed" };
 }
 
 function partRow({ account, amount, share, remainder, name, code, ...rest }: Fee & Split): Json {
   only(rest);
-  return { account, amount: amountText(amount), share, remainder, name, code };
+  return { account, amount: amountText(amount), amount_minor: minorText(amount), share, remainder, name, code };
 }
 
 /** Returns the amounts that a posting and its parts name. */

@@ -10,6 +10,9 @@ import { type Duration, parseSeconds } from "./times.js";
 /** Names and values that the caller chooses. */
 export type Metadata = Record<string, string>;
 
+/** The side whose transfers raise a balance. */
+export type Side = "debit" | "credit";
+
 /** A part of a transaction. It has two accounts and an amount, or a `kind` and the transfer `of` to which it refers. */
 export interface NewPosting {
   debitAccount?: string;
@@ -29,7 +32,7 @@ export interface NewPosting {
   force?: boolean;
   /** A refund leaves the fee where it is. */
   keepFee?: boolean;
-  /** A refund takes back the refund `of`, whose payment becomes refundable again. */
+  /** Required if `of` is a refund. True takes it back, so that its payment is refundable again. With false, the payer pays anew. */
   reversal?: boolean;
   /** A transaction skips this posting if its amount is `available` or `owed`, and there is nothing to take. */
   optional?: boolean;
@@ -103,12 +106,14 @@ export interface TrialBalance extends PostedSums {
   final: boolean | null;
 }
 
-/** The accounts with a prefix. `balance` is credits minus debits. `groups` has the longer prefixes up to the next colon. */
+/** The accounts with a prefix. `groups` has the longer prefixes up to the next colon. */
 export interface Group extends PostedSums {
   prefix: string;
   accounts: number;
   balance: Amount;
   groups: Group[];
+  /** The side on which `balance` counts: debit only if all accounts have that normal side. */
+  normalSide?: Side;
 }
 
 /** A tree of groups at one log index. For the past, `final` is false if a later transfer could still count. */
@@ -118,7 +123,7 @@ export interface Sums extends Group {
   final: boolean | null;
 }
 
-/** What the transfers with one code add to a turnover. `balance` is credits minus debits. */
+/** What the transfers with one code add to a turnover. `balance` counts on the `normalSide` of the turnover. */
 export interface CodeSums extends PostedSums {
   code: number;
   balance: Amount;
@@ -159,6 +164,7 @@ export interface Account {
   final?: boolean | null;
   /** The frozen sides. Null if there are none, and for a past balance. */
   frozen?: "debits" | "credits" | "both" | null;
+  normalSide?: Side;
   /** The log index of this state. Undefined in a list or an event. */
   readonly index?: string;
 }
@@ -238,11 +244,12 @@ export interface StatementLine {
   metadata?: Metadata;
 }
 
-/** A change of the ledger. `transfer` and `data` show the object as it is when the node reads the event, `data` in minor units. */
+/** A change of the ledger. `transfer` and `data` show the object as it is when the node reads the event. */
 export interface Event {
   id: string;
   kind: string;
   transfer: Transfer | null;
+  /** The object of the API. Its `decimal_amount` is in the unit of the asset, but its `amount` is in minor units. */
   data: Json;
   /** What was set, by whom and when. This never changes. */
   fact: Fact;
@@ -311,7 +318,8 @@ export function toTrialBalance({ asset, scale, accounts, summed, balanced, index
 
 function toGroup(row: Json, scale: number): Group {
   const groups = row.groups.map((group: Json) => toGroup(group, scale));
-  return { prefix: row.prefix, accounts: Number(row.accounts), ...postedSums(row, scale), balance: row.display, groups };
+  const { prefix, display: balance, normal_side: normalSide = "credit" } = row;
+  return { prefix, accounts: Number(row.accounts), ...postedSums(row, scale), balance, groups, normalSide };
 }
 
 export function toSums(row: Json): Sums {
@@ -348,6 +356,7 @@ export function toAccount(row: Json): Account {
     spendable: toOptionalDecimal(row.spendable, scale),
     final: row.final ?? null,
     frozen: row.frozen ?? null,
+    normalSide: row.normal_side,
   };
   // The index is not enumerable, so that two reads of an unchanged account are equal.
   return Object.defineProperty(account, "index", { value: row.index });

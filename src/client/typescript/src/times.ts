@@ -1,6 +1,6 @@
 // Times and durations.
 
-/** A `Date`, a time as in RFC 3339, or a day such as "2026-01-31", which means its midnight in `timeZone` or in UTC. */
+/** A `Date` or a time as in RFC 3339, which is a time of posting, or a day such as "2026-01-31", which is a date of the ledger. */
 export type Time = Date | string;
 
 /** Whole seconds: a string such as "7d", a `Temporal.Duration`, or their number. */
@@ -8,13 +8,16 @@ export type Duration = string | { total(unit: "seconds"): number } | number;
 
 const UNIT_MILLISECONDS: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-export function toTime(time: Time | undefined, { by, timeZone }: { by?: "date"; timeZone?: string } = {}): string | undefined {
+export function toTime(time: Time | undefined, by?: "date"): string | undefined {
   if (!(time instanceof Date)) return time;
   if (Number.isNaN(time.getTime())) throw new TypeError("a time must be a valid Date");
-  // As a day, the moment would move to the midnight of that zone.
-  if (timeZone !== undefined && by === undefined) return time.toISOString();
   // Reads by date take only days, and JavaScript has a day as its midnight in UTC.
-  return time.toISOString().replace("T00:00:00.000Z", "");
+  return by ? time.toISOString().replace("T00:00:00.000Z", "") : time.toISOString();
+}
+
+/** Tells whether a result of `toTime` is a day, and no moment. */
+export function isDay(time: unknown): boolean {
+  return typeof time === "string" && /^\d{4}-\d\d-\d\d$/.test(time);
 }
 
 export function parseSeconds(text: string): number {
