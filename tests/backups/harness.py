@@ -164,7 +164,7 @@ class Load:
                 continue
             attempt += 1
             number, url = len(self.times), self.urls[attempt % 3]
-            rows = [{"id": f"t{number}-{n}", "debit_account": "bank", "credit_account": "shop", "amount": "1"} for n in range(self.BATCH)]
+            rows = [{"id": f"t{number}-{n}", "debit_account": "bank", "credit_account": "shop", "amount": "0.01"} for n in range(self.BATCH)]
             with suppress(*NETWORK_ERRORS):
                 request(url, "POST", "/v1/transfers/batch?timeout=5s", {"transfers": rows})
                 self.times.append(time.time())

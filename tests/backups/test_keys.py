@@ -18,7 +18,7 @@ def revealed(*paths):
 
 class Encrypted(Case):
     def plant(self, number):
-        transfer = {"id": f"planted-id{number}", "debit_account": "bank", "credit_account": "shop", "amount": "1"}
+        transfer = {"id": f"planted-id{number}", "debit_account": "bank", "credit_account": "shop", "amount": "0.01"}
         wait_for("a transfer", lambda: request(self.url, "POST", "/v1/transfers", transfer | {"metadata": {"note": "planted-metadata"}}))
         return self.quorate("kv", "put", "planted-key", f"planted-value{number}")["index"]
 

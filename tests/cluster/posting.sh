@@ -17,7 +17,7 @@ field() { grep --only-matching "\"$1\":[^,}]*" | head --lines 1 | cut --delimite
 batch() {
   awk -v client="$1" -v round="$2" -v batch="$BATCH" 'BEGIN {
     print "id,debit_account,credit_account,amount"
-    for (n = 1; n <= batch; n++) printf "c%d-%d-%d,bank,sink,1\n", client, round, n
+    for (n = 1; n <= batch; n++) printf "c%d-%d-%d,bank,sink,0.01\n", client, round, n
   }'
 }
 

@@ -35,7 +35,7 @@ post_again() {
   flushes=$(metric quorate_seals_total)
   POSTED=$((POSTED + NEW_IDS))
   jq --null-input --argjson count "$POSTED" '{transfers: [range($count) |
-    {id: "t\(.)", debit_account: "bank", credit_account: "shop", amount: "1",
+    {id: "t\(.)", debit_account: "bank", credit_account: "shop", amount: "0.01",
      metadata: ("x" * 500 | {a: ., b: ., c: ., d: .})}]}' |
     curl --silent --show-error --fail --retry 60 --retry-delay 1 --retry-all-errors --header 'content-type: application/json' \
       --data-binary @- "$QUORATE_ENDPOINTS/v1/transfers/batch" >/dev/null

@@ -44,7 +44,7 @@ fails() { ! "$@"; }
 # pay BINARY ROUND RESULT: posts a batch, all of whose transfers must have that result.
 pay() {
   batch 1 "$2" >"$WORK/batch.csv"
-  [[ $("$1" transfer batch "$WORK/batch.csv" --minor-units --timeout "${PATIENCE}s" --output json | field "$3") == "$BATCH" ]]
+  [[ $("$1" transfer batch "$WORK/batch.csv" --timeout "${PATIENCE}s" --output json | field "$3") == "$BATCH" ]]
 }
 
 # has_data NODE ROUNDS: whether that node itself has the key and this many batches.
@@ -62,7 +62,7 @@ start_stopped() {
   cp --archive "$WORK/stopped" "$DIR"
   for node in 1 2 3; do [[ " $* " == *" $node "* ]] || rm --recursive "$DIR/node$node"; done
   cluster "$BIN" up
-  expect "a write that needs the newest cluster version" "$BIN" ledger create eur --asset EUR --scale 2 --time-zone Europe/Berlin --timeout "${PATIENCE}s"
+  expect "a write that needs the newest cluster version" "$BIN" account create till --ledger usd --normal-side debit --timeout "${PATIENCE}s"
   expect "old transfers are recognized" pay "$BIN" 2 exists
   expect "new transfers are posted" pay "$BIN" 3 created
   for node in "$@"; do expect "  node $node has all data" wait_until "$PATIENCE" has_data "$node" 3; done

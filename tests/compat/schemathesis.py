@@ -22,8 +22,6 @@ REPLACED = {
     # A token of another cluster is rightly refused.
     "quorate-session": (r"v1\.[0-9a-f]{8}\.[0-9]+\.[0-9]+", os.environ["QUORATE_SESSION"]),
 }
-# The beginning of the pattern of an amount in a request.
-AMOUNT = "^([0-9]{1,39}"
 
 
 def make_exact(part):
@@ -31,8 +29,6 @@ def make_exact(part):
     if isinstance(part, dict):
         if "x-extensible-enum" in part and "pattern" not in part:
             part["enum"] = part["x-extensible-enum"]
-        if str(part.get("pattern")).startswith(AMOUNT):
-            part.update(type=["string", "integer"], minimum=0, maximum=2**53 - 1)
         part = list(part.values())
     if isinstance(part, list):
         for inner in part:

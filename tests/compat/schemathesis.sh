@@ -58,7 +58,7 @@ seed_state() {
   post /v1/accounts '{"id": "users:alice", "ledger": "usd", "code": 2}'
   local number
   for number in 1 2 3 4 5; do
-    post /v1/transfers "{\"id\": \"s$number\", \"debit_account\": \"bank\", \"credit_account\": \"users:alice\", \"amount\": \"7\"}"
+    post /v1/transfers "{\"id\": \"s$number\", \"debit_account\": \"bank\", \"credit_account\": \"users:alice\", \"amount\": \"0.07\"}"
   done
   curl --silent --fail --output /dev/null --request PUT --data 'value' "$url/v1/kv/some/key" || die "PUT failed"
 }

@@ -30,7 +30,7 @@ await accounts.CreateAccountAsync(new("cs:ann", "cs", creditLimit: "100.00"));
 var payment = new CreateTransferRequest("cs-pay", debitAccount: "cs:ann", creditAccount: "cs:shop", amount: "12.50", code: 4294967295,
     metadata: new Dictionary<string, string> { ["order"] = "7" });
 var paid = (await transfers.CreateTransferAsync(payment)).Created()!;
-Expect(("created", "1250", 4294967295, "7"), (paid.Result, paid.Amount, paid.Code, paid.Metadata!["order"]));
+Expect(("created", "12.50", 4294967295, "7"), (paid.Result, paid.DecimalAmount, paid.Code, paid.Metadata!["order"]));
 Expect("exists", (await transfers.CreateTransferAsync(payment)).Ok()!.Result);
 
 var hold = new CreateTransferRequest("cs-hold", kind: "hold", debitAccount: "cs:ann", creditAccount: "cs:shop", amount: "60.00");
@@ -43,7 +43,7 @@ var refunded = (await transfers.CreateTransferAsync(new("cs-refund", kind: "refu
 Expect(2, refunded.Postings!.Count);
 Expect("fee", (await transfers.GetTransferAsync("cs-capture/2", minIndex: captured.Index)).Ok()!.Role);
 
-var huge = new CreateTransferRequest("cs-huge", debitAccount: "cs:bank", creditAccount: "cs:vault", amount: Huge);
+var huge = new CreateTransferRequest("cs-huge", debitAccount: "cs:bank", creditAccount: "cs:vault", amountMinor: Huge);
 Expect("created", (await transfers.CreateTransfersAsync(new([huge]))).Ok()!.VarResults[0].Result);
 Expect(Huge, (await accounts.GetAccountAsync("cs:vault")).Ok()!.Balance.Balance);
 Expect(Huge, (await transfers.ListTransfersAsync(account: "cs:vault")).Ok()!.Data[0].Amount);

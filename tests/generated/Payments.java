@@ -31,7 +31,7 @@ public class Payments {
 
     var payment = purchase("java-pay", "12.50").code(4294967295L).metadata(Map.of("order", "7"));
     var paid = post(payment);
-    expect(List.of("created", "1250", 4294967295L, "7"), List.of(paid.getResult(), paid.getAmount(), paid.getCode(), paid.getMetadata().get("order")));
+    expect(List.of("created", "12.50", 4294967295L, "7"), List.of(paid.getResult(), paid.getDecimalAmount(), paid.getCode(), paid.getMetadata().get("order")));
     expect("exists", post(payment).getResult());
 
     expect("held", post(purchase("java-hold", "60.00").kind("hold")).getStatus());
@@ -44,7 +44,7 @@ public class Payments {
     expect(2, post(new CreateTransferRequest().id("java-refund").kind("refund").of("java-capture")).getPostings().size());
     expect("fee", transfer("java-capture/2").getRole());
 
-    var huge = new CreateTransferRequest().id("java-huge").debitAccount("java:bank").creditAccount("java:vault").amount(HUGE);
+    var huge = new CreateTransferRequest().id("java-huge").debitAccount("java:bank").creditAccount("java:vault").amountMinor(HUGE);
     var batch = TransfersApi.APICreateTransfersRequest.newBuilder().createTransfersRequest(new CreateTransfersRequest().addTransfersItem(huge));
     expect("created", transfers.createTransfers(batch.build()).getResults().get(0).getResult());
     expect(HUGE, balance("java:vault").getBalance());

@@ -56,7 +56,7 @@ func TestPayments(t *testing.T) {
 	payment.SetCode(4294967295)
 	payment.SetMetadata(map[string]string{"order": "7"})
 	paid := must(post(payment).Execute())
-	expect(t, "created 1250 4294967295 7", paid.GetResult(), paid.GetAmount(), paid.GetCode(), paid.Metadata["order"])
+	expect(t, "created 12.50 4294967295 7", paid.GetResult(), paid.GetDecimalAmount(), paid.GetCode(), paid.Metadata["order"])
 	expect(t, "exists", must(post(payment).Execute()).GetResult())
 
 	hold := transfer("go-hold", "go:ann", "go:shop", "60.00")
@@ -78,7 +78,10 @@ func TestPayments(t *testing.T) {
 	expect(t, "2", len(must(post(*refund).Execute()).Postings))
 	expect(t, "fee", must(transfers.GetTransfer(ctx, "go-capture/2").MinIndex(captured.Index).Execute()).GetRole())
 
-	batch := quorate.CreateTransfersRequest{Transfers: []quorate.CreateTransferRequest{transfer("go-huge", "go:bank", "go:vault", huge)}}
+	row := transfer("go-huge", "go:bank", "go:vault", "")
+	row.Amount = nil
+	row.SetAmountMinor(huge)
+	batch := quorate.CreateTransfersRequest{Transfers: []quorate.CreateTransferRequest{row}}
 	expect(t, "created", must(transfers.CreateTransfers(ctx).CreateTransfersRequest(batch).Execute()).Results[0].Result)
 	expect(t, huge, must(accounts.GetAccount(ctx, "go:vault").Execute()).Balance.Balance)
 	expect(t, huge, must(transfers.ListTransfers(ctx).Account("go:vault").Execute()).Data[0].Amount)

@@ -67,7 +67,7 @@ class Clock(unittest.TestCase):
             must(urls[0], "/v1/ledgers", {"id": "usd", "asset": "USD", "scale": 2})
             for name in ["alice", "shop"]:
                 must(urls[0], "/v1/accounts", {"id": name, "ledger": "usd"})
-            hold = {"kind": "hold", "debit_account": "alice", "credit_account": "shop", "amount": "1"}
+            hold = {"kind": "hold", "debit_account": "alice", "credit_account": "shop", "amount": "0.01"}
             holds = [{**hold, "id": f"h{number}", "expires_in": "7d" if number else "8d"} for number in range(3000)]
             must(urls[0], "/v1/transfers/batch", {"transfers": holds})
             follower = urls[int(must(urls[0], "/v1/cluster")["leader"]["id"]) % 3]

@@ -17,7 +17,7 @@ VALUE = 3 * MIB // 2
 LARGE_BODIES = ("/v1/kv-txn", "/v1/transactions", "/v1/transactions/batch", "/v1/transfers/batch")
 # 16 KiB, the most that an account or a transfer can have.
 METADATA = {f"k{number:02}": "v" * 500 for number in range(32)}
-POSTING = {"debit_account": "a", "credit_account": "b", "amount": "1"}
+POSTING = {"debit_account": "a", "credit_account": "b", "amount": "0.01"}
 
 
 @dataclass
@@ -295,7 +295,7 @@ class Cases:
             return Http("POST", "/v1/transfers/batch", text, {"Content-Type": media})
 
         def table(count):
-            return file("text/csv", b"id,debit_account,credit_account,amount\n" + b"".join(b"r%d,a,b,1\n" % row for row in range(count)))
+            return file("text/csv", b"id,debit_account,credit_account,amount\n" + b"".join(b"r%d,a,b,0.01\n" % row for row in range(count)))
 
         def refunds():
             earlier = data.posted_transfer()
