@@ -48,8 +48,8 @@ pub struct NewPosting {
     keep_fee: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     force: bool,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    reversal: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reversal: Option<bool>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     optional: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -87,7 +87,7 @@ impl NewPosting {
             name: None,
             keep_fee: false,
             force: false,
-            reversal: false,
+            reversal: None,
             optional: false,
             chargeback: None,
             bank_fee: None,
@@ -165,7 +165,14 @@ impl NewPosting {
 
     /// Lets the refund of a refund make the payment refundable again, with its fee and splits.
     pub fn reversal(mut self) -> NewPosting {
-        self.reversal = true;
+        self.reversal = Some(true);
+        self
+    }
+
+    /// Lets the refund of a refund be a new payment, after which the first one stays refunded. Such a refund needs this or
+    /// [`NewPosting::reversal`].
+    pub fn no_reversal(mut self) -> NewPosting {
+        self.reversal = Some(false);
         self
     }
 
@@ -218,7 +225,8 @@ impl NewPosting {
         self
     }
 
-    /// Ignores limits, freezes and closed accounts. The token needs the scope `ledger:force`.
+    /// Ignores limits, freezes and closed accounts. The token needs the scope `ledger:force`. A forced refund must also be a
+    /// [chargeback](NewPosting::chargeback) or a [reversal](NewPosting::reversal), or have [`NewPosting::no_chargeback`].
     pub fn force(mut self) -> NewPosting {
         self.force = true;
         self

@@ -81,16 +81,13 @@ pub fn names_transfer(name: &str) -> bool {
     is_transfer(name) || is_valid(named_transfer(name))
 }
 
-/// Beginning of the ids of the transactions that `quorate undo` posts.
-pub const UNDO_PREFIX: &str = "undo-";
-
 /// Returns the id of the transfer that `name` stands for: see [`names_transfer`].
 pub fn named_transfer(name: &str) -> &str {
     name.strip_suffix("/1").unwrap_or(name)
 }
 
-/// Splits a reference such as `o77/books` or `o77/4000` into the transaction and a name or a credit
-/// account. Others stay whole, also one with the number of a posting.
+/// Splits a reference such as `o77/books` or `o77/1.all` into the transaction and the rest. Others stay whole, also one with only the
+/// number of a posting.
 pub fn split_name(reference: &str) -> (&str, Option<&str>) {
     match reference.split_once('/') {
         Some((id, name)) if is_valid(name) && !names_transfer(reference) => (id, Some(name)),

@@ -264,13 +264,20 @@ pub enum Rejection {
     },
     /// The ledger exists with another time zone, or without one.
     OtherTimeZone,
+    /// A capture of several holds finds no open hold in the ledger of this one, but in another.
+    LedgerLeftOut {
+        /// The way in which the hold has ended.
+        how: Ending,
+    },
+    /// A capture of several holds would take the fixed amount of a fee or a split for each of them.
+    FixedPartRepeated,
 }
 
-/// The reason why the refund of a payment must not return only its parts.
+/// The reason why the refund of a payment must not return only its parts. From cluster version 8 on, it is always the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Obstacle {
-    /// The request is no return of a kept fee: a split is left, or the request is a step of a dispute.
-    NoKeptFee,
+    /// The payer would get nothing.
+    NothingForPayer,
     /// A dispute about the payment is open.
     OpenDispute,
     /// The payer has paid again with the transfer at this position, or with a posting of the refused transaction.
@@ -402,6 +409,8 @@ impl Rejection {
             | Rejection::OnlyPartsLeft { .. }
             | Rejection::DisputeEnded { .. }
             | Rejection::OtherTimeZone
+            | Rejection::LedgerLeftOut { .. }
+            | Rejection::FixedPartRepeated
             | Rejection::LeaseNotFound
             | Rejection::LeaseExists
             | Rejection::DuplicateKey
@@ -494,7 +503,7 @@ impl Rejection {
                 "exceeds_remaining"
             }
             Rejection::DisputeEnded { .. } => "dispute_ended",
-            Rejection::HoldEnded { .. } => "hold_ended",
+            Rejection::HoldEnded { .. } | Rejection::LedgerLeftOut { .. } => "hold_ended",
             Rejection::AccountClosed { .. } => "account_closed",
             Rejection::AccountNotFound => "account_not_found",
             Rejection::TransferNotFound => "transfer_not_found",
@@ -509,7 +518,7 @@ impl Rejection {
             Rejection::Deferred => "overloaded",
             Rejection::AccountFrozen { .. } => "account_frozen",
             Rejection::DateClosed { .. } => "date_closed",
-            Rejection::PartsExceedPayment => "invalid_value",
+            Rejection::PartsExceedPayment | Rejection::FixedPartRepeated => "invalid_value",
         }
     }
 }

@@ -81,8 +81,8 @@ pub const WHOLE_ID_KEYS: u8 = 6;
 
 /// A posting sees the reversals that come before it in its transaction.
 pub(crate) const POSTINGS_IN_ORDER: u8 = 7;
-/// A refund moves no part without its payment, and a capture leaves out no expired ledger.
-pub const WHOLE_STEPS: u8 = 7;
+/// A refund moves only a kept fee without its payment, and a capture leaves out no expired ledger.
+pub(crate) const GUARDED_STEPS: u8 = 7;
 /// Chargebacks are stated and listed with their payments, and disputes can be lost.
 pub const DISPUTES: u8 = 7;
 /// A transfer can have the amount `owed`, which is the debt of its credit account.
@@ -96,3 +96,5 @@ pub const FACTS: u8 = 7;
 pub const NAMED_SIDES: u8 = 8;
 /// An existing account can get a limit.
 pub const ADDED_LIMITS: u8 = 8;
+/// A refund returns the same fraction of each part as of its payment. A capture leaves out no ledger, and takes no fixed part twice.
+pub const WHOLE_STEPS: u8 = 8;

@@ -61,7 +61,10 @@ fn a_chargeback_with_the_fee_of_the_bank_is_won_by_its_id() {
             .ask(
                 "POST",
                 "transfers",
-                refund("taken", json!({ "id": "won", "reversal": true })),
+                refund(
+                    "taken",
+                    json!({ "id": "won", "reversal": true, "chargeback": false }),
+                ),
             )
             .await;
         assert!(
@@ -97,7 +100,6 @@ fn only_a_chargeback_is_won_or_lost_and_only_once() {
         for (id, more) in [
             ("plain", json!({})),
             ("goodwill", json!({ "force": true, "chargeback": false })),
-            ("undo-1", json!({ "force": true })),
         ] {
             market.post(id, &[part(more)]).await;
             assert_eq!(market.send("won", &[win(id)]).await, "wrong_kind", "{id}");
@@ -137,17 +139,7 @@ fn only_a_chargeback_is_won_or_lost_and_only_once() {
                 )],
             )
             .await;
-        // A program may repeat with a newer client what it has sent with an older one.
-        market
-            .post(
-                "won",
-                &[refund(
-                    "released",
-                    json!({ "reversal": true, "force": true }),
-                )],
-            )
-            .await;
-        assert_eq!(market.send("won", &[win("released")]).await, "exists");
+        assert_eq!(market.send("won", &[win("released")]).await, "created");
         for (state, ids) in [
             ("open", &[][..]),
             ("lost", &["lost"]),
@@ -180,41 +172,138 @@ fn only_a_chargeback_is_won_or_lost_and_only_once() {
 }
 
 #[test]
-fn a_kept_fee_returns_only_once_the_payer_is_done() {
+fn only_a_request_that_says_so_opens_or_ends_a_dispute() {
+    // The server decides this, so it holds during an upgrade too.
+    for version in [7, 8] {
+        run(async {
+            let market = Market::open_at(version).await;
+            pay_with_fee(&market, "paid").await;
+            let part = |more| refund("paid", with(json!({ "amount": "10.00" }), more));
+            for id in ["goodwill", "undo-1"] {
+                let advice = market.complaint(id, part(json!({ "force": true }))).await;
+                assert!(advice.contains("required in a forced refund"), "{advice}");
+            }
+            for id in ["open", "undo-lost"] {
+                market
+                    .post(id, &[part(json!({ "chargeback": true }))])
+                    .await;
+            }
+            assert_eq!(lose(&market, "undo-lost").await, "lost");
+            for more in [
+                json!({}),
+                json!({ "reversal": true }),
+                json!({ "reversal": true, "force": true }),
+                json!({ "reversal": false }),
+                json!({ "reversal": false, "force": true, "chargeback": false }),
+            ] {
+                for (id, of) in [("back", "open"), ("undo-2", "undo-lost/1")] {
+                    let advice = market.complaint(id, refund(of, more.clone())).await;
+                    assert!(advice.contains("is a chargeback: write"), "{advice}");
+                }
+            }
+            let linked = refund(
+                "open/1",
+                json!({ "id": "a", "reversal": false, "linked": true }),
+            );
+            let last = with(pay("ann", "bob", "1.00"), json!({ "id": "b" }));
+            let batch = json!({ "transfers": [linked, last] });
+            assert_eq!(
+                market.ask("POST", "transfers/batch", batch).await.status,
+                400
+            );
+            assert_eq!(
+                market.send("won", &[win("undo-lost")]).await,
+                "dispute_ended"
+            );
+            assert_eq!(market.ids("transactions?dispute=lost").await, ["undo-lost"]);
+            market.post("undo-won", &[win("open")]).await;
+            assert_eq!(market.ids("transactions?dispute=won").await, ["open"]);
+            market.nodes.end().await;
+        });
+    }
+}
+
+#[test]
+fn a_refund_of_a_refund_says_whether_it_is_a_reversal() {
+    run(async {
+        let market = Market::open().await;
+        for (id, is_reversal, refundable) in
+            [("a", true, "created"), ("b", false, "exceeds_remaining")]
+        {
+            let back = format!("{id}-back");
+            pay_with_fee(&market, id).await;
+            market.post(&back, &[step("refund", id)]).await;
+            let advice = market.complaint("x", step("refund", &back)).await;
+            assert!(advice.contains(r#"write "reversal": true"#), "{advice}");
+            let stated = refund(&back, json!({ "reversal": is_reversal }));
+            market.post(&format!("{id}-again"), &[stated]).await;
+            assert_eq!(
+                market
+                    .send(&format!("{id}-last"), &[step("refund", id)])
+                    .await,
+                refundable
+            );
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_kept_fee_returns_only_by_its_name() {
     run(async {
         let market = Market::open().await;
         pay_with_fee(&market, "paid").await;
-        let taken = refund("paid", json!({ "chargeback": true, "keep_fee": true }));
+        let half = refund("paid", json!({ "amount": "50.00", "keep_fee": true }));
+        market.post("half", &[half]).await;
+        market.post("float", &[pay("bob", "s:books", "5.00")]).await;
         assert_eq!(
-            market
-                .send("both", &[taken.clone(), step("refund", "paid")])
-                .await,
-            "exceeds_remaining"
+            market.post("rest", &[step("refund", "paid")]).await,
+            ["rest 5000", "rest/2 500 fee fee rest"]
         );
-        market.post("taken", &[taken]).await;
-        let refused = market
-            .ask("POST", "transfers", refund("paid", json!({ "id": "back" })))
-            .await;
-        assert!(
-            refused.json()["detail"]
-                .to_string()
-                .contains("while its dispute is open"),
-            "{refused:?}"
-        );
+        for more in [
+            json!({}),
+            json!({ "amount": "1.00" }),
+            json!({ "chargeback": true }),
+        ] {
+            let again = with(refund("paid", more), json!({ "id": "again" }));
+            let refused = market.ask("POST", "transfers", again).await;
+            assert_eq!(refused.problem(), (422, "exceeds_remaining".to_owned()));
+            let advice = refused.json()["detail"].to_string();
+            assert!(advice.contains("such as paid/fee"), "{advice}");
+        }
         assert_eq!(
-            market
-                .send("both", &[step("refund", "taken"), step("refund", "paid")])
-                .await,
-            "exceeds_remaining"
+            market.post("kept", &[step("refund", "paid/fee")]).await,
+            ["kept 500 fee fee"]
         );
-        market
-            .post("named", &[refund("paid/fee", json!({ "amount": "1.00" }))])
-            .await;
-        assert_eq!(lose(&market, "taken").await, "lost");
-        assert_eq!(
-            market.post("back", &[step("refund", "paid")]).await,
-            ["back 900 fee fee"]
-        );
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_fixed_fee_is_not_taken_for_each_hold() {
+    run(async {
+        let market = Market::open().await;
+        let hold = |name| {
+            with(
+                pay("ann", "bob", "30.00"),
+                json!({ "kind": "hold", "name": name }),
+            )
+        };
+        market.post("cart", &[hold("books"), hold("bikes")]).await;
+        let fixed = json!({ "account": "fees", "share": "1%", "amount": "0.30" });
+        let fee = json!({ "fee": fixed });
+        for parts in [fee.clone(), json!({ "splits": [fixed] })] {
+            let advice = market
+                .complaint("paid", with(step("capture", "cart"), parts))
+                .await;
+            assert!(advice.contains("such as cart/books"), "{advice}");
+        }
+        let each = [
+            with(step("capture", "cart/books"), fee),
+            step("capture", "cart/bikes"),
+        ];
+        market.post("paid", &each).await;
+        assert_eq!(market.balance("fees").await, "0.60");
         market.nodes.end().await;
     });
 }
@@ -259,63 +348,6 @@ fn a_win_after_a_withdrawn_part_counts_in_one_transaction_too() {
         let postings = [refund("taken", mistake), win("taken")];
         market.post("settled", &postings).await;
         assert_eq!(market.ids("transactions?dispute=won").await, ["taken"]);
-        market.nodes.end().await;
-    });
-}
-
-#[test]
-fn the_chargebacks_and_repayments_of_version_6_count_after_the_upgrade() {
-    run(async {
-        let mut market = Market::open_at(6).await;
-        for id in ["open", "repaid", "refunded", "lost", "won"] {
-            pay_with_fee(&market, id).await;
-            market
-                .post(
-                    &format!("{id}-back"),
-                    &[refund(id, json!({ "keep_fee": true, "force": true }))],
-                )
-                .await;
-        }
-        market.post("again", &[step("refund", "repaid-back")]).await;
-        // Cluster version 6 stores a win as a forced reversal, also that of a refund which is no chargeback.
-        let old_win = |of| refund(of, json!({ "reversal": true, "force": true }));
-        market
-            .post("refunded-won", &[old_win("refunded-back")])
-            .await;
-        market
-            .post(
-                "undo-1",
-                &[refund(
-                    "refunded",
-                    json!({ "keep_fee": true, "force": true }),
-                )],
-            )
-            .await;
-        pay_with_fee(&market, "plain").await;
-        market.post("plain-back", &[step("refund", "plain")]).await;
-        market.post("older", &[old_win("plain-back")]).await;
-
-        market.restart().await;
-        market.archive().await;
-        assert_eq!(
-            market.send("refunded-won", &[win("refunded-back")]).await,
-            "exists"
-        );
-        assert_eq!(market.send("older", &[win("plain-back")]).await, "exists");
-        for id in ["open", "repaid"] {
-            assert_eq!(
-                market.send("fee", &[step("refund", id)]).await,
-                "exceeds_remaining",
-                "{id}"
-            );
-        }
-        assert_eq!(market.send("late", &[win("undo-1")]).await, "wrong_kind");
-        assert_eq!(
-            market.post("fee", &[step("refund", "refunded")]).await,
-            ["fee 1000 fee fee"]
-        );
-        assert_eq!(lose(&market, "lost-back").await, "lost");
-        assert_eq!(market.send("won-won", &[win("won-back")]).await, "created");
         market.nodes.end().await;
     });
 }
@@ -368,17 +400,29 @@ fn a_capture_takes_no_side_of_an_exchange_without_the_other() {
             )
             .await;
         assert_eq!(refused.problem(), (422, "hold_ended".to_owned()));
-        assert_eq!(refused.json()["detail"], "The hold quote/buy has expired");
+        let advice = refused.json()["detail"].to_string();
+        assert!(
+            advice.contains("quote/buy is expired, so the capture would leave out its ledger"),
+            "{advice}"
+        );
+        let buy = hold(pay("desk", "ann-jpy", "15000"), "buy", "1h");
+        market
+            .post(
+                "offer",
+                &[hold(pay("ann", "bob", "100.00"), "sell", "1h"), buy],
+            )
+            .await;
+        market.post("withdrawn", &[step("void", "offer/buy")]).await;
+        assert_eq!(
+            market.send("accepted", &[step("capture", "offer")]).await,
+            "hold_ended"
+        );
         let batch =
             json!({ "transactions": [{ "id": "paid", "postings": [step("capture", "cart")] }] });
         for result in ["created", "exists"] {
             let answer = market
                 .ask("POST", "transactions/batch", batch.clone())
                 .await;
-            assert_eq!(
-                answer.header("quorate-warning"),
-                "nothing was posted for cart/2 (tip)"
-            );
             let row = answer.json()["results"][0].take();
             assert_eq!(
                 (&row["result"], &row["skipped"]),

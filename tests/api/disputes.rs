@@ -25,7 +25,7 @@ async fn with_chargeback() -> Market {
     market
         .post(
             "chargeback",
-            &refund("paid", json!({ "force": true, "keep_fee": true })),
+            &refund("paid", json!({ "chargeback": true, "keep_fee": true })),
         )
         .await;
     market
@@ -50,7 +50,7 @@ fn a_won_dispute_makes_the_payment_refundable_with_its_parts() {
     run(async {
         let mut market = with_chargeback().await;
         let index = market.get("accounts/ann").await["index"].take();
-        let win = json!({ "force": true, "reversal": true });
+        let win = json!({ "dispute": "won" });
         assert_eq!(
             market.send("won", &refund("paid", win.clone())).await,
             "wrong_kind"
@@ -84,7 +84,7 @@ fn a_won_dispute_makes_the_payment_refundable_with_its_parts() {
         }
         assert_eq!(
             market
-                .send("won", &refund("chargeback", json!({ "force": true })))
+                .send("won", &refund("chargeback", json!({ "reversal": false })))
                 .await,
             "exists_with_different_fields"
         );
@@ -104,45 +104,15 @@ fn a_won_dispute_makes_the_payment_refundable_with_its_parts() {
             "exceeds_remaining"
         );
         market
-            .post("undo-1", &refund("paid", json!({ "force": true })))
+            .post(
+                "goodwill",
+                &refund("paid", json!({ "force": true, "chargeback": false })),
+            )
             .await;
         assert_eq!(market.ids("transactions?dispute=any").await, ["chargeback"]);
         for id in ["ann", "bob", "fees", "s:books"] {
             assert_eq!(market.balance(id).await, "0.00", "{id}");
         }
-        market.nodes.end().await;
-    });
-}
-
-#[test]
-fn a_refund_returns_only_the_fee_unless_the_payer_has_paid_again() {
-    run(async {
-        let market = with_chargeback().await;
-        market.post("won", &refund("chargeback", json!({}))).await;
-        let back = with(step("refund", "paid"), json!({ "id": "back" }));
-        let refused = market.ask("POST", "transfers", back).await;
-        assert_eq!(refused.problem(), (422, "exceeds_remaining".to_owned()));
-        assert!(
-            refused.json()["detail"]
-                .to_string()
-                .contains("paid again with won"),
-            "{refused:?}"
-        );
-
-        market
-            .post("lost", &refund("won", json!({ "force": true })))
-            .await;
-        assert_eq!(
-            market.post("back", &refund("paid", json!({}))).await,
-            ["back 2000 fee fee"]
-        );
-        market
-            .post("won-again", &refund("lost", json!({ "reversal": true })))
-            .await;
-        assert_eq!(
-            market.send("back", &refund("paid", json!({}))).await,
-            "exists"
-        );
         market.nodes.end().await;
     });
 }

@@ -191,7 +191,12 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
                 "transfer_not_found",
             ),
             // The shop has nothing left, so a mistaken refund comes back only from Alice.
-            (step("r3", "refund", "r1"), "", "amount", "99.99"),
+            (
+                json!({ "id": "r3", "kind": "refund", "of": "r1", "reversal": false }),
+                "",
+                "amount",
+                "99.99",
+            ),
         ] {
             let answer = send(&nodes, &body).await;
             if code.is_empty() {

@@ -100,12 +100,12 @@ impl Run {
         }
         self.count("posted");
         if self.laws.contains(&Law::RefundPaysPayer)
-            && steps::check_refund(&mut self.node, &single.step, &single.response)
+            && steps::check_refund(&single.step, &single.response)
         {
-            self.count("kept fee returned");
+            self.count("part returned");
         }
         if self.laws.contains(&Law::NothingSkippedSilently)
-            && steps::check_skipped(&mut self.node, &single.step, &single.response)
+            && steps::check_skipped(&single.step, &single.response)
         {
             self.count("posting skipped");
         }
@@ -327,10 +327,7 @@ fn steps_together_move_what_they_move_one_after_the_other() {
 
 #[test]
 fn a_refund_pays_the_payer() {
-    assert_seen(
-        &check(&[Law::RefundPaysPayer], 2, 400),
-        &["kept fee returned"],
-    );
+    assert_seen(&check(&[Law::RefundPaysPayer], 2, 400), &["part returned"]);
 }
 
 #[test]

@@ -145,6 +145,14 @@ impl Market {
             .to_owned()
     }
 
+    /// Returns the description of the error for a transaction with one invalid `posting`.
+    pub(crate) async fn complaint(&self, id: &str, posting: Value) -> String {
+        let body = json!({ "id": id, "postings": [posting] });
+        let problem = self.ask("POST", "transactions", body).await.json();
+        assert_eq!(problem["code"], "invalid_value", "{problem}");
+        problem["detail"].as_str().unwrap().to_owned()
+    }
+
     /// Posts a transaction, and describes its postings.
     pub(crate) async fn post(&self, id: &str, postings: &[Value]) -> Vec<String> {
         let body = self

@@ -3,9 +3,14 @@
 use std::time::Instant;
 
 use quorate_machine::idempotency::fingerprint;
-use quorate_machine::{Command, Expect, KeyedCommand, KvPut};
+use quorate_machine::notes::Label;
+use quorate_machine::postings::{Posting, PostingTerms};
+use quorate_machine::{
+    AccountRef, Command, Expect, KeyedCommand, KvPut, NewTransfer, Position, Reply, Step,
+    TransferResult,
+};
 use quorate_test_support::wait::PATIENCE;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::market::{Market, pay, step, with};
 use crate::nodes::{Nodes, run};
@@ -102,6 +107,144 @@ fn a_cluster_without_old_ledgers_looks_for_no_old_form() {
             repeat_refund_without_code(&market).await,
             "exists_with_different_fields"
         );
+        market.nodes.end().await;
+    });
+}
+
+/// Writes a refund of all of the transfer `of`, without its parts, that says nothing about a dispute. No request gives this command.
+async fn refund_silently(market: &Market, id: &str, of: &str, flags: &[&str]) {
+    let earlier = market.get(&format!("transfers/{of}")).await;
+    let text = |name: &str| earlier[name].as_str().unwrap();
+    let of = Position {
+        index: text("created_index").parse().unwrap(),
+        record: earlier["seq"].as_u64().unwrap().try_into().unwrap(),
+    };
+    let transfer = NewTransfer {
+        id,
+        debit: AccountRef::Id(text("credit_account")),
+        credit: AccountRef::Id(text("debit_account")),
+        amount: 0,
+        code: 0,
+        linked: false,
+        metadata: "",
+        step: Step::Refund { of },
+    };
+    let terms = PostingTerms {
+        label: Label {
+            is_forced: flags.contains(&"force"),
+            is_reversal: flags.contains(&"reversal"),
+            ..Label::default()
+        },
+        ..PostingTerms::default()
+    };
+    let command = Command::Postings(vec![Posting { transfer, terms }]);
+    let raft = market.nodes.nodes[0].as_ref().unwrap().raft();
+    let reply = raft
+        .write(&command, Instant::now() + PATIENCE)
+        .await
+        .unwrap()
+        .reply;
+    let is_created =
+        matches!(&reply, Reply::Transfers(all) if matches!(all[..], [TransferResult::Created(_)]));
+    assert!(is_created, "{id}: {reply:?}");
+}
+
+fn refund(of: &str, more: Value) -> Value {
+    with(step("refund", of), more)
+}
+
+#[test]
+fn a_refund_without_a_statement_repeats_only_with_the_one_that_it_has_meant() {
+    run(async {
+        let mut market = Market::open_at(6).await;
+        for id in ["a", "b", "c", "d", "e", "f", "g"] {
+            market.post(id, &[pay("ann", "bob", "10.00")]).await;
+        }
+        let (opens, denies) = (
+            json!({ "chargeback": true }),
+            json!({ "force": true, "chargeback": false }),
+        );
+        let (wins, repays) = (json!({ "dispute": "won" }), json!({ "reversal": false }));
+        let withdraws = with(denies.clone(), json!({ "reversal": true }));
+        let (force, both) = (&["force"][..], &["force", "reversal"][..]);
+        let mut cases = vec![("undo-a", "a", force, &denies, &opens)];
+        for (id, of) in [
+            ("cb", "b"),
+            ("cc", "c"),
+            ("cd", "d"),
+            ("ce", "e"),
+            ("cf", "f"),
+            ("cg", "g"),
+        ] {
+            cases.push((id, of, force, &opens, &denies));
+        }
+        cases.extend([
+            ("won", "cb", both, &wins, &withdraws),
+            ("gently", "cc", &["reversal"][..], &wins, &withdraws),
+            ("repaid", "cd", &[][..], &repays, &wins),
+            ("undo-e", "ce", both, &withdraws, &repays),
+        ]);
+        for (id, of, flags, _, _) in &cases {
+            refund_silently(&market, id, of, flags).await;
+        }
+        market.restart().await;
+        market.archive().await;
+        for (id, of, _, meant, other) in cases {
+            assert_eq!(
+                market.send(id, &[refund(of, meant.clone())]).await,
+                "exists",
+                "{id}"
+            );
+            assert_eq!(
+                market.send(id, &[refund(of, other.clone())]).await,
+                "exists_with_different_fields",
+                "{id}"
+            );
+        }
+        market
+            .complaint("cb", refund("b", json!({ "force": true })))
+            .await;
+
+        // The old chargebacks are not listed with their payments, but their disputes can end.
+        assert_eq!(
+            market.send("late", &[refund("undo-a", wins.clone())]).await,
+            "wrong_kind"
+        );
+        assert_eq!(market.send("late", &[refund("cf", wins)]).await, "created");
+        market
+            .must("PUT", "transfers/cg/dispute", json!({ "dispute": "lost" }))
+            .await;
+        assert_eq!(market.ids("transactions?dispute=lost").await, ["cg"]);
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn during_an_upgrade_a_kept_fee_returns_once_the_payer_is_done_but_not_for_staff() {
+    run(async {
+        let mut market = Market::open_at(7).await;
+        let admin = market.token.clone();
+        let fee = json!({ "fee": { "account": "fees", "share": "10%" } });
+        market
+            .post("paid", &[with(pay("ann", "bob", "100.00"), fee)])
+            .await;
+        let taken = refund("paid", json!({ "chargeback": true, "keep_fee": true }));
+        market.post("taken", &[taken]).await;
+        let rest = [step("refund", "paid")];
+        assert_eq!(market.send("back", &rest).await, "exceeds_remaining");
+        market
+            .must(
+                "PUT",
+                "transfers/taken/dispute",
+                json!({ "dispute": "lost" }),
+            )
+            .await;
+        market.act_as("staff", &["ledger:refund"]).await;
+        assert_eq!(market.send("back", &rest).await, "forbidden");
+        market.token = admin;
+        assert_eq!(market.post("back", &rest).await, ["back 1000 fee fee"]);
+        market.restart().await;
+        assert_eq!(market.send("back", &rest).await, "exists");
         market.nodes.end().await;
     });
 }

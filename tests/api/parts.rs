@@ -40,7 +40,7 @@ fn names_and_roles_outlast_captures_refunds_and_period_files() {
         market.delete_period_files().await;
         assert_eq!(market.post("paid", &capture).await, paid);
         assert_eq!(
-            market.post("r1", &[refund("paid/s:bikes", "10.00")]).await,
+            market.post("r1", &[refund("paid/3.all", "10.00")]).await,
             ["r1 1000 bikes", "r1/2 100 bikes.fee fee r1"]
         );
         let without_fee = with(refund("paid/bikes", "10.00"), json!({ "keep_fee": true }));
@@ -53,12 +53,20 @@ fn names_and_roles_outlast_captures_refunds_and_period_files() {
             market.post("r4", &[step("refund", "paid/books")]).await,
             ["r4 3000 books"]
         );
+        // The seller bears the fee that was kept.
+        market
+            .post("float", &[pay("fees", "s:bikes", "1.00")])
+            .await;
         for _ in 0..2 {
             assert_eq!(
                 market.post("rest", &[step("refund", "paid")]).await,
-                ["rest 5000 bikes", "rest/2 600 bikes.fee fee rest"]
+                ["rest 5000 bikes", "rest/2 500 bikes.fee fee rest"]
             );
         }
+        market
+            .post("kept", &[step("refund", "paid/bikes.fee")])
+            .await;
+        market.post("float-back", &[step("refund", "float")]).await;
         assert_eq!(
             market.send("more", &[step("refund", "paid")]).await,
             "exceeds_remaining"
@@ -212,7 +220,7 @@ fn a_reference_neither_guesses_a_fee_nor_reveals_a_payee() {
             .await;
         let without_fee = |of| [with(step("refund", of), json!({ "keep_fee": true }))];
         assert_eq!(market.send("r", &without_fee("p")).await, "invalid_value");
-        assert_eq!(market.post("r", &without_fee("p/bob")).await, ["r 100"]);
+        assert_eq!(market.post("r", &without_fee("p/1")).await, ["r 100"]);
         // The transaction counts once against the limit, however many steps name its postings.
         let named = (0..150).map(|number| {
             with(
@@ -257,7 +265,7 @@ fn a_chargeback_needs_its_scope_and_later_payments_cover_the_debt() {
             .await;
         let chargeback = with(
             step("refund", "p"),
-            json!({ "id": "back", "force": true, "keep_fee": true }),
+            json!({ "id": "back", "chargeback": true, "keep_fee": true }),
         );
         market
             .act_as("shop", &["ledger:write", "ledger:force:s:"])
@@ -380,16 +388,8 @@ fn a_step_leaves_out_the_voids_of_a_transaction() {
     });
 }
 
-/// Returns the description of the error for a transaction with one invalid `posting`.
-async fn complaint(market: &Market, posting: Value) -> String {
-    let body = json!({ "id": "x", "postings": [posting] });
-    let problem = market.ask("POST", "transactions", body).await.json();
-    assert_eq!(problem["code"], "invalid_value");
-    problem["detail"].as_str().unwrap().to_owned()
-}
-
 #[test]
-fn a_payee_can_begin_with_a_digit_and_is_advised_only_if_it_is_clear() {
+fn a_posting_is_named_by_its_number_and_not_by_its_payee() {
     run(async {
         let market = Market::open().await;
         for id in ["2", "4000"] {
@@ -400,10 +400,17 @@ fn a_payee_can_begin_with_a_digit_and_is_advised_only_if_it_is_clear() {
         market
             .post("p", &["2", "4000", "bob", "bob"].map(sale))
             .await;
-        let detail = complaint(&market, refund("p", "1.00")).await;
-        assert!(detail.contains("p/1.all or p/4000 or p/5.all"), "{detail}");
+        let detail = market.complaint("x", refund("p", "1.00")).await;
+        assert!(detail.contains("p/1.all or p/3.all or p/5.all"), "{detail}");
+        for (of, advice) in [
+            ("p/4000", "write p/3.all"),
+            ("p/bob", "write p/5.all or p/7.all"),
+        ] {
+            let detail = market.complaint("x", refund(of, "10.00")).await;
+            assert!(detail.ends_with(advice), "{detail}");
+        }
         assert_eq!(
-            market.post("r", &[refund("p/4000", "10.00")]).await,
+            market.post("r", &[refund("p/3.all", "10.00")]).await,
             ["r 1000", "r/2 100 fee fee r"]
         );
         market.nodes.end().await;
@@ -422,12 +429,12 @@ fn advice_names_no_hidden_account() {
         ];
         market.post("p", &postings).await;
         market.act_as("sellers", &["ledger:write:s:"]).await;
-        let both = with(step("refund", "p/s:bikes"), json!({ "keep_fee": true }));
-        let detail = complaint(&market, both).await;
-        assert!(
-            detail.contains("p/3 or p/4") && !detail.contains("bob"),
-            "{detail}"
-        );
+        for of in ["p", "p/s:bikes"] {
+            let body = json!({ "id": "x", "postings": [refund(of, "0.01")] });
+            let refused = market.ask("POST", "transactions", body).await;
+            assert_eq!(refused.status, 403);
+            assert!(!refused.json().to_string().contains("bob"), "{refused:?}");
+        }
         market.nodes.end().await;
     });
 }
@@ -469,7 +476,8 @@ fn a_repetition_must_keep_its_own_terms_but_not_an_inherited_name() {
 #[test]
 fn refunds_return_the_whole_of_a_part_that_exceeds_its_payment() {
     run(async {
-        let market = Market::open().await;
+        // Only a refund of this cluster version can have such a part.
+        let mut market = Market::open_at(7).await;
         market
             .post("p", &[with(pay("ann", "bob", "100.00"), fee("10%"))])
             .await;
@@ -479,12 +487,41 @@ fn refunds_return_the_whole_of_a_part_that_exceeds_its_payment() {
             market.post("r2", &[step("refund", "p")]).await,
             ["r2 100", "r2/2 1000 fee fee r2"]
         );
+        market.restart().await;
+        let again = |amount| with(refund("r2", amount), json!({ "reversal": false }));
         assert_eq!(
-            market.post("r3", &[refund("r2", "0.40")]).await,
+            market.post("r3", &[again("0.40")]).await,
             ["r3 40", "r3/2 400 fee fee r3"]
         );
-        market.post("r4", &[refund("r2", "0.60")]).await;
+        market.post("r4", &[again("0.60")]).await;
         assert_eq!(market.balance("fees").await, "10.00");
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_single_transfer_can_have_a_fee() {
+    run(async {
+        let market = Market::open().await;
+        let sale = |id: &str, payer| {
+            with(
+                with(pay(payer, "bob", "20.00"), fee("10%")),
+                json!({ "id": id }),
+            )
+        };
+        let posted = market.must("POST", "transfers", sale("p", "ann")).await;
+        assert_eq!(posted["postings"][1]["role"], "fee");
+        let same = with(pay("ann", "bob", "20.00"), fee("10%"));
+        assert_eq!(market.send("p", &[same]).await, "exists");
+        assert_eq!(market.balance("fees").await, "2.00");
+        let refused = market.ask("POST", "transfers", sale("q", "s:books")).await;
+        assert_eq!(refused.problem(), (422, "exceeds_credits".to_owned()));
+        assert_eq!(refused.json()["errors"][0]["pointer"], "");
+        let batch = json!({ "transfers": [sale("r", "ann")] });
+        assert_eq!(
+            market.ask("POST", "transfers/batch", batch).await.status,
+            400
+        );
         market.nodes.end().await;
     });
 }

@@ -135,9 +135,15 @@ fn forbidden() -> Vec<(Value, &'static str)> {
             ),
             write,
         ),
-        (refund("back", json!({})), write),
+        (refund("back", json!({ "reversal": false })), write),
         (refund("back", json!({ "reversal": true })), write),
-        (refund("disputed/1", json!({})), write),
+        (
+            refund(
+                "disputed/1",
+                json!({ "reversal": true, "chargeback": false }),
+            ),
+            write,
+        ),
         (refund("disputed/1", json!({ "dispute": "won" })), force),
         (refund("disputed/bank_fee", json!({})), write),
         (
@@ -156,8 +162,7 @@ fn forbidden() -> Vec<(Value, &'static str)> {
         (refund("sale/tip", json!({})), write),
         (refund("sale/2", json!({})), write),
         (refund("sale/3.all", json!({})), write),
-        (refund("sale/s:books", json!({})), write),
-        (step("refund", "kept"), write),
+        (step("refund", "kept/fee"), write),
     ]
 }
 
@@ -474,7 +479,8 @@ fn each_node_applies_the_scope() {
             };
             let refund = with(step("refund", "p"), json!({ "amount": "1.00" }));
             assert_eq!(send(&id, refund).await.status, 201);
-            for posting in [pay("ann", "bob", "1"), step("refund", &id)] {
+            let again = with(step("refund", &id), json!({ "reversal": false }));
+            for posting in [pay("ann", "bob", "1"), again] {
                 assert_lacks(&send("x", posting).await, "ledger:write");
             }
         }

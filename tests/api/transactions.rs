@@ -191,7 +191,8 @@ fn a_whole_payment_is_refunded_and_its_refund_too() {
             refusal(&other),
             refused(409, "/metadata", "exists_with_different_fields")
         );
-        let mistake = send(&nodes, &step("rr77", "refund", "r77")).await;
+        let again = json!({ "id": "rr77", "kind": "refund", "of": "r77", "reversal": false });
+        let mistake = send(&nodes, &again).await;
         assert_eq!(mistake.status, 201, "{mistake:?}");
         assert_eq!(balances(&nodes).await, paid);
         nodes.end().await;

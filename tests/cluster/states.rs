@@ -79,7 +79,9 @@ fn write(nodes: &[SocketAddr], number: usize) -> u64 {
         json!({"kind": "hold", "debit_account": "ann", "credit_account": "shop", "amount": "2.00"});
     let step = |name, kind, of| json!({"id": id(name), "kind": kind, "of": id(of)});
     let labels = |tier: usize| json!({"metadata": {"tier": tier.to_string(), "date": format!("2020-01-0{}", 1 + tier)}});
-    let dispute = |name, of| json!({"id": id(name), "kind": "refund", "of": id(of), "force": true, "reversal": name == "won"});
+    let chargeback =
+        json!({"id": id("chargeback"), "kind": "refund", "of": id("paid"), "chargeback": true});
+    let win = json!({"id": id("won"), "kind": "refund", "of": id("chargeback"), "dispute": "won"});
     let (frozen, lease) = [("both", "?lease=7"), ("none", "")][turn];
     let place = number % WRITES_PER_CART;
     let (request, body) = match place {
@@ -95,14 +97,14 @@ fn write(nodes: &[SocketAddr], number: usize) -> u64 {
             json!({"closed": turn == 0}),
         ),
         5 => ("POST transfers".to_owned(), step("paid", "capture", "cart")),
-        6 => ("POST transfers".to_owned(), dispute("chargeback", "paid")),
+        6 => ("POST transfers".to_owned(), chargeback),
         7 => (id("PATCH transactions/cart"), labels(0)),
         8 => (id("PATCH transactions/paid"), labels(turn)),
         9 => (
             "PUT accounts/bob/freeze".to_owned(),
             json!({"frozen": frozen}),
         ),
-        10 => ("POST transfers".to_owned(), dispute("won", "chargeback")),
+        10 => ("POST transfers".to_owned(), win),
         11 => ("POST transfers".to_owned(), step("back", "refund", "paid")),
         12 => ("PATCH transactions/back0".to_owned(), labels(turn)),
         _ => (format!("PUT kv/k{}{lease}", cart % 3), json!(cart)),

@@ -30,6 +30,7 @@ const DEALS: usize = 250;
 pub(crate) fn open(rules: Rules) -> Memory {
     let version = match rules {
         Rules::Version5 => 5,
+        Rules::Version7 => 7,
         Rules::Newest => entry::CLUSTER_VERSION,
     };
     let mut store = Memory::new();
@@ -364,8 +365,10 @@ pub(crate) fn apply(store: &mut Memory, model: &Market, deal: &Deal) -> Receipt 
 /// Now and then, makes a mistake that the clients of the fault tests avoid.
 fn spoil(deal: &mut Deal, dice: &mut Dice<'_>) {
     if let Deal::Post(request) = deal {
+        let is_whole_capture = matches!(request.orders[0].subject, Subject::Earlier(_, None));
         match (dice(30), request.orders[0].parts.first_mut()) {
             (0, Some(part)) => part.fixed += 20,
+            (8.., Some(part)) if is_whole_capture => part.fixed += 1,
             (1, _) => "2000-01-01".clone_into(&mut request.date),
             (2..8, _) => (request.orders[0].reversal, request.orders[0].statement) = (false, None),
             _ => {}
@@ -434,6 +437,13 @@ fn cluster_version_5_keeps_its_rules() {
 }
 
 #[test]
+fn cluster_version_7_keeps_its_rules() {
+    for_some(CASES / 16, &any::<u64>().no_shrink(), |seed| {
+        play(seed, Rules::Version7).map(drop)
+    });
+}
+
+#[test]
 fn the_drawn_deals_meet_every_refusal() {
     let met =
         BTreeSet::from_iter((0..10).flat_map(|seed| play(seed, Rules::Newest).expect("it holds")));
@@ -447,6 +457,7 @@ fn the_drawn_deals_meet_every_refusal() {
         "exceeds_remaining",
         "exists_with_different_fields",
         "hold_ended",
+        "invalid_value",
         "parts_exceed_payment",
         "wrong_kind",
     ];

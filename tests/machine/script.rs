@@ -7,6 +7,9 @@
 //! ledger ID ASSET SCALE
 //! account ID LEDGER [code=N] [limits=debits|credits|both]
 //! transfer ID DEBIT CREDIT AMOUNT [code=N] [metadata=TEXT] [linked]      an account #3 is given by number
+//! posting ID DEBIT CREDIT AMOUNT [hold|capture=AT|void=AT|refund=AT] [keep] [sibling|fee] [percent=N] [linked]
+//!                                                                        AT is a position such as 4.0; the amount 0 is all that is left
+//! version N                                                              alone in its block: raises the cluster version
 //! batch                                                                  divides two batches
 //! put KEY VALUE [if=absent|present|INDEX.COMMAND]      delete KEY [if=..]
 //! key KEY                                                                the next command is under this idempotency key
@@ -22,12 +25,14 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use quorate_machine::idempotency::fingerprint;
+use quorate_machine::notes::{Label, Role};
+use quorate_machine::postings::{Posting, PostingTerms, Share, Tie, WHOLE_SHARE};
 use quorate_machine::reply::{Existence, fields};
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, ChangeOf, Command, Expect, ForgottenRecord, KeyRecord,
     KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX,
-    Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Record, Rejection, Reply, ReplyRecord,
-    Step, Store, TransferRecord, TransferResult, entry,
+    Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Position, Record, Rejection, Reply,
+    ReplyRecord, Step, Store, TransferRecord, TransferResult, entry,
 };
 
 use crate::history::assert_rebuilds;
@@ -45,6 +50,11 @@ fn idempotency_scripts_give_what_they_say() {
 #[test]
 fn ledger_scripts_give_what_they_say() {
     check_all("ledger");
+}
+
+#[test]
+fn payment_scripts_give_what_they_say() {
+    check_all("payments");
 }
 
 fn check_all(domain: &str) {
@@ -124,6 +134,7 @@ fn run(script: &str) -> String {
 #[derive(Default)]
 struct Block<'a> {
     stamp_ns: u64,
+    version: Option<u8>,
     commands: Vec<Command<'a>>,
     /// The keys of commands, by their position.
     keys: Vec<(usize, &'a str)>,
@@ -143,7 +154,14 @@ impl<'a> Block<'a> {
                 "key" => block.keys.push((block.commands.len(), rest[0])),
                 "stamp" => block.stamp_ns = time(rest[0]),
                 "show" => block.shows.push(rest.to_vec()),
+                "version" => block.version = Some(number(rest[0])),
                 "batch" => {}
+                "posting" => match block.commands.last_mut() {
+                    Some(Command::Postings(chain)) => chain.push(parse_posting(rest)),
+                    _ => block
+                        .commands
+                        .push(Command::Postings(vec![parse_posting(rest)])),
+                },
                 "transfer" => match block.commands.last_mut() {
                     Some(Command::Transfers(batch)) if in_batch => batch.push(parse_transfer(rest)),
                     _ => block
@@ -166,7 +184,10 @@ impl<'a> Block<'a> {
 
     fn run(&self, store: &mut Memory, index: u64) -> String {
         let before = balances(store);
-        let bytes = entry::assemble(&self.commands, self.stamp_ns);
+        let bytes = match self.version {
+            Some(version) => entry::switch(version),
+            None => entry::assemble(&self.commands, self.stamp_ns),
+        };
         let outcome = match store.apply(index, &bytes) {
             Ok(outcome) => outcome,
             Err(fault) => return format!("fault: {fault}\n"),
@@ -279,6 +300,48 @@ fn parse_transfer<'a>(words: &[&'a str]) -> NewTransfer<'a> {
     }
 }
 
+fn parse_posting<'a>(words: &[&'a str]) -> Posting<'a> {
+    let has = |flag: &str| words[4..].contains(&flag);
+    let earlier = |name: &str| {
+        let (index, record) = option(words, name)?.split_once('.').expect("INDEX.RECORD");
+        Some(Position {
+            index: number(index),
+            record: number(record),
+        })
+    };
+    let keep = has("keep");
+    let steps = [
+        has("hold").then_some(Step::Hold { lasts_ns: 0 }),
+        earlier("capture").map(|of| Step::Capture { of, keep }),
+        earlier("void").map(|of| Step::Void { of }),
+        earlier("refund").map(|of| Step::Refund { of }),
+    ];
+    let tie = if has("fee") {
+        Tie::Part
+    } else if has("sibling") {
+        Tie::Sibling
+    } else {
+        Tie::First
+    };
+    Posting {
+        transfer: NewTransfer {
+            step: steps.into_iter().flatten().next().unwrap_or(Step::Transfer),
+            ..parse_transfer(words)
+        },
+        terms: PostingTerms {
+            label: Label {
+                role: has("fee").then_some(Role::Fee),
+                ..Label::default()
+            },
+            tie,
+            share: Share {
+                size: WHOLE_SHARE / 100 * option(words, "percent").map_or(0, number::<u64>),
+                rounds_up: false,
+            },
+        },
+    }
+}
+
 fn line(out: &mut String, text: std::fmt::Arguments<'_>) {
     writeln!(out, "{text}").expect("a string takes it");
 }
@@ -351,7 +414,11 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
             line(out, format_args!("{name}: {word}"));
         }
         Reply::Transfers(results) => {
-            let Command::Transfers(batch) = command else {
+            let batch = if let Command::Postings(chain) = command {
+                Vec::from_iter(chain.iter().map(|posting| posting.transfer))
+            } else if let Command::Transfers(batch) = command {
+                batch.clone()
+            } else {
                 panic!("transfers are answered by transfers")
             };
             assert_eq!(batch.len(), results.len(), "a result per transfer");
@@ -384,6 +451,9 @@ fn show_rejection(rejection: &Rejection) -> String {
         Rejection::ExceedsCredits { balance } | Rejection::ExceedsDebits { balance } => {
             format!("{code} ({})", show_balance(balance))
         }
+        Rejection::LedgerLeftOut { how } => format!("{code} (its ledger is {})", how.name()),
+        Rejection::OnlyPartsLeft { .. } => format!("{code} (only parts are left)"),
+        Rejection::FixedPartRepeated => format!("{code} (fixed part repeated)"),
         _ => code.to_owned(),
     }
 }

@@ -193,7 +193,7 @@ class Feed(unittest.TestCase):
         capture = {"kind": "capture", "of": "order", "fee": {"account": "usd:a", "share": "10%"}}
         ask("POST", "/v1/transactions", id="order", postings=[hold], metadata={"note": "first"})
         ask("POST", "/v1/transactions", id="paid", postings=[capture])
-        ask("POST", "/v1/transfers", id="charged", kind="refund", of="paid/books", force=True, metadata={"note": "last"})
+        ask("POST", "/v1/transfers", id="charged", kind="refund", of="paid/books", chargeback=True, metadata={"note": "last"})
         ask("PATCH", "/v1/transfers/order", metadata={"order": "77"})
         upgraded = released_copy(file="released-views.sql")
         upgraded.sql("create view of_the_user as select * from quorate_transfers")
@@ -250,13 +250,13 @@ class Feed(unittest.TestCase):
     def test_refunds_and_disputes_agree_with_the_node(self):
         payment = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "1000", "fee": {"account": "usd:a", "share": "10%"}}
         ask("POST", "/v1/transactions", id="ride", postings=[payment])
-        forced, won = {"force": True, "amount": "100"}, {"force": True, "reversal": True}
+        taken, won = {"chargeback": True, "amount": "1.00"}, {"dispute": "won"}
+        forced = {"force": True, "chargeback": False}
         for name, earlier, terms in [
-            ("ride-won", "ride", forced), ("ride-a", "ride-won", won), ("ride-half", "ride", forced), ("ride-b", "ride-half", won | {"amount": "50"}),
-            ("ride-plain", "ride", forced), ("ride-c", "ride-plain", forced), ("ride-d", "ride-c", won | {"amount": "10"}),
-            ("undo-ride", "ride", forced), ("ride-fee", "ride/fee", {"force": True}),
-            ("ride-lost", "ride", {"chargeback": True, "amount": "100"}), ("ride-goodwill", "ride", forced | {"chargeback": False}),
-            ("ride-wrong", "ride", forced), ("ride-e", "ride-wrong", won | {"chargeback": False}),
+            ("ride-won", "ride", taken), ("ride-a", "ride-won", won), ("ride-half", "ride", taken), ("ride-b", "ride-half", won | {"amount": "0.50"}),
+            ("ride-plain", "ride", forced | {"amount": "1.00"}), ("ride-c", "ride-plain", forced | {"reversal": False}),
+            ("ride-d", "ride-c", {"reversal": True, "amount": "0.10"}), ("undo-ride", "ride", taken), ("ride-fee", "ride/fee", forced),
+            ("ride-lost", "ride", taken), ("ride-wrong", "ride", taken), ("ride-e", "ride-wrong", forced | {"reversal": True}),
         ]:
             ask("POST", "/v1/transfers", id=name, kind="refund", of=earlier, **terms)
         ask("PUT", "/v1/transfers/ride-lost/dispute", dispute="lost")

@@ -193,10 +193,10 @@ class Business:
         self.step("payment", "hold", {"kind": "capture", "fee": self.fee()})
 
     def refund(self) -> None:
-        self.step("refund", "payment", {"kind": "refund", "force": self.dice.random() < 0.5})
+        self.step("refund", "payment", {"kind": "refund", "chargeback": self.dice.random() < 0.5})
 
     def reverse(self) -> None:
-        self.step("reversal", "refund", {"kind": "refund", "reversal": True, "force": True})
+        self.step("reversal", "refund", {"kind": "refund", "reversal": True, "force": True, "chargeback": False})
 
     def change(self) -> None:
         name = self.dice.choice(self.ids["payment"]) + self.dice.choice(["", "%2F1", "%2F2"])

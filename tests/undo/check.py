@@ -38,7 +38,7 @@ def start(node, **ledger_fields):
 
 
 def step(kind, of, amount=None, **more):
-    return {"kind": kind, "of": of, **({"amount": str(amount)} if amount else {}), **more}
+    return {"kind": kind, "of": of, "reversal": False, **({"amount": str(amount)} if amount else {}), **more}
 
 
 def left(lines):

@@ -67,7 +67,6 @@ pub enum DisputeStep {
 /// The request with which a node returns the parts of a payment as the file has them.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct WithParts {
-    pub takes_all: bool,
     pub keeps_fee: bool,
     /// Set if each posting has the code of the one that it refunds.
     pub inherits_codes: bool,

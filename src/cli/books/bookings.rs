@@ -428,13 +428,20 @@ impl Resolver<'_> {
             .own_name
             .take_if(|own| earlier.terms.name.as_ref() == Some(&*own));
         terms.name = terms.name.take().or_else(|| earlier.terms.name.clone());
-        if terms.is_reversal && earlier.terms.dispute_step == DisputeStep::Chargeback {
+        if earlier.terms.dispute_step == DisputeStep::Chargeback {
+            if !terms.is_reversal {
+                return Err(format!(
+                    "{of} is a chargeback, which only a reversal takes back: set reversal, or make this row an ordinary transfer"
+                )
+                .into());
+            }
             let is_withdrawn = earlier.stated.dispute == Some(DisputeState::Withdrawn);
             terms.dispute_step = if is_withdrawn {
                 DisputeStep::Withdrawal
             } else {
                 DisputeStep::Win
             };
+            terms.is_forced |= !is_withdrawn;
         }
         let stored = &mut self.bookings.leg_mut(&link)?.rest;
         stored.left = if is_refund || terms.keep { rest } else { 0 };

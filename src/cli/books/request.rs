@@ -69,22 +69,16 @@ impl RefundedPayment {
         }) {
             return None;
         }
-        let forms = [(false, false), (false, true), (true, false), (true, true)];
-        forms.into_iter().find_map(|(takes_all, keeps_fee)| {
+        [false, true].into_iter().find_map(|keeps_fee| {
             let parts =
                 Vec::from_iter(self.parts.iter().filter(|part| !(keeps_fee && part.is_fee)));
             let amounts = refunds_of_parts(
-                (!takes_all).then_some(refund.amount),
+                refund.amount,
                 self.payment.amounts,
                 &Vec::from_iter(parts.iter().map(|part| part.amounts)),
                 self.reversals,
             );
-            let paid = if takes_all {
-                self.payment.amounts.left
-            } else {
-                refund.amount
-            };
-            let all = [(&self.payment, paid)]
+            let all = [(&self.payment, refund.amount)]
                 .into_iter()
                 .chain(parts.into_iter().zip(amounts));
             let made = Vec::from_iter(all.filter(|(_, amount)| *amount > 0));
@@ -96,7 +90,6 @@ impl RefundedPayment {
             let inherits_codes = pairs().all(|((earlier, _), leg)| leg.code == earlier.code);
             let has_codes = inherits_codes || legs.iter().all(|leg| leg.code == refund.code);
             (is_same && has_codes).then_some(WithParts {
-                takes_all,
                 keeps_fee,
                 inherits_codes,
             })
@@ -275,21 +268,20 @@ fn refund(leg: &Leg, of: &str) -> NewPosting {
     let terms = &leg.terms;
     let mut refund = match terms.dispute_step {
         DisputeStep::Chargeback => NewPosting::chargeback(of),
+        DisputeStep::Win => NewPosting::win_dispute(of),
         DisputeStep::Withdrawal => NewPosting::refund(of).no_chargeback(),
-        // A node takes a forced refund for a chargeback, unless the request denies that.
         DisputeStep::None if terms.is_forced => NewPosting::refund(of).no_chargeback(),
-        DisputeStep::None | DisputeStep::Win => NewPosting::refund(of),
+        DisputeStep::None => NewPosting::refund(of),
     };
-    if terms.is_reversal {
-        refund = refund.reversal();
-    }
+    refund = if terms.is_reversal {
+        refund.reversal()
+    } else {
+        refund.no_reversal()
+    };
     if terms.with_parts.is_some_and(|form| form.keeps_fee) {
         refund = refund.keep_fee();
     }
-    if terms.with_parts.is_none_or(|form| !form.takes_all) {
-        refund = refund.amount(Amount::minor_units(leg.amount));
-    }
-    refund
+    refund.amount(Amount::minor_units(leg.amount))
 }
 
 /// Adds a fee, a split or the fee of a bank to `posting`.

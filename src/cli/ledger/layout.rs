@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits, NormalSide};
-use quorate_client::api::transfers::LAST_COLUMNS;
-use quorate_client::api::transfers::{TransactionBody, TransferBody};
+use quorate_client::api::transfers::{LAST_COLUMNS, SkippedPosting, TransactionBody, TransferBody};
 use quorate_machine::decimal;
 use quorate_machine::kinds::Kind;
 use serde_json::json;
@@ -213,7 +212,7 @@ impl ShownTransfer {
 }
 
 /// Returns whether `body` returns a fee without its payment.
-pub fn is_fee_return(body: &TransferBody) -> bool {
+fn is_fee_return(body: &TransferBody) -> bool {
     body.kind() == Kind::Refund
         && !body.reversal
         && body.role.as_deref() == Some("fee")
@@ -322,7 +321,17 @@ pub fn new_transfer(shown: &ShownTransfer) -> String {
         ("amount", shown.amount()),
         ("debit", body.debit_account.clone()),
         ("credit", body.credit_account.clone()),
+        ("skipped", skipped(&body.skipped)),
     ])
+}
+
+/// Lists the postings that a step has left out.
+fn skipped(postings: &[SkippedPosting]) -> String {
+    let describe = |posting: &SkippedPosting| match &posting.name {
+        Some(name) => format!("{} ({name})", posting.id),
+        None => posting.id.clone(),
+    };
+    Vec::from_iter(postings.iter().map(describe)).join(", ")
 }
 
 /// Describes a transaction without its postings.
@@ -331,6 +340,7 @@ pub fn transaction(body: &TransactionBody) -> String {
         ("transaction", body.id.clone()),
         ("result", optional(body.result.map(result))),
         ("status", body.status.to_string()),
+        ("skipped", skipped(&body.skipped)),
         ("metadata", optional(body.metadata.as_ref().map(pairs))),
         ("created", seconds(&body.created_at)),
         (

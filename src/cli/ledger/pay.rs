@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 
 use super::create::explained;
 use super::layout;
-use super::show::{note_returned_fee, print_transaction, print_transfer};
+use super::show::{print_transaction, print_transfer};
 use crate::cli::Global;
 use crate::cli::amount::Number;
 use crate::cli::arguments::{check_once, checked_id, checked_reference, duration, transaction_of};
@@ -36,7 +36,7 @@ pub enum Pay {
   quorate transfer send --debit shops:bob --credit bank --amount available --max-amount 500.00
   quorate transfer send --debit users:alice --credit loans:alice --amount owed
 
-An amount without a decimal point is read as minor units, with a warning. With the same --id, a repetition moves nothing twice.
+An amount needs its decimal point, unless the scale is 0. With the same --id, a repetition moves nothing twice.
 Without --id, the command generates one and prints it.")]
     Send {
         #[command(flatten)]
@@ -105,6 +105,9 @@ A refund returns the same fraction of the fee and of each split. order-77-paid/f
         /// Take back a wrong refund, so that its payment can be refunded again.
         #[arg(long)]
         reversal: bool,
+        /// Let the payer of a refunded payment pay again. That payment stays refunded.
+        #[arg(long, conflicts_with = "reversal")]
+        no_reversal: bool,
         /// Say that a forced refund is no chargeback, or that a reversal withdraws a wrong one.
         #[arg(long)]
         no_chargeback: bool,
@@ -347,16 +350,25 @@ impl Pay {
                 part,
                 keep_fee,
                 reversal,
+                no_reversal,
                 no_chargeback,
                 force,
                 labels,
             } => {
+                if force.force && !reversal && !no_chargeback {
+                    return Err(Failure::usage(
+                        "a forced refund needs --no-chargeback. If a bank has taken the payment back, use `quorate transfer chargeback`",
+                    ));
+                }
                 let mut refund = cashier.part(NewPosting::refund(&part.of), part).await?;
                 if keep_fee {
                     refund = refund.keep_fee();
                 }
                 if reversal {
                     refund = refund.reversal();
+                }
+                if no_reversal {
+                    refund = refund.no_reversal();
                 }
                 if no_chargeback {
                     refund = refund.no_chargeback();
@@ -549,7 +561,6 @@ impl Cashier<'_> {
         } else {
             print_transfer(self.global, &mut self.units, &answer, layout::new_transfer).await;
         }
-        note_returned_fee(&answer);
         Ok(())
     }
 }

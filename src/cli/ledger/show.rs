@@ -2,12 +2,11 @@
 
 use quorate_client::Answer;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
-use quorate_client::transactions::postings_of;
 
 use super::layout::{self, ShownTransfer};
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, decode, print_body, tabulate};
-use crate::cli::output::{note, print, print_for_people};
+use crate::cli::output::{print, print_for_people};
 use crate::cli::unit::UnitCache;
 
 /// Prepares a transfer for printing. Only a table needs its unit.
@@ -18,13 +17,6 @@ pub async fn shown(global: &Global, units: &mut UnitCache, body: TransferBody) -
         None
     };
     ShownTransfer { body, unit }
-}
-
-/// Tells the user if a new refund has moved only fees, because its success could mislead.
-pub fn note_returned_fee(answer: &Answer) {
-    if decode(answer).is_ok_and(|posted| postings_of(posted).iter().all(layout::is_fee_return)) {
-        note("returned the fee: the payer got no money back");
-    }
 }
 
 /// Prints a transfer. If the format is a table, `text` describes it.

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use super::filters::Filters;
 use super::payments::list_payments;
-use super::show::{note_returned_fee, print_transaction};
+use super::show::print_transaction;
 use crate::cli::Global;
 use crate::cli::arguments::{checked_id, content};
 use crate::cli::changes::Pairs;
@@ -79,7 +79,6 @@ impl Transaction {
                 let ask = Ask::post("/v1/transactions", &body, Repeat::ById);
                 let answer = global.ask(&ask).await?;
                 print_transaction(global, units, &answer).await;
-                note_returned_fee(&answer);
             }
             Transaction::Set { id, pairs } => {
                 let ask = pairs.into_change()?.ask("transactions", &id);

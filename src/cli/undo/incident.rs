@@ -3,10 +3,11 @@
 use clap::Args;
 use quorate_client::api::transfers::TransferBody;
 use quorate_machine::calendar::parse_time;
-use quorate_machine::id::UNDO_PREFIX;
 
 use crate::cli::output::{Failure, Result};
 
+/// The beginning of the ids that this command chooses.
+pub const UNDO_PREFIX: &str = "undo-";
 /// The metadata of an undo that names the wrong transaction.
 pub const UNDO_OF: &str = "undo_of";
 /// The metadata of an undo that names the author of that transaction.

@@ -5,6 +5,7 @@ use quorate_client::transactions::NewPosting;
 use quorate_client::{Amount, Error};
 use quorate_machine::id::{is_posting, posting};
 use quorate_machine::kinds::Kind;
+use quorate_machine::postings::{Refundable, refunds_of_parts};
 
 use super::payments::{Grouping, Payment};
 use super::tree::left_of;
@@ -92,6 +93,18 @@ pub fn only(id: &str) -> String {
     }
 }
 
+/// Returns whether a refund of the payment at the beginning of `family` returns all that is left of its parts. It does not if an
+/// earlier refund has kept some of them.
+fn is_returned_by_one_refund(family: &[TransferBody]) -> bool {
+    let amounts = Vec::from_iter(family.iter().map(|row| Refundable {
+        whole: row.amount,
+        left: left_of(row),
+    }));
+    let (payment, parts) = (amounts[0], &amounts[1..]);
+    let returned = refunds_of_parts(payment.left, payment, parts, 0);
+    returned.into_iter().eq(parts.iter().map(|part| part.left))
+}
+
 /// A wrong transfer that others have refunded completely. No step shows that it is undone, so its
 /// metadata must.
 pub struct Mark {
@@ -164,11 +177,10 @@ impl Plan {
     /// Completes a plan whose targets were added from the last posting of `payment` to the first.
     pub fn arrange(&mut self, payment: &Payment) {
         let open = || payment.postings.iter().rev().filter(|row| left_of(row) > 0);
-        // A node can refuse the step for a whole payment of which only a part is left.
-        let mut owners = open().filter_map(|row| row.part_of.as_ref());
+        let mut families = payment.postings.chunk_by(|_, next| next.part_of.is_some());
         self.is_whole = payment.grouping == Grouping::Transaction
             && payment.postings.iter().all(|row| row.refundable.is_some())
-            && owners.all(|owner| open().any(|row| row.id == *owner))
+            && families.all(is_returned_by_one_refund)
             && open()
                 .map(|row| &row.id)
                 .eq(self.targets.iter().map(|target| &target.transfer.id));

@@ -16,10 +16,9 @@ use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_client::transactions::TransferQuery;
 use quorate_client::{Client, Error, Level};
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::id::UNDO_PREFIX;
 use quorate_machine::kinds::Kind;
 
-use super::incident::{Incident, UNDO_AUTHOR, is_marked_for, undone_author};
+use super::incident::{Incident, UNDO_AUTHOR, UNDO_PREFIX, is_marked_for, undone_author};
 use super::payments::{Grouping, Payment};
 use super::plan::{Action, Mark, Plan, Reason};
 use super::tree::{Reader, Steps, left_of};

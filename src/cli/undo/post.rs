@@ -92,12 +92,15 @@ impl Poster<'_> {
 
     fn terms(&self, plan: &Plan) -> TransactionTerms {
         let mut steps = plan.steps().into_iter().map(|(target, of)| {
-            let step = target.step(&of);
-            if self.is_forced && target.action != Action::Void {
-                step.force()
-            } else {
-                step
-            }
+            // An undo opens no dispute and wins none, and it withdraws a wrong chargeback.
+            let step = match target.action {
+                Action::Void => return target.step(&of),
+                Action::Reverse => target.step(&of).no_chargeback(),
+                Action::Refund | Action::RefundAgain(_) => {
+                    target.step(&of).no_reversal().no_chargeback()
+                }
+            };
+            if self.is_forced { step.force() } else { step }
         });
         let first = TransactionTerms::new(&plan.id, steps.next().expect("the plan has a target"));
         let terms = steps

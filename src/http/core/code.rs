@@ -318,7 +318,7 @@ codes! {
     DisputeEnded "dispute_ended" UNPROCESSABLE_ENTITY false
         "The dispute has ended"
         "A dispute ends once, as won or as lost. \"ended\" says which."
-        "If it was marked as lost by mistake, take the chargeback back with a forced reversal.";
+        "If it was marked as lost by mistake, withdraw the chargeback with \"reversal\": true and \"chargeback\": false.";
     NothingPosted "nothing_posted" UNPROCESSABLE_ENTITY false
         "No transfer of the batch was posted"
         "The ledger refused every transfer of the batch."

@@ -347,7 +347,9 @@ impl From<Rejection> for Problem {
             Rejection::DisputeEnded { how } => problem.with("ended", how.name()),
             Rejection::OtherTimeZone => problem.with("fields", vec!["time_zone"]),
             Rejection::DateClosed { before } => problem.with("closed_before", before.to_string()),
-            Rejection::HoldEnded { how } => problem.with("ended", how.name()),
+            Rejection::HoldEnded { how } | Rejection::LedgerLeftOut { how } => {
+                problem.with("ended", how.name())
+            }
             Rejection::IdempotencyKeyReused { index, time_ns } => problem
                 .with("first_used_index", index.to_string())
                 .with("first_used_at", rfc3339(time_ns)),
@@ -425,6 +427,9 @@ pub fn describe_refusal(rejection: &Rejection) -> String {
             format!("the ledger is closed for dates before {before}")
         }
         Rejection::DisputeEnded { how } => format!("the dispute is already {}", how.name()),
+        Rejection::FixedPartRepeated => {
+            "each hold would pay the fixed amount of the fee or the split".to_owned()
+        }
         Rejection::PartsExceedPayment => {
             "the fee and the splits are more than the payment".to_owned()
         }

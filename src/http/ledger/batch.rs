@@ -164,7 +164,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
         results,
         (0..drafts.len()).map(|place| place..place + 1),
     );
-    let warning = warning(&drafts, &all_of(&skipped));
+    let warning = warning(&drafts);
     let mut results = explain(app, call, written.index, &mut drafts, results).await?;
     for (place, postings) in skipped {
         results.results[place].skipped = postings;
@@ -185,14 +185,6 @@ fn find_skipped(
     of_spans
         .enumerate()
         .filter(|(_, skipped)| !skipped.is_empty())
-        .collect()
-}
-
-fn all_of(skipped: &[(usize, Vec<SkippedPosting>)]) -> Vec<SkippedPosting> {
-    skipped
-        .iter()
-        .flat_map(|(_, postings)| postings)
-        .cloned()
         .collect()
 }
 
@@ -356,7 +348,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             place_in_request(chain, place - span.start),
         )
     }));
-    let warning = warning(&drafts, &all_of(&skipped));
+    let warning = warning(&drafts);
     // The places ascend, so no swap moves a later one of these postings.
     for (which, place) in places.iter().enumerate() {
         drafts.swap(which, *place);

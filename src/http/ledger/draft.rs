@@ -2,6 +2,7 @@
 
 pub mod amounts;
 pub mod groups;
+pub mod intent;
 pub mod old_data;
 pub mod permission;
 pub mod printed;
@@ -52,6 +53,8 @@ pub struct Draft<'a> {
     needs_terms: bool,
     /// Set if a refund leaves the fees where they are.
     keeps_fee: bool,
+    /// Set if the request has `"reversal": false`.
+    denies_reversal: bool,
     /// What the bank charges for a chargeback, until [`Draft::expand`] has made it a posting.
     bank_fee: Option<Box<Part<'a>>>,
     code: DraftCode,
@@ -110,6 +113,14 @@ impl DraftCode {
     }
 }
 
+/// The place of a transfer in its request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sent {
+    Alone,
+    InBatch,
+    InTransaction,
+}
+
 /// Position of an earlier transfer that was not looked up yet.
 const UNKNOWN: Position = Position {
     index: 0,
@@ -117,19 +128,25 @@ const UNKNOWN: Position = Position {
 };
 
 impl<'a> Draft<'a> {
-    /// Reads the fields of a transfer. The ledger decides later whether it accepts the transfer.
+    /// Reads a transfer that is the whole request. With a `fee` or `splits`, it becomes a transaction.
+    pub fn read_alone(fields: &mut Fields<'_, 'a>) -> Draft<'a> {
+        Draft::read_fields(fields, Sent::Alone)
+    }
+
+    /// Reads a transfer of a batch. The ledger decides later whether it accepts the transfer.
     pub fn read(fields: &mut Fields<'_, 'a>) -> Draft<'a> {
-        Draft::read_fields(fields, true)
+        Draft::read_fields(fields, Sent::InBatch)
     }
 
     /// Reads a posting of a transaction. It has the fields of a transfer without `id`, `linked` and `metadata`,
     /// and can have a `name`, a `fee` and `splits`.
     pub fn read_posting(fields: &mut Fields<'_, 'a>) -> Draft<'a> {
-        Draft::read_fields(fields, false)
+        Draft::read_fields(fields, Sent::InTransaction)
     }
 
     #[inline]
-    fn read_fields(fields: &mut Fields<'_, 'a>, is_transfer: bool) -> Draft<'a> {
+    fn read_fields(fields: &mut Fields<'_, 'a>, sent: Sent) -> Draft<'a> {
+        let is_transfer = sent != Sent::InTransaction;
         let id = if is_transfer {
             fields
                 .about("The id, chosen by the client. One id stands for one transfer forever.")
@@ -212,6 +229,8 @@ impl<'a> Draft<'a> {
                     "\"optional\" needs the amount available or owed",
                 );
             }
+        }
+        if sent != Sent::InBatch {
             parts = draft.read_parts(fields);
         }
         draft.needs_terms = draft.keeps_fee
@@ -284,9 +303,14 @@ impl<'a> Draft<'a> {
                 "a void cannot be forced, and no limit or freeze refuses it",
             );
         }
-        let is_reversal = fields
-            .about("In a refund of a refund: make the payment refundable again.")
-            .flag("reversal");
+        let reversal = fields
+            .about(
+                "Required in a refund of a refund. `true` makes the payment refundable again. With `false`, the payer pays again, and \
+                 the payment stays refunded.",
+            )
+            .optional_flag("reversal");
+        self.denies_reversal = reversal == Some(false);
+        let is_reversal = reversal == Some(true);
         if is_reversal && !matches!(self.step, Step::Refund { .. }) {
             fields.wrong("reversal", "\"reversal\" needs the kind refund");
         }
@@ -303,8 +327,8 @@ impl<'a> Draft<'a> {
         let is_chargeback = fields
             .about(
                 "In a refund, `true` says that a bank has taken the payment back. It implies `force`, and opens a dispute. `false` says \
-                 that a forced refund is no chargeback, or that a reversal withdraws a wrong one. Without this field, each forced refund \
-                 of a payment is a chargeback.",
+                 that a forced refund is no chargeback, or that a reversal withdraws a wrong one. A forced refund needs this field, \
+                 unless it is a reversal.",
             )
             .optional_flag("chargeback");
         let is_win = fields
@@ -326,6 +350,15 @@ impl<'a> Draft<'a> {
                 "chargeback",
                 opens && label.is_reversal,
                 "cannot be true in a reversal",
+            ),
+            (
+                "chargeback",
+                is_refund
+                    && label.is_forced
+                    && !label.is_reversal
+                    && !is_win
+                    && is_chargeback.is_none(),
+                "is required in a forced refund: write true if a bank has taken the payment back, which opens a dispute, and otherwise false",
             ),
             ("dispute", is_win && !is_refund, "needs the kind refund"),
             (

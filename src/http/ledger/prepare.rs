@@ -12,9 +12,9 @@ use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result, too_many};
 use crate::ledger::draft::amounts::resolve_amounts;
 use crate::ledger::draft::groups::renumber;
-use crate::ledger::draft::permission::{check_kept_fees, check_unresolved};
+use crate::ledger::draft::permission::check_unresolved;
 use crate::ledger::draft::printed::follow_origins;
-use crate::ledger::draft::{Draft, mark_shared, old_data};
+use crate::ledger::draft::{Draft, intent, mark_shared, old_data};
 use crate::ledger::facts::Facts;
 
 /// The meaning of linked transfers in a request.
@@ -52,10 +52,9 @@ pub async fn prepare(
         let all = find_earlier(facts, call, chains, &pointer, sent).await?;
         check_unresolved(&call.caller, &all)?;
         *drafts = resolve_amounts(facts, call, &pointer, all).await?;
-        check_kept_fees(app, &call.caller, drafts, deadline).await?;
         renumber(drafts)?;
         mark_shared(drafts);
-        old_data::adapt(app, drafts, deadline).await
+        old_data::adapt(app, &call.caller, drafts, deadline).await
     })
     .await
 }
@@ -114,6 +113,7 @@ async fn find_earlier<'a>(
         } else if of.is_some() {
             let found = places.next().map_or(&[][..], |place| &earlier[place]);
             draft.expand(call, found, || pointer(place), &mut all)?;
+            intent::check(facts, &all[start..], &wrong).await?;
         } else {
             all.push(draft);
         }

@@ -258,7 +258,7 @@ async fn posted(
         .map(|(row, note)| transfer_body(row, note));
     let mut transaction = transaction_body(postings.collect(), index);
     let (status, result) = created_status(existence);
-    let warning = warning(chain, &skipped);
+    let warning = warning(chain);
     (transaction.result, transaction.skipped) = (Some(result), skipped);
     Ok(Response::json(&transaction)
         .status(status)
@@ -272,6 +272,11 @@ fn in_posting(field: &str, place: usize, of: Option<&str>, error: ApiError) -> A
     let ApiError::Problem(mut problem) = error else {
         return error;
     };
+    // A single transfer that has only become a transaction by its fee has no `of`.
+    let (is_single, field) = match (field, of) {
+        ("of", None) => (true, "id"),
+        _ => (field == "of", field),
+    };
     let whole = format!("/{field}");
     let mut pointer = match (field, of) {
         ("of", Some(of)) => {
@@ -280,6 +285,7 @@ fn in_posting(field: &str, place: usize, of: Option<&str>, error: ApiError) -> A
             }
             whole.clone()
         }
+        _ if is_single => String::new(),
         _ => format!("{whole}/{place}"),
     };
     // Only the last transfer of a chain is not linked.
@@ -289,7 +295,7 @@ fn in_posting(field: &str, place: usize, of: Option<&str>, error: ApiError) -> A
         *fields = vec![json!(field)];
         pointer = whole;
         OTHER_POSTINGS.clone_into(&mut problem.detail);
-    } else if field == "of"
+    } else if is_single
         && let Some(name) = problem
             .extra
             .get("fields")

@@ -44,11 +44,11 @@ pub fn routes() -> Routes {
                 "Debits one account and credits another, or changes nothing. A repeated request has no second effect. If the \
                  transfer is refused because of the ledger's state, such as insufficient funds, its id stays refused. If `of` names a \
                  transaction with several postings, the step is taken for all of them that have something left or for none. \
-                 The answer is then a transaction, and `skipped` names the others. For a refund or a void, the scope `ledger:refund` \
-                 can be enough.",
+                 The answer is then a transaction, and `skipped` names the others. It is one with a fee or splits too. For a \
+                 refund or a void, the scope `ledger:refund` can be enough.",
             )
             .writes()
-            .takes(describe(Draft::read), example("t1"))
+            .takes(describe(Draft::read_alone), example("t1"))
             .answers::<PostedBody>(201, "The transfer was posted.")
             .answers::<PostedBody>(200, "The transfer was posted earlier, with the same fields.")
             .sends(&["Location", "Quorate-Warning"]),
@@ -80,7 +80,7 @@ pub fn example(id: &str) -> Value {
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/transfers")?;
-    let mut chain = vec![read_object(&call.body, Draft::read)?];
+    let mut chain = vec![read_object(&call.body, Draft::read_alone)?];
     prepare(
         app,
         call,
@@ -150,7 +150,7 @@ async fn post(
     let answer = Response::json(&transfer)
         .status(status)
         .written(&written)
-        .warn(warning(slice::from_ref(&draft), &transfer.skipped));
+        .warn(warning(slice::from_ref(&draft)));
     Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
 }
 

@@ -4,9 +4,9 @@
 //! come back, which wins it, or until [`DisputeCommand::Lose`]. A reversal that is no part of a dispute *withdraws* a wrong
 //! chargeback, which then has no state.
 //!
-//! A payment can count as refunded although its payer is not done with it: a dispute is open, or the payer has paid again
-//! with a *repayment*, a refund of a refund that is no reversal. Chargebacks and repayments are the *claims* of a payment.
-//! While one lasts, a refund of the payment must not succeed by returning only its fee.
+//! The server proposes a refund that concerns a dispute only with a [`Statement`]. One without it is from an old log.
+//!
+//! A *repayment* is a refund of a refund that is no reversal. Chargebacks and repayments are the *claims* of a payment.
 //!
 //! Positions in keys are big-endian.
 //!
@@ -15,10 +15,12 @@
 //! | `P`, position of a payment, position of its claim | empty |
 //! | `Q`, position of a chargeback | its [`Dispute`] after the last change, or none if it is withdrawn, encoded with `postcard` |
 
+pub(super) mod old_data;
+
 use serde::{Deserialize, Serialize};
 
 use super::change_index::{self, Subject};
-use super::holds::{parse_position, position_bytes};
+use super::holds::position_bytes;
 use super::kinds::Dispute;
 use super::notes::{ByPosition, Label, Note, Statement};
 use super::{NewTransfer, Step, cluster_version};
@@ -27,9 +29,6 @@ use crate::old_data::disputes::denies_dispute;
 use crate::reply::Obstacle;
 use crate::store::parse_row;
 use crate::{Fault, Position, Record, Rejection, Reply, Store, TransferResult, since};
-
-/// Maximum number of claims of one payment that a refund examines. It bounds the work of an entry.
-const CLAIMS_MAX: usize = 64;
 
 /// A chargeback or a repayment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -166,35 +165,6 @@ pub(super) fn refusal<S: Store>(
             Some(Dispute::Open | Dispute::Won) => None,
         },
     })
-}
-
-/// Returns the first listed claim of `payment` that lasts. `left` gives the remainder of a transfer.
-pub(super) fn lasting_claim<S: Store>(
-    store: &mut S,
-    payment: Position,
-    left: impl Fn(&mut S, Position) -> Result<u128, Fault>,
-) -> Result<Option<Obstacle>, Fault> {
-    let from = claims_key(payment);
-    let to = [&from[..], &[u8::MAX; 13]].concat();
-    let rows = store.rows(&from, &to, CLAIMS_MAX.saturating_add(1))?;
-    if rows.len() > CLAIMS_MAX {
-        return Ok(Some(Obstacle::ManyClaims));
-    }
-    for (key, _) in rows {
-        let at = parse_position(&key[from.len()..]);
-        let at = at.ok_or_else(|| Fault::damage("the key of a claim has no position"))?;
-        let left = left(store, at)?;
-        if left == 0 {
-            continue;
-        }
-        if store.past(at)?.step.of() != Some(payment) {
-            return Ok(Some(Obstacle::Repayment(Some(at))));
-        }
-        if state_with(store, at, left)? == Some(Dispute::Open) {
-            return Ok(Some(Obstacle::OpenDispute));
-        }
-    }
-    Ok(None)
 }
 
 /// A refund that was just posted, and is no part.

@@ -8,7 +8,7 @@
 //! - A posting that has nothing to move is *skipped*, and the later ones take its number. A group of
 //!   which nothing is left gets the refusal of its first posting.
 //! - A posting sees all effects of the earlier ones: see `commands/postings/unwritten.rs`.
-//! - A step for a whole moves no part that must not move alone: see `commands/postings/wholes.rs`.
+//! - A step for a whole applies to the whole, or is refused: see `commands/postings/wholes.rs`.
 //! - An optional sweep is skipped if it has nothing to take, unless it is the first and all others are skipped.
 //! - The limits of an account apply to the effect of the whole group. A group that does not move an
 //!   account towards a limit is never refused because of it.
@@ -21,6 +21,7 @@
 //! `postcard`, and a batch of transfers.
 
 mod group;
+mod old_data;
 mod reversals;
 mod shares;
 mod unwritten;

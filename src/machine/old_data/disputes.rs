@@ -1,13 +1,12 @@
-//! The forced refunds of 0.1.5 and 0.1.6 do not state whether they are chargebacks. `tests/formats/0.1.6` has such refunds. Their ids
-//! decide, as for a request to 0.1.7 that states nothing.
+//! The forced refunds and reversals of 0.1.5 to 0.1.7 need not state what they mean for a dispute. `tests/formats/0.1.6` and
+//! `tests/formats/0.1.7/extra` have such refunds. Their ids decide.
 
 use crate::commands::notes::{Label, Statement};
-use crate::id::UNDO_PREFIX;
 
-/// Returns whether a refund says that it is no part of a dispute. `quorate undo` says this by its ids.
-pub(crate) fn denies_dispute(id: &str, label: &Label) -> bool {
+/// Returns whether a refund says that it is no part of a dispute. `quorate undo` of these releases has said this by its ids.
+pub fn denies_dispute(id: &str, label: &Label) -> bool {
     label.statement.map_or_else(
-        || id.starts_with(UNDO_PREFIX),
+        || id.starts_with("undo-"),
         |said| said == Statement::NoChargeback,
     )
 }

@@ -22,7 +22,9 @@ fn a_won_dispute_leaves_a_payment_that_is_refunded_under_its_codes() {
             "{SEND} --id paid --amount 100.00 --code 7 --fee 20% --fee-account fees --fee-code 20"
         ))
         .await;
-        ok("transfer refund paid --id taken --force --keep-fee").await;
+        let vague = expect(&url, 2, "transfer refund paid --id taken --force").await;
+        assert!(vague.err.contains("--no-chargeback"), "{vague:?}");
+        ok("transfer chargeback paid --id taken --keep-fee").await;
         assert_eq!(disputes("open").await, ["taken"]);
         assert!(disputes("won").await.is_empty());
         ok("transfer show taken").await.assert_shows("dispute open");
@@ -40,6 +42,7 @@ fn a_won_dispute_leaves_a_payment_that_is_refunded_under_its_codes() {
         assert!(!csv.contains("date") && !csv.contains("dispute"), "{csv}");
 
         ok("transfer refund paid --id wrong").await;
+        expect(&url, 2, "transfer refund wrong").await;
         ok("transfer refund wrong --reversal")
             .await
             .assert_shows("fee reversal");
@@ -54,13 +57,14 @@ fn a_won_dispute_leaves_a_payment_that_is_refunded_under_its_codes() {
             );
             assert_eq!(back.err, "");
         }
-        ok("transfer refund paid --id last --force --keep-fee").await;
+        ok("transfer chargeback paid --id last --keep-fee").await;
         expect(&url, 5, "transfer refund paid").await;
         ok("transfer lose-dispute last").await;
-        for of in ["paid/fee --amount 1.00", "paid"] {
-            let fee = ok(&format!("transfer refund {of}")).await;
-            assert!(fee.err.contains("returned the fee"), "{fee:?}");
-        }
+        let nothing = expect(&url, 5, "transfer refund paid").await;
+        assert!(nothing.err.contains("paid/fee"), "{nothing:?}");
+        ok("transfer refund paid/fee --id part --amount 1.00").await;
+        ok("transfer refund paid/fee").await;
+        ok("transfer refund part --no-reversal --force --no-chargeback").await;
         ok("transfer steps paid")
             .await
             .assert_shows("fee return paid/2 fees users:alice 15.00");
@@ -81,11 +85,8 @@ fn a_chargeback_is_stated_and_only_a_chargeback_has_a_dispute() {
         let bank_fee = "--bank-fee 15.00 --bank-fee-account bank";
         ok(&format!("transfer chargeback paid --id taken {bank_fee}")).await;
         let won = ok("transfer win-dispute taken --amount 40.00").await;
-        assert!(
-            won.err
-                .contains("nothing was posted for taken/2 (bank_fee)"),
-            "{won:?}"
-        );
+        won.assert_shows("skipped taken/2 (bank_fee)");
+        assert_eq!(won.err, "");
         ok("transfer lose-dispute taken").await.assert_shows("lost");
         expect(&url, 5, "transfer win-dispute taken").await;
         assert_eq!(
@@ -178,7 +179,7 @@ fn an_amount_has_the_unit_of_the_posting_that_the_node_selects_or_is_refused() {
         }
         for (line, minor) in [
             ("refund bill --amount 5.0", Some("5000")),
-            ("refund bill/7f3a --amount 5.0", Some("5000")),
+            ("refund bill/2.all --amount 5.0", Some("5000")),
             ("refund bill/2 --amount 1.500", Some("1500")),
             ("refund bill --amount 1.500", None),
             ("capture deposit --amount 1.500", None),

@@ -25,7 +25,7 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
             .await
             .assert_shows("cart books, bikes hold bank users:alice, bikes 100.00 USD held");
         let parts =
-            "--fee 10% --fee-account fees --fee-code 4 --split agent=20% --split courier=3.00";
+            "--fee 10% --fee-account fees --fee-code 4 --split agent=20% --split courier=6%";
         ok(&format!("transfer capture cart --id paid {parts}"))
             .await
             .assert_shows("books.fee fee users:alice fees 3.00 USD");
@@ -34,13 +34,8 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
             .assert_shows("fee refund fees users:alice 1.00 USD");
         expect(&url, 3, "transfer refund paid/boats --amount 1.00").await;
         ok("transfer send --id out --debit users:alice --credit bank --amount available").await;
-        expect(
-            &url,
-            5,
-            "transfer refund paid/users:alice --id no --amount 20.00",
-        )
-        .await;
-        ok("transfer refund paid/books --id taken --force --keep-fee").await;
+        expect(&url, 5, "transfer refund paid/books --id no --amount 20.00").await;
+        ok("transfer chargeback paid/books --id taken --keep-fee").await;
         for (line, words) in [
             ("transfer show taken", "of paid name books forced true"),
             ("transfer show taken", "forced split refund"),
@@ -49,7 +44,7 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
                 "100.00 USD 10.00 USD 26.00 USD 30.00 USD posted",
             ),
             ("transaction list --status refused", "exceeds_credits"),
-            ("account show users:alice", "balance -14.00 USD"),
+            ("account show users:alice", "balance -14.80 USD"),
             ("account turnover usd fees --code 4", "CREDITS 4 9.00 USD"),
             (
                 "transfer list --kind refund -o csv",

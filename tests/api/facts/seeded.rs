@@ -83,7 +83,10 @@ impl Dealer {
                 reversal,
                 json!({ "reversal": true, "force": true, "chargeback": false }),
             ),
-            _ => with(reversal, with(part, json!({ "reversal": true }))),
+            _ => with(
+                reversal,
+                with(part, json!({ "reversal": true, "chargeback": false })),
+            ),
         }
     }
 

@@ -246,9 +246,8 @@ impl Dealer {
             0 if is_one => {
                 json!({ "chargeback": true, "bank_fee": bank_fee })
             }
-            1 => json!({ "chargeback": true }),
-            2 => json!({ "force": true, "chargeback": false }),
-            0 | 3 => json!({ "force": true }),
+            0..3 => json!({ "chargeback": true }),
+            3 => json!({ "force": true, "chargeback": false }),
             _ => json!({}),
         };
         with(refund, more)
@@ -258,8 +257,9 @@ impl Dealer {
     fn taking_back(&self, random: &mut Random) -> Value {
         match random.below(10) {
             0..3 => json!({ "kind": "refund", "dispute": "won" }),
-            3..8 => json!({ "kind": "refund", "reversal": true, "force": random.percent(50) }),
-            _ => json!({ "kind": "refund" }),
+            3..5 => json!({ "kind": "refund", "reversal": true, "chargeback": false }),
+            5..8 => json!({ "kind": "refund", "reversal": true, "force": random.percent(50) }),
+            _ => json!({ "kind": "refund", "reversal": false }),
         }
     }
 }

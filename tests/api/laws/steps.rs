@@ -6,49 +6,46 @@ use quorate_test_support::http::Response;
 use serde_json::Value;
 
 use super::draw::Step;
-use super::node::{Node, postings_of};
+use super::node::postings_of;
 
-/// Asserts that a refund has paid the payer, unless it names a part or returns a kept fee. Returns whether it has done the last.
-pub(super) fn check_refund(node: &mut Node, step: &Step, response: &Response) -> bool {
+/// The minor units that the rounding of two parts and a few reversals can add to the refund of a part.
+const ROUNDING_MAX: u64 = 12;
+
+/// Asserts that a refund has paid the payer, and has returned at most the same fraction of each part. Returns whether it had a part.
+pub(super) fn check_refund(step: &Step, response: &Response) -> bool {
     let Step::Of(reference, _) = step else {
         return false;
     };
-    let mut has_returned_fee = false;
-    for refund in postings_of(response)
-        .iter()
-        .filter(|posting| posting["kind"] == "refund")
-    {
-        let named = |id: &Value| {
-            reference
-                .postings
-                .iter()
-                .find(|posting| posting["id"] == *id)
-        };
+    let named = |id: &Value| {
+        reference
+            .postings
+            .iter()
+            .find(|posting| posting["id"] == *id)
+    };
+    let amount = |posting: &Value| posting["amount"].as_str().unwrap().parse::<u64>().unwrap();
+    let (posted, mut has_part) = (postings_of(response), false);
+    for refund in posted.iter().filter(|posting| posting["kind"] == "refund") {
         let earlier = named(&refund["of_id"]).unwrap();
         assert_eq!(refund["credit_account"], earlier["debit_account"]);
-        let Some(payment) = named(&earlier["part_of"]).filter(|_| refund["part_of"].is_null())
-        else {
+        let Some(payment) = named(&earlier["part_of"]) else {
             continue;
         };
-        assert_eq!(
-            refund["role"], "fee",
-            "a split has moved without its payment: {step:?}"
-        );
-        let steps = node.transfer(&payment["id"], "/steps?limit=1000")["data"].take();
-        let is_open_dispute =
-            |other: &Value| other["of_id"] == payment["id"] && other["dispute"] == "open";
+        let to_payer = posted.iter().find(|other| other["of_id"] == payment["id"]);
+        let to_payer =
+            to_payer.unwrap_or_else(|| panic!("a part has moved without its payment: {step:?}"));
+        let fraction = amount(earlier) * amount(to_payer) / amount(payment);
         assert!(
-            !steps.as_array().unwrap().iter().any(is_open_dispute),
-            "only the fee has moved while a dispute is open: {step:?}"
+            amount(refund) <= fraction + ROUNDING_MAX,
+            "{refund} is more than its fraction of {fraction}: {step:?}"
         );
-        has_returned_fee = true;
+        has_part = true;
     }
-    has_returned_fee
+    has_part
 }
 
-/// Asserts that the response names each posting that the step has left out, and that a capture has left out no ledger because its
-/// holds have expired. Returns whether a posting was left out.
-pub(super) fn check_skipped(node: &mut Node, step: &Step, response: &Response) -> bool {
+/// Asserts that the response names each posting that the step has left out, and that a capture has left out no ledger.
+/// Returns whether a posting was left out.
+pub(super) fn check_skipped(step: &Step, response: &Response) -> bool {
     let Step::Of(reference, fields) = step else {
         return false;
     };
@@ -63,16 +60,9 @@ pub(super) fn check_skipped(node: &mut Node, step: &Step, response: &Response) -
     let left_out = Vec::from_iter(reference.postings.iter().filter(is_left_out));
     if fields["kind"] == "capture" {
         for hold in &left_out {
-            let of_ledger = reference
-                .postings
-                .iter()
-                .filter(|other| other["ledger"] == hold["ledger"]);
-            let statuses = Vec::from_iter(
-                of_ledger.map(|other| node.transfer(&other["id"], "")["status"].take()),
-            );
             assert!(
-                statuses.contains(&"captured".into()) || !statuses.contains(&"expired".into()),
-                "a capture has left out the expired ledger {}: {step:?}",
+                posted.iter().any(|other| other["ledger"] == hold["ledger"]),
+                "a capture has left out the ledger {}: {step:?}",
                 hold["ledger"]
             );
         }
@@ -89,12 +79,6 @@ pub(super) fn check_skipped(node: &mut Node, step: &Step, response: &Response) -
         named,
         left_out.into_iter().map(id).collect(),
         "the response names other postings than were left out: {step:?}"
-    );
-    let warning = response.header("quorate-warning");
-    assert_eq!(
-        warning.is_some_and(|text| named.iter().any(|id| text.contains(id))),
-        !named.is_empty(),
-        "{warning:?}"
     );
     !named.is_empty()
 }

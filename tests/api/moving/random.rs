@@ -214,7 +214,7 @@ impl Author<'_> {
             ),
             Some("refund") => {
                 let ways = [
-                    json!({}),
+                    json!({ "reversal": false }),
                     json!({ "reversal": true }),
                     json!({ "dispute": "won" }),
                     json!({ "reversal": true, "force": true, "chargeback": false }),
@@ -226,7 +226,6 @@ impl Author<'_> {
                     json!({}),
                     json!({ "code": 9 }),
                     json!({ "force": true, "chargeback": false }),
-                    json!({ "force": true }),
                     json!({ "chargeback": true }),
                     json!({ "chargeback": true, "bank_fee": { "account": format!("{ledger}:bank"), "amount": "0.15" } }),
                 ];

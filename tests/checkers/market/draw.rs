@@ -98,9 +98,19 @@ impl Dealer {
                     || dice(if earlier[0].reversal { 2 } else { 6 }) == 0;
                 order.reversal = order.kind == Kind::Refund && !is_plain;
                 order.force |= order.reversal && dice(2) == 0;
-                vec![self.with_statement(order, dice)]
+                let is_forced_refund =
+                    |posting: &Posting| posting.kind == Kind::Refund && posting.forced;
+                if self.rules == Rules::Newest && earlier.iter().any(is_forced_refund) {
+                    // It may be a chargeback, which a node lets only a win or a withdrawal take back.
+                    let said = pick([Statement::Win, Statement::NoChargeback], dice);
+                    order.force |= said == Statement::Win;
+                    (order.reversal, order.statement) = (true, Some(said));
+                    vec![order]
+                } else {
+                    vec![self.with_statement(order, dice)]
+                }
             }
-            (120..124, _) if self.rules == Rules::Newest && !self.refunds.is_empty() => {
+            (120..124, _) if self.rules != Rules::Version5 && !self.refunds.is_empty() => {
                 let forced = self.refunds.iter().find(|known| known[0].forced);
                 return Deal::Lose(forced.unwrap_or(&self.refunds[0])[0].id.clone());
             }
@@ -122,6 +132,10 @@ impl Dealer {
             (0, false) => Some(Statement::Chargeback),
             (0 | 1, true) => Some(Statement::Win),
             (2, _) if order.force || order.reversal => Some(Statement::NoChargeback),
+            // A node demands that a forced refund says whether it is a chargeback.
+            (_, false) if order.force && self.rules == Rules::Newest => {
+                Some(pick([Statement::Chargeback, Statement::NoChargeback], dice))
+            }
             _ => None,
         };
         order.force |= matches!(
@@ -154,14 +168,14 @@ impl Dealer {
         );
         for order in &mut orders {
             if dice(3) > 0 {
-                let is_optional = self.rules == Rules::Newest && dice(5) > 0;
+                let is_optional = self.rules != Rules::Version5 && dice(5) > 0;
                 order.sweep = Some(if is_optional {
                     Sweep::Optional
                 } else {
                     Sweep::Required
                 });
                 order.parts.clear();
-                if self.rules == Rules::Newest {
+                if self.rules != Rules::Version5 {
                     order.source = pick(
                         [
                             Source::Available,

@@ -27,6 +27,9 @@ pub enum Rules {
     /// Version 5 has no reversals, no optional postings, no disputes and no amount `owed`. A fee that is rounded up takes its unit
     /// from the next split, and a closed payee passes no parts on.
     Version5,
+    /// In version 7, a refund without an amount returns all that is left of each part, and can return a kept fee alone. A capture of
+    /// several holds takes a fixed part for each. A request need not say what it means for a dispute.
+    Version7,
     /// The newest version.
     #[default]
     Newest,

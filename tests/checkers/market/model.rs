@@ -217,8 +217,22 @@ impl Market {
         payments
             .iter()
             .try_for_each(|payment| self.check_kind(order, &payment[0]))?;
+        let is_open = |payment: &&Vec<Posting>| self.left(&payment[0]) > 0;
+        if self.rules == Rules::Newest
+            && payments.iter().filter(is_open).count() > 1
+            && order.parts.iter().any(|part| part.fixed > 0)
+        {
+            return Err("invalid_value");
+        }
         let (mut is_withheld, mut pays_payer) = (false, false);
         for payment in &payments {
+            if self.rules == Rules::Newest
+                && !is_open(&payment)
+                && payment.iter().any(|part| self.left(part) > 0)
+            {
+                is_withheld = true;
+                continue;
+            }
             let drafts = self.drafts(order, payment)?;
             let moves_payment = order.amount.unwrap_or_else(|| self.left(&payment[0])) > 0;
             pays_payer |= moves_payment;
@@ -375,9 +389,11 @@ impl Market {
         };
         for (place, part) in earlier.iter().enumerate().skip(1) {
             let returned = |refunded| returned(&earlier[place..], refunded, whole);
-            let due = order.amount.map_or(part.amount, |amount| {
+            let due = if order.amount.is_none() && self.rules != Rules::Newest {
+                part.amount
+            } else {
                 returned(whole - left + amount) - returned(whole - left)
-            });
+            };
             let takes_all = self.left(part) - due <= slack as i64;
             drafts.push(Draft {
                 payment: payment.clone(),
@@ -425,7 +441,7 @@ impl Market {
             };
             for (account, side) in sides() {
                 let is_exempt = draft.posting.kind == Kind::Capture
-                    || (self.rules == Rules::Newest && passes_through(account, side));
+                    || (self.rules != Rules::Version5 && passes_through(account, side));
                 if self.closed.contains(account) && !is_exempt {
                     return Err("account_closed");
                 }

@@ -275,7 +275,7 @@ pub(super) fn check_effects(cluster: &Cluster, cluster_version: u8, expected: &V
         check_lease(cluster, expected);
     }
     if cluster_version >= 4 {
-        check_payments_on_credit(cluster);
+        check_payments_on_credit(cluster, cluster_version);
     }
 }
 
@@ -294,7 +294,7 @@ fn check_holds(cluster: &Cluster) {
     }
 }
 
-fn check_payments_on_credit(cluster: &Cluster) {
+fn check_payments_on_credit(cluster: &Cluster, cluster_version: u8) {
     let spend = |id: &str, amount: &str| {
         post(
             cluster,
@@ -315,10 +315,12 @@ fn check_payments_on_credit(cluster: &Cluster) {
         let steps = response(cluster, &format!("/v1/transfers/{}/steps", id("hold")));
         let steps = steps["body"]["data"].as_array().expect("steps");
         assert_eq!(steps.len(), 5, "hold, capture, fee, refund and the rest");
+        // A sixth was refunded without the fee of 47. In cluster version 4, that fee is a payment of its own.
+        let fee = if cluster_version == 4 { "47" } else { "40" };
         let refund = json!({ "kind": "refund", "of": id("capture") });
         assert_eq!(
             amounts(&post_step(cluster, &id("back"), &refund)),
-            ["500", "47"]
+            ["500", fee]
         );
     }
 }

@@ -39,9 +39,32 @@ pub(super) fn post(cluster: &Cluster, list: &str, body: &Value) -> Response {
     response.expect("a response")
 }
 
-/// Sends a request that a release has executed. The node must recognize it.
+/// Returns a transaction of a release in which each step of a dispute says what it has meant.
+fn stated(body: &Value) -> Value {
+    let mut body = body.clone();
+    let is_undo = body["id"]
+        .as_str()
+        .is_some_and(|id| id.starts_with("undo-"));
+    let postings = body.get_mut("postings").and_then(Value::as_array_mut);
+    for posting in postings.into_iter().flatten() {
+        let says = ["chargeback", "dispute"].map(|name| posting.get(name).is_some());
+        if posting["kind"] != "refund" || says.contains(&true) {
+            continue;
+        }
+        if posting["force"] == true && posting["reversal"] == true {
+            posting["dispute"] = json!("won");
+        } else if posting["force"] == true {
+            posting["chargeback"] = json!(!is_undo);
+        } else if posting["reversal"].is_null() {
+            posting["reversal"] = json!(false);
+        }
+    }
+    body
+}
+
+/// Sends a request that a release has executed, in its present spelling. The node must recognize it.
 pub(super) fn check_repeated(cluster: &Cluster, list: &str, body: &Value) {
-    let repeated = post(cluster, list, body);
+    let repeated = post(cluster, list, &stated(body));
     assert_eq!(
         repeated.field("result"),
         "exists",

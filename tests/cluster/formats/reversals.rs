@@ -100,13 +100,6 @@ pub(super) fn check_effects(cluster: &Cluster) {
         for transaction in sale(age) {
             check_repeated(cluster, "transactions", &transaction);
         }
-        // The release has booked the win as a forced reversal.
-        let win = json!([{ "kind": "refund", "of": age.id("disputed"), "dispute": "won" }]);
-        check_repeated(
-            cluster,
-            "transactions",
-            &json!({ "id": age.id("won"), "postings": win }),
-        );
         let refund = json!({ "kind": "refund", "of": age.id("sale/goods") });
         let postings = post_step(cluster, &age.id("cancelled"), &refund);
         assert_eq!(amounts(&postings), ["10000", "1000"]);

@@ -18,6 +18,8 @@ use crate::ledger::transfer_row::{check_both_accounts, lacks_both_accounts};
 
 /// Follows the number of a posting in a reference that includes its parts.
 const WITH_PARTS: &str = ".all";
+/// Maximum number of references that an error suggests.
+const ADVISED_MAX: usize = 3;
 
 impl<'a> Draft<'a> {
     /// Appends this step to `out`, once for each posting that `of` stands for. `found` has the
@@ -45,6 +47,16 @@ impl<'a> Draft<'a> {
             return Err(lacks_both_accounts(call, scope, &of));
         }
         if targets.is_empty() {
+            let is_payee = |row: &&Recorded| Some(&*row.credit_account) == name;
+            let to_payee = (1..).zip(found).filter(|(_, row)| is_payee(row));
+            let references = to_payee.take(ADVISED_MAX);
+            let references = references.map(|(number, _)| reference_to(id, found, number));
+            let references = Vec::from_iter(references).join(" or ");
+            if !references.is_empty() {
+                let detail =
+                    format!("{of} names an account, and not a posting: write {references}");
+                return Err(wrong("of", detail));
+            }
             let detail = format!(
                 "Transfer {of}, which \"of\" names, does not exist: an earlier request must have posted it"
             );
@@ -73,7 +85,7 @@ impl<'a> Draft<'a> {
         if self.keeps_fee && count > 1 && unmarked_fees::may_be_among(rows, &found[0]) {
             let detail = format!(
                 "{of} does not mark its fees: refund only the payment, such as {}",
-                reference_to(id, found, &targets[0])
+                reference_to(id, found, targets[0].number)
             );
             return Err(wrong("keep_fee", detail));
         }
@@ -84,8 +96,8 @@ impl<'a> Draft<'a> {
                 || !self.takes_all())
         {
             let shown = payments()
-                .take(3)
-                .map(|target| reference_to(id, found, target));
+                .take(ADVISED_MAX)
+                .map(|target| reference_to(id, found, target.number));
             let shown = Vec::from_iter(shown).join(" or ");
             return Err(wrong(
                 "of",
@@ -99,16 +111,22 @@ impl<'a> Draft<'a> {
         let reversible = payments()
             .find(is_refund)
             .filter(|_| self.is_reversal() && count > 1);
-        let reversible = reversible.map(|refund| reference_to(id, found, refund));
+        let reversible = reversible.map(|refund| reference_to(id, found, refund.number));
         // Only the first posting of a transaction needs the metadata so far.
         let (first, metadata) = (out.len(), std::mem::take(&mut self.metadata));
         let (is_linked, bank_fee) = (
             std::mem::replace(&mut self.linked, true),
             self.bank_fee.take(),
         );
-        for (mut step, target) in std::iter::repeat_n(self, targets.len()).zip(targets) {
+        for (place, mut step) in std::iter::repeat_n(self, targets.len()).enumerate() {
             step.is_added = out.len() > first;
-            step.aim_at(&target, is_selection.then_some(id));
+            step.aim_at(&targets[place], is_selection.then_some(id));
+            if let (Some(referred), Some(next)) = (&mut step.referred, targets.get(place + 1))
+                && next.is_part
+                && !targets[place].is_part
+            {
+                referred.first_part = Some(reference_to(id, found, next.number));
+            }
             out.push(step);
         }
         if let Some(referred) = &mut out[first].referred {
@@ -207,29 +225,16 @@ fn others_than(targets: &[Target<'_>], found: &[Recorded]) -> Vec<SkippedPosting
     others.map(|(_, row)| as_skipped(row)).collect()
 }
 
-/// Returns the postings in `found` with this `name` and their parts, or all without a name. If no
-/// posting has the name, it stands for the credit account, or else for a number [`WITH_PARTS`].
-/// Voids are left out, because they have
-/// nothing for a step. If there is nothing else, the state machine refuses the step with the reason.
+/// Returns the postings in `found` with this `name` and their parts, or all without a name. The name can also be a number
+/// [`WITH_PARTS`]. Voids are left out, because they have nothing for a step. If there is nothing else, the state machine refuses the
+/// step with the reason.
 fn select<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Target<'f>> {
-    let is_name = found
-        .iter()
-        .any(|found| found.note.label.name.as_deref() == name);
-    let is_account = found
-        .iter()
-        .any(|found| Some(&*found.credit_account) == name);
     let wanted_number = name.and_then(|name| name.strip_suffix(WITH_PARTS)?.parse().ok());
     let (mut targets, mut payment) = (Vec::new(), None);
     for (number, row) in (1..).zip(found) {
         let note = &row.note;
         let is_part = payment.is_some() && note.part_of == payment;
-        let is_meant = if is_name {
-            note.label.name.as_deref() == name
-        } else if is_account {
-            Some(&*row.credit_account) == name
-        } else {
-            Some(number) == wanted_number
-        };
+        let is_meant = note.label.name.as_deref() == name || Some(number) == wanted_number;
         if is_part || name.is_none() || is_meant {
             payment = if is_part { payment } else { Some(number) };
             targets.push(Target {
@@ -246,30 +251,17 @@ fn select<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Target<'f>> {
     targets
 }
 
-/// Returns a value for `of` that stands for `payment` and its parts, and for no other posting in `found`.
-fn reference_to(id: &str, found: &[Recorded], payment: &Target<'_>) -> String {
-    let has_parts = found
-        .iter()
-        .any(|other| other.note.part_of == Some(payment.number));
-    let payee = has_parts.then_some(payment.row.credit_account.as_str());
-    for own in payment
-        .row
-        .note
-        .label
-        .name
-        .as_deref()
-        .into_iter()
-        .chain(payee)
+/// Returns a value for `of` that stands for the posting with this `number` and its parts, and for no other posting in `found`.
+fn reference_to(id: &str, found: &[Recorded], number: usize) -> String {
+    let name = &found[number - 1].note.label.name;
+    let mut namesakes = found.iter().filter(|row| row.note.label.name == *name);
+    if let Some(name) = name
+        && namesakes.nth(1).is_none()
     {
-        let reference = format!("{id}/{own}");
-        let name = split_name(&reference).1;
-        let targets = select(found, name);
-        let payments = targets.iter().filter(|target| !target.is_part);
-        if name.is_some() && payments.map(|target| target.number).eq([payment.number]) {
-            return reference;
-        }
+        return format!("{id}/{name}");
     }
-    posting(id, payment.number) + if has_parts { WITH_PARTS } else { "" }
+    let has_parts = found.iter().any(|row| row.note.part_of == Some(number));
+    posting(id, number) + if has_parts { WITH_PARTS } else { "" }
 }
 
 fn too_many_postings(id: &str) -> ApiError {

@@ -1,4 +1,4 @@
-//! What a request must know of the transfers that the releases 0.1.1 to 0.1.6 have stored. A repetition must give the same command as
+//! What a request must know of the transfers that the releases 0.1.1 to 0.1.7 have stored. A repetition must give the same command as
 //! the first request, whichever release took that, and a payment of any release can be refunded.
 //!
 //! | File | Data | Written by | Folder in `tests/formats` |
@@ -7,14 +7,17 @@
 //! | [`unmarked_fees`] | fees without a role | up to 0.1.4 | `0.1.4/extra` |
 //! | [`codes`] | steps that have not inherited a code | 0.1.3 to 0.1.5 | `0.1.5` |
 //! | [`claims`] | chargebacks and repayments that their payment does not list | 0.1.3 to 0.1.6 | `0.1.6` |
+//! | [`statements`] | steps of disputes that do not say so | 0.1.5 to 0.1.7 | `0.1.6`, `0.1.7/extra` |
+//! | [`kept_fees`] | refunds that return only a fee | 0.1.5 to 0.1.7 | none: this is a rule of the upgrade |
 //!
 //! `tests/api/old_data.rs` and `tests/api/chargebacks.rs` write the cases that these folders lack.
 //!
-//! The next releases wrote the same until the end of an upgrade. A win that was stored as a forced reversal needs nothing here, because
-//! the state machine takes either for a repetition of the other.
+//! The next releases wrote the same until the end of an upgrade.
 
 mod claims;
 mod codes;
+mod kept_fees;
+pub(super) mod statements;
 pub(super) mod unmarked_fees;
 mod without_terms;
 
@@ -24,20 +27,29 @@ use quorate_machine::{Position, since};
 use quorate_raft::ReadLevel;
 
 use super::Draft;
+use crate::access::Caller;
 use crate::app::Shared;
 use crate::core::{Cost, Result};
 use crate::ledger::facts::Facts;
 
 /// Gives each repetition in `drafts` the form in which it was recorded, and tells the state machine what it needs to decide about
 /// the others.
-pub async fn adapt(app: &Shared, drafts: &mut Vec<Draft<'_>>, deadline: Instant) -> Result<()> {
+pub async fn adapt(
+    app: &Shared,
+    caller: &Caller,
+    drafts: &mut Vec<Draft<'_>>,
+    deadline: Instant,
+) -> Result<()> {
+    let facts = Facts::new(app, deadline);
+    kept_fees::check(app, caller, drafts, deadline).await?;
+    statements::restore(facts, drafts).await?;
     if !may_exist(app, deadline).await? {
         return Ok(());
     }
-    let facts = Facts::new(app, deadline);
     without_terms::restore(facts, drafts).await?;
     codes::restore(facts, drafts).await?;
-    claims::recall(app, claims::payments_in_question(drafts), deadline).await
+    let payments = claims::payments_in_question(drafts, facts.cluster_version());
+    claims::recall(app, payments, deadline).await
 }
 
 /// Tells the state machine what it needs to end the disputes about these `payments` as lost.

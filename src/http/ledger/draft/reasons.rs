@@ -135,20 +135,20 @@ impl Draft<'_> {
 
     /// Explains why this refund must not return only the parts of the payment `of`.
     fn only_parts_left(&self, obstacle: Obstacle, of: &str) -> String {
-        const ADVICE: &str = "To return only a fee or a split, name it";
-        let repaid_by = self
-            .referred
-            .as_ref()
-            .and_then(|referred| referred.repaid_by.as_ref());
+        let referred = self.referred.as_deref();
+        let repaid_by = referred.and_then(|referred| referred.repaid_by.as_ref());
+        let part = referred.and_then(|referred| referred.first_part.as_ref());
+        let example = part.map_or_else(String::new, |part| format!(", such as {part}"));
+        let advice = format!("To return only a fee or a split, name it{example}");
         match (obstacle, repaid_by) {
             (Obstacle::Repayment(_), Some(id)) => paid_again(of, id),
             (Obstacle::Repayment(_), None) => paid_again(of, "a refund of its refund"),
             (Obstacle::OpenDispute, _) => {
                 format!(
-                    "Nothing is left of {of} while its dispute is open, so the payer would get nothing. {ADVICE}"
+                    "Nothing is left of {of} while its dispute is open, so the payer would get nothing. {advice}"
                 )
             }
-            _ => format!("Nothing is left of {of}, so the payer would get nothing. {ADVICE}"),
+            _ => format!("Nothing is left of {of}, so the payer would get nothing. {advice}"),
         }
     }
 
@@ -280,6 +280,15 @@ impl Draft<'_> {
             Rejection::HoldEnded {
                 how: Ending::Expired,
             } => format!("The hold {of} has expired"),
+            Rejection::LedgerLeftOut { how } => format!(
+                "The hold {of} is {}, so the capture would leave out its ledger. To capture the other holds nevertheless, give each \
+                 of them a posting of its own, with its name or its number in \"of\"",
+                how.name()
+            ),
+            Rejection::FixedPartRepeated => format!(
+                "Each hold would pay the fixed amount of the fee or the split. Capture each of them in a posting of its own, such as \
+                 {of}, and give that amount to one of these"
+            ),
             Rejection::AccountClosed { is_debit } => {
                 let account = if *is_debit { debit } else { credit };
                 format!("Account {account} is closed")

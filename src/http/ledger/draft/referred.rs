@@ -15,6 +15,8 @@ pub(super) struct Referred {
     pub(super) is_chargeback: bool,
     /// Set if it is a fee or a split, and the step is not taken for its payment too.
     pub(super) is_lone_part: bool,
+    /// A reference to its first part, if the step is taken for that too.
+    pub(super) first_part: Option<String>,
     /// The id of a plain refund of its refund, with which the payer has paid again.
     pub(super) repaid_by: Option<String>,
     /// Set if an earlier member of the same chain refers to this transfer, too.

@@ -3,11 +3,13 @@
 
 use super::shares::{Refundable, divide, refunds_of_parts};
 use super::unwritten::Unwritten;
-use super::{Posting, Tie, reversals, wholes};
+use super::wholes::{self, Refusal};
+use super::{Posting, Tie, old_data, reversals};
 use crate::commands::transfers::{Waiver, account, resolve};
 use crate::commands::{AccountRef, Balance, Ending, NewTransfer, Step, disputes, holds, sweeps};
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
+use crate::reply::Obstacle;
 use crate::{Fault, Rejection, Store, since};
 
 /// A posting that has something to move or to release.
@@ -64,13 +66,6 @@ pub(super) fn is_empty_source<S: Store>(
         && sweeps::amount(terms.label.source, posted, pending).is_err())
 }
 
-/// The refusal of a group.
-pub(super) struct Refusal {
-    /// The place in the group of the posting that causes it.
-    pub place: usize,
-    pub rejection: Rejection,
-}
-
 /// Returns the refusal of `group` that does not depend on its amounts.
 fn refusal<S: Store>(
     store: &mut S,
@@ -90,13 +85,16 @@ fn refusal<S: Store>(
             }));
         }
     }
-    if cluster_version < since::WHOLE_STEPS {
+    if cluster_version >= since::WHOLE_STEPS {
+        return wholes::capture_refusal(store, group, time_ns);
+    }
+    if cluster_version < since::GUARDED_STEPS {
         return Ok(None);
     }
     let rejection = Rejection::HoldEnded {
         how: Ending::Expired,
     };
-    Ok(wholes::expired_ledger(store, group, time_ns)?.map(|place| Refusal { place, rejection }))
+    Ok(old_data::expired_ledger(store, group, time_ns)?.map(|place| Refusal { place, rejection }))
 }
 
 /// Plans at least one posting of `group`, or returns the reason to refuse the group.
@@ -114,24 +112,23 @@ pub(super) fn plan<'a, S: Store>(
     for family in group.chunk_by(|_, next| next.terms.tie == Tie::Part) {
         let start = end;
         end = start.saturating_add(family.len());
-        let Some((paid, of_parts)) = amounts(store, unwritten, family, time_ns, cluster_version)?
-        else {
-            let rejection = Rejection::PartsExceedPayment;
-            return Ok(Err(Refusal {
-                place: 0,
-                rejection,
-            }));
+        let (paid, of_parts) = match amounts(store, unwritten, family, time_ns, cluster_version)? {
+            Amounts::Move { paid, of_parts } => (paid, of_parts),
+            Amounts::PartsExceed => {
+                let rejection = Rejection::PartsExceedPayment;
+                return Ok(Err(Refusal {
+                    place: 0,
+                    rejection,
+                }));
+            }
+            Amounts::OnlyParts(obstacle) => {
+                withheld.get_or_insert(Refusal {
+                    place: start,
+                    rejection: Rejection::OnlyPartsLeft { obstacle },
+                });
+                continue;
+            }
         };
-        if paid == 0
-            && cluster_version >= since::WHOLE_STEPS
-            && let Some(obstacle) = wholes::obstacle_to_parts(store, unwritten, family, &of_parts)?
-        {
-            withheld.get_or_insert(Refusal {
-                place: start,
-                rejection: Rejection::OnlyPartsLeft { obstacle },
-            });
-            continue;
-        }
         let (mut payment, takes_all) = (None, family[0].transfer.amount == 0);
         let amounts = std::iter::once(paid).chain(of_parts);
         for ((posting, amount), place) in family.iter().zip(amounts).zip(start..) {
@@ -139,7 +136,10 @@ pub(super) fn plan<'a, S: Store>(
                 continue;
             }
             let mut transfer = posting.transfer;
-            if !takes_all || transfer.step.of().is_none() {
+            // A part can keep a rest, although its payment is refunded completely.
+            let is_fraction =
+                posting.terms.tie == Tie::Part && cluster_version >= since::WHOLE_STEPS;
+            if !takes_all || is_fraction || transfer.step.of().is_none() {
                 transfer.amount = amount;
             }
             let next = Planned {
@@ -155,7 +155,7 @@ pub(super) fn plan<'a, S: Store>(
             plan.push(next);
         }
     }
-    // Other payments may return their kept fees, but the caller would take that for the refund of this one.
+    // A payment of which only parts are left is skipped, unless no payer gets anything.
     let pays_payer = plan
         .iter()
         .any(|planned| group[planned.place].terms.tie != Tie::Part);
@@ -176,56 +176,94 @@ pub(super) fn plan<'a, S: Store>(
     Ok(Ok(plan))
 }
 
-/// Returns the amounts of a payment and of its parts, or `None` if the parts exceed the payment.
+/// What a payment and its parts would move.
+enum Amounts {
+    Move {
+        paid: u128,
+        of_parts: Vec<u128>,
+    },
+    /// The parts are more than the payment.
+    PartsExceed,
+    /// Nothing is left of the payment, and its parts do not return without it.
+    OnlyParts(Obstacle),
+}
+
+/// Returns the amounts of the payment at the beginning of `family`, and of its parts.
 fn amounts<S: Store>(
     store: &mut S,
     unwritten: &Unwritten,
     family: &[Posting<'_>],
     time_ns: u64,
     cluster_version: u8,
-) -> Result<Option<(u128, Vec<u128>)>, Fault> {
+) -> Result<Amounts, Fault> {
     let (payment, parts) = (&family[0].transfer, &family[1..]);
+    if matches!(payment.step, Step::Refund { .. }) {
+        return refunded_amounts(store, unwritten, family, time_ns, cluster_version);
+    }
     let paid = if payment.amount == 0 {
         left_for(store, unwritten, payment, time_ns)?
     } else {
         payment.amount
     };
-    let of_parts = if !matches!(payment.step, Step::Refund { .. }) {
-        if paid == 0 {
-            return Ok(Some((0, vec![0; parts.len()])));
-        }
-        let mut amounts = divide(
-            paid,
-            parts
-                .iter()
-                .map(|part| (part.transfer.amount, part.terms.share)),
-            cluster_version,
-        );
-        if mutants::on(Mutant::SplitLosesUnit)
-            && let Some([_, .., last]) = amounts.as_deref_mut()
-        {
-            *last = last.saturating_sub(1);
-        }
-        amounts
-    } else {
-        let earlier = family
-            .iter()
-            .map(|posting| earlier(store, unwritten, &posting.transfer, time_ns));
-        let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
-        let amount = (payment.amount != 0).then_some(paid);
-        // Only the last refund depends on the reversals.
-        let reversals = match payment.step.of() {
-            Some(at) if amount == Some(earlier[0].left) => unwritten.reversals(store, at)?,
-            Some(_) | None => 0,
-        };
-        Some(refunds_of_parts(
-            amount,
-            earlier[0],
-            &earlier[1..],
-            reversals,
-        ))
+    if paid == 0 {
+        let of_parts = vec![0; parts.len()];
+        return Ok(Amounts::Move { paid, of_parts });
+    }
+    let prices = parts
+        .iter()
+        .map(|part| (part.transfer.amount, part.terms.share));
+    let Some(mut of_parts) = divide(paid, prices, cluster_version) else {
+        return Ok(Amounts::PartsExceed);
     };
-    Ok(of_parts.map(|of_parts| (paid, of_parts)))
+    if mutants::on(Mutant::SplitLosesUnit)
+        && let [_, .., last] = &mut of_parts[..]
+    {
+        *last = last.saturating_sub(1);
+    }
+    Ok(Amounts::Move { paid, of_parts })
+}
+
+/// Does the same for a refund. Without an amount, it is a refund of the amount that is left.
+fn refunded_amounts<S: Store>(
+    store: &mut S,
+    unwritten: &Unwritten,
+    family: &[Posting<'_>],
+    time_ns: u64,
+    cluster_version: u8,
+) -> Result<Amounts, Fault> {
+    let earlier = family
+        .iter()
+        .map(|posting| earlier(store, unwritten, &posting.transfer, time_ns));
+    let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
+    let (refund, payment, parts) = (&family[0].transfer, earlier[0], &earlier[1..]);
+    let takes_all = refund.amount == 0;
+    let paid = if takes_all {
+        payment.left
+    } else {
+        refund.amount
+    };
+    if cluster_version >= since::WHOLE_STEPS {
+        if let Some(obstacle) = wholes::obstacle_to_refund(payment, parts) {
+            return Ok(Amounts::OnlyParts(obstacle));
+        }
+    } else if takes_all {
+        let of_parts = Vec::from_iter(parts.iter().map(|part| part.left));
+        if paid == 0
+            && cluster_version >= since::GUARDED_STEPS
+            && let Some(obstacle) =
+                old_data::obstacle_to_parts(store, unwritten, family, &of_parts)?
+        {
+            return Ok(Amounts::OnlyParts(obstacle));
+        }
+        return Ok(Amounts::Move { paid, of_parts });
+    }
+    // Only the last refund depends on the reversals.
+    let reversals = match refund.step.of() {
+        Some(at) if paid == payment.left && !parts.is_empty() => unwritten.reversals(store, at)?,
+        Some(_) | None => 0,
+    };
+    let of_parts = refunds_of_parts(paid, payment, parts, reversals);
+    Ok(Amounts::Move { paid, of_parts })
 }
 
 /// Returns the amounts of the transfer that the refund `transfer` refers to.

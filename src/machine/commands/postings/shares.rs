@@ -103,17 +103,14 @@ pub struct Refundable {
     pub left: u128,
 }
 
-/// Returns what a refund of `amount` of `payment` returns of each of its `parts`. Without an amount, it returns all that is left.
+/// Returns what a refund of `amount` of `payment` returns of each of its `parts`.
 /// `reversals` is the number of reversals that have restored the payment.
 pub fn refunds_of_parts(
-    amount: Option<u128>,
+    amount: u128,
     payment: Refundable,
     parts: &[Refundable],
     reversals: u128,
 ) -> Vec<u128> {
-    let Some(amount) = amount else {
-        return parts.iter().map(|part| part.left).collect();
-    };
     let wholes = Vec::from_iter(parts.iter().map(|part| part.whole));
     let refunded = if mutants::on(Mutant::RefundsRoundAlone) {
         0

@@ -92,7 +92,7 @@ impl Unwritten {
         if let Some(own) = self.claims.get(&payment) {
             return Ok(Some(*own));
         }
-        disputes::lasting_claim(store, payment, |store, at| {
+        disputes::old_data::lasting_claim(store, payment, |store, at| {
             let stored = store.referred(at)?.left.amount;
             Ok(stored.saturating_add(self.restored(at)))
         })

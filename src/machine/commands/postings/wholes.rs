@@ -1,55 +1,30 @@
-//! Keeps a step for a whole from succeeding with a part that must not move alone.
+//! Keeps a step for a whole from succeeding with only a part of it.
 
 use std::collections::BTreeMap;
 
-use super::Posting;
-use super::unwritten::Unwritten;
-use crate::commands::notes::{Role, Statement};
+use super::shares::Refundable;
+use super::{Posting, Tie};
 use crate::commands::transfers::account;
 use crate::commands::{Ending, Step};
 use crate::reply::Obstacle;
-use crate::{Fault, Store};
+use crate::{Fault, Rejection, Store};
 
-/// Returns why the refund of `family` must not return these `amounts` of its parts, although nothing is left of its payment.
+/// The refusal of a group.
+pub(super) struct Refusal {
+    /// The place in the group of the posting that causes it.
+    pub place: usize,
+    pub rejection: Rejection,
+}
+
+/// Returns the refusal of a `group` that captures several holds.
 ///
-/// A refund pays the payer. The one exception is a kept fee, which returns if the payer is done with the payment.
-pub(super) fn obstacle_to_parts<S: Store>(
-    store: &mut S,
-    unwritten: &Unwritten,
-    family: &[Posting<'_>],
-    amounts: &[u128],
-) -> Result<Option<Obstacle>, Fault> {
-    let (refund, parts) = (&family[0], &family[1..]);
-    let mut moving = parts.iter().zip(amounts).filter(|(_, amount)| **amount > 0);
-    let (Step::Refund { of }, Some(_)) = (refund.transfer.step, moving.clone().next()) else {
-        return Ok(None);
-    };
-    let is_of_dispute = matches!(
-        refund.terms.label.statement,
-        Some(Statement::Chargeback | Statement::Win)
-    );
-    if is_of_dispute || moving.any(|(part, _)| part.terms.label.role != Some(Role::Fee)) {
-        return Ok(Some(Obstacle::NoKeptFee));
-    }
-    unwritten.lasting_claim(store, of)
-}
-
-/// What the captures of a group find in one ledger.
-#[derive(Default)]
-struct Holds {
-    /// Set if the group captures a hold, or an earlier request has done so.
-    has_capture: bool,
-    /// The place in the group of the first capture whose hold has expired.
-    expired: Option<usize>,
-}
-
-/// Returns the place of a capture in `group` whose ledger would be left out because its holds have expired. One side of an
-/// exchange would otherwise be paid without the other.
-pub(super) fn expired_ledger<S: Store>(
+/// Each of their ledgers needs an open hold, or one side of an exchange would be paid without the other. A fixed fee or split is
+/// meant once, but the group has a copy of it for each hold.
+pub(super) fn capture_refusal<S: Store>(
     store: &mut S,
     group: &[Posting<'_>],
     time_ns: u64,
-) -> Result<Option<usize>, Fault> {
+) -> Result<Option<Refusal>, Fault> {
     let captures = group.iter().enumerate().filter_map(|(place, posting)| {
         let Step::Capture { of, .. } = posting.transfer.step else {
             return None;
@@ -59,7 +34,9 @@ pub(super) fn expired_ledger<S: Store>(
     if captures.clone().nth(1).is_none() {
         return Ok(None);
     }
-    let mut ledgers = BTreeMap::<_, Holds>::new();
+    // For each ledger, its first hold if all of them have ended.
+    let mut ledgers = BTreeMap::<_, Option<(usize, Ending)>>::new();
+    let mut open = Vec::new();
     for (place, of) in captures {
         let hold = store.referred(of)?;
         // A refused transfer can lack its account. The rules of holds refuse its capture.
@@ -67,14 +44,34 @@ pub(super) fn expired_ledger<S: Store>(
             continue;
         }
         let ledger = account(store, hold.accounts[0])?.ledger;
-        let holds = ledgers.entry(ledger).or_default();
         let over = hold.is_over(time_ns).then_some(Ending::Expired);
-        match hold.left.ended.or(over) {
-            None | Some(Ending::Captured) => holds.has_capture = true,
-            Some(Ending::Expired) => holds.expired = holds.expired.or(Some(place)),
-            Some(Ending::Voided) => {}
+        if let Some(how) = hold.left.ended.or(over) {
+            ledgers.entry(ledger).or_insert(Some((place, how)));
+        } else {
+            ledgers.insert(ledger, None);
+            open.push(place);
         }
     }
-    let left_out = ledgers.values().filter(|holds| !holds.has_capture);
-    Ok(left_out.filter_map(|holds| holds.expired).min())
+    let left_out = ledgers.into_values().flatten();
+    if let Some((place, how)) = left_out.min_by_key(|(place, _)| *place)
+        && !open.is_empty()
+    {
+        let rejection = Rejection::LedgerLeftOut { how };
+        return Ok(Some(Refusal { place, rejection }));
+    }
+    let is_fixed_part =
+        |posting: &Posting<'_>| posting.terms.tie == Tie::Part && posting.transfer.amount > 0;
+    Ok(match open[..] {
+        [place, _, ..] if group.iter().any(is_fixed_part) => Some(Refusal {
+            place,
+            rejection: Rejection::FixedPartRepeated,
+        }),
+        _ => None,
+    })
+}
+
+/// Returns why `payment` has no refund, although one of its `parts` could still be returned.
+pub(super) fn obstacle_to_refund(payment: Refundable, parts: &[Refundable]) -> Option<Obstacle> {
+    let has_only_parts = payment.left == 0 && parts.iter().any(|part| part.left > 0);
+    has_only_parts.then_some(Obstacle::NothingForPayer)
 }

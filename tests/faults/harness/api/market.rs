@@ -101,12 +101,14 @@ fn order(order: &Order) -> Value {
     if let Some(code) = order.code {
         body["code"] = json!(code);
     }
+    if order.kind == Kind::Refund {
+        body["reversal"] = json!(order.reversal);
+    }
     let keep = order.kind == Kind::Capture && order.amount.is_some();
     for (flag, is_set) in [
         ("keep", keep),
         ("force", order.force),
         ("keep_fee", order.keep_fee),
-        ("reversal", order.reversal),
         ("optional", order.sweep == Some(Sweep::Optional)),
     ] {
         if is_set {
