@@ -47,12 +47,12 @@ function ByTime({ account, ledger, turn }) {
   const total = (text, units) => html`<${Total} balance=${amount(units)}>${text}<//>`;
   const oldest = lines.at(-1);
   return html`<${Table} when="Time (UTC)" list=${list} isEmpty=${!oldest}>
-    ${total('Closing balance', lines[0]?.balance ?? 0n)}
+    ${total('Closing balance', lines[0]?.balance ?? account.balance.balance)}
     ${lines.map(({ row, other, change, balance }) => html`<${Line} key=${row.id} ...${{ ledger, row, other }}
         when=${html`${moment(row.created_at)}<div class="date">${dated([row])}</div>`}
         isGain=${change > 0} amount=${amount(row.amount)} balance=${amount(balance)}>
       <small>${nameOf(row)}</small><${Badges} row=${row} /><//>`)}
-    ${!list.more && total('Opening balance', oldest ? oldest.balance - oldest.change : 0n)}<//>`;
+    ${!list.more && total('Opening balance', oldest ? oldest.balance - oldest.change : account.balance.balance)}<//>`;
 }
 
 /** The lines, their order and their balances are those of the node. */
