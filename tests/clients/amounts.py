@@ -76,8 +76,10 @@ class Amounts:
         bodies = [json.loads(request.body) for request in proxy.picked]
         self.assertEqual([(body.get("amount_minor"), body.get("amount")) for body in bodies], [("12", None)] * 2 + [(None, "12"), ("12", None)])
         self.assertEqual(bodies[2]["metadata"], {"note_minor": "7"})
-        with self.fails("Refused"):
-            self.pay(self.connect(self.proxy(*[unknown_name, forward] * 10)), new("MinorUnits", count=12))
+        # A follower reads a request before its leader does. If their versions differ, each of them refuses one spelling.
+        follower = self.proxy(lambda request: unknown_name if b"_minor" in request.body else forward(request))
+        self.assertEqual(self.pay(self.connect(follower, CLUSTER.urls[0]), new("MinorUnits", count=12))["amount"], "0.12")
+        self.assertEqual(len(follower.picked), 2)
 
     def test_a_payroll_in_whole_yen_reads_one_account(self) -> None:
         self.q.create_ledger(self.tid, "JPY", 0)

@@ -23,7 +23,7 @@ from ._fate import Fate, MadeKey, Request
 from ._headers import Headers
 from ._http import Connection, Pool, encode
 from ._io import Io, NotSent, TimedOut
-from ._minor_units import respell
+from ._minor_units import drop_names, restore_names
 from ._token import File, Token
 from ._turns import CALLS_MAX
 
@@ -238,9 +238,9 @@ class Caller:
                 if status == 401 and self._token.header(was_refused=True) != token:
                     continue
                 if status >= 400 and "code" in data and "outcome" in data:
-                    if status == 400 and respell(request, data):
+                    if drop_names(request, data):
                         continue
-                    fate.node_answered(status, data)
+                    fate.node_answered(status, restore_names(request, data))
                 else:
                     fate.stranger_answered(endpoint, url, status)
                     endpoints.avoid(endpoint, time.monotonic() - began)

@@ -26,9 +26,8 @@ class Request:
     #: The answer need not be JSON.
     is_raw: bool
     is_repeatable: bool
-    #: The state of `respell`: the body as the call has written it, while `body` has the other spelling, and the number of changes.
+    #: The body as the call has written it, while `body` has the spelling of `drop_names`.
     named_body: bytes | None = None
-    respellings: int = 0
 
 
 class Fate:

@@ -1,4 +1,7 @@
-"""Minor units for nodes of 0.1.7, which know no names such as `amount_minor`, and read digits under the plain name as minor units."""
+"""Minor units for nodes of 0.1.7, which know no names such as `amount_minor`, and read digits under the plain name as minor units.
+
+No node reads either spelling as another amount, and an idempotency key takes both for the same request.
+"""
 
 from __future__ import annotations
 
@@ -8,26 +11,24 @@ from typing import Any
 from ._fate import Request
 
 SUFFIX = "_minor"
-# During an upgrade, each attempt can reach a node of the other version.
-RESPELLINGS_MAX = 6
+MIXED = "a node and its leader have different versions, and share no spelling of minor units: write a decimal amount, or list all nodes"
 
 
-def respell(request: Request, problem: dict[str, Any]) -> bool:
-    """Gives the request the other spelling of its minor units, if a node has refused this one. Returns whether it did.
-
-    No node reads either spelling as another amount, and an idempotency key takes both for the same request.
-    """
-    errors, body = problem.get("errors", []), request.body
-    if request.is_raw or body is None or request.respellings == RESPELLINGS_MAX:
+def drop_names(request: Request, problem: dict[str, Any]) -> bool:
+    """Gives the request the plain names if a node does not know those of its minor units. Returns whether it did."""
+    is_unknown = any(error["code"] == "unknown_field" and error.get("pointer", "").endswith(SUFFIX) for error in problem.get("errors", []))
+    if not is_unknown or request.is_raw or request.body is None or request.named_body:
         return False
-    if request.named_body and any(SUFFIX in error["detail"] for error in errors):
-        request.body, request.named_body = request.named_body, None
-    elif any(error["code"] == "unknown_field" and error.get("pointer", "").endswith(SUFFIX) for error in errors):
-        request.body, request.named_body = json.dumps(with_plain_names(json.loads(body)), separators=(",", ":")).encode(), body
-    else:
-        return False
-    request.respellings += 1
+    request.body, request.named_body = json.dumps(with_plain_names(json.loads(request.body)), separators=(",", ":")).encode(), request.body
     return True
+
+
+def restore_names(request: Request, problem: dict[str, Any]) -> dict[str, Any]:
+    """Undoes `drop_names` if a node demands the names. Returns the problem, which is then a passing one: the leader takes one spelling."""
+    if not request.named_body or not any(SUFFIX in error["detail"] for error in problem.get("errors", [])):
+        return problem
+    request.body, request.named_body = request.named_body, None
+    return {**problem, "retryable": True, "detail": MIXED, "errors": []}
 
 
 def with_plain_names(value: object) -> object:

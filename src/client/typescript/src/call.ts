@@ -3,7 +3,7 @@
 import { Endpoints } from "./endpoints.js";
 import { EventParser } from "./events.js";
 import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
-import { respell } from "./minor-units.js";
+import { dropNames, restoreNames } from "./minor-units.js";
 import type { Token } from "./token.js";
 import { END_MARK, Limit, type Reply, TIMER_MAX, type Transport, withoutEndMark } from "./transport.js";
 import { Turns } from "./turns.js";
@@ -282,8 +282,8 @@ export class Caller {
         }
         if (reply.status === 401 && this.#token(true) !== token) continue;
         if (reply.status >= 400 && data?.code && data.outcome) {
-          if (reply.status === 400 && respell(request, data)) continue;
-          fate.nodeAnswered(reply.status, data);
+          if (dropNames(request, data)) continue;
+          fate.nodeAnswered(reply.status, restoreNames(request, data));
         } else {
           fate.strangerAnswered(endpoint, url.origin, reply.status);
           endpoints.avoid(endpoint, performance.now() - began);

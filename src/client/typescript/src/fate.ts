@@ -14,9 +14,8 @@ export interface Request extends Message {
   /** The answer need not be JSON. */
   isRaw: boolean;
   isRepeatable: boolean;
-  /** The state of `respell`: the body as the call has written it, while `body` has the other spelling, and the number of changes. */
+  /** The body as the call has written it, while `body` has the spelling of `dropNames`. */
   namedBody?: string;
-  respellings?: number;
 }
 
 /** After an attempt that may have been applied, the outcome stays unknown until a later answer proves it. */

@@ -1,29 +1,26 @@
 // Minor units for nodes of 0.1.7, which know no names such as `amount_minor`, and read digits under the plain name as minor units.
+// No node reads either spelling as another amount, and an idempotency key takes both for the same request.
 
 import type { Json } from "./call.js";
 import type { Request } from "./fate.js";
 
 const SUFFIX = /_minor$/;
-/** During an upgrade, each attempt can reach a node of the other version. */
-const RESPELLINGS_MAX = 6;
+const MIXED = "a node and its leader have different versions, and share no spelling of minor units: write a decimal amount, or list all nodes";
 
-/**
- * Gives the request the other spelling of its minor units, if a node has refused this one. Returns whether it did.
- * No node reads either spelling as another amount, and an idempotency key takes both for the same request.
- */
-export function respell(request: Request, problem: Json): boolean {
-  const { body, namedBody, respellings = 0 } = request;
-  const errors: Json[] = problem.errors ?? [];
-  if (request.isRaw || typeof body !== "string" || respellings === RESPELLINGS_MAX) return false;
-  if (namedBody && errors.some(({ detail }) => detail.includes("_minor"))) {
-    [request.body, request.namedBody] = [namedBody, undefined];
-  } else if (errors.some(({ code, pointer = "" }) => code === "unknown_field" && SUFFIX.test(pointer))) {
-    [request.body, request.namedBody] = [JSON.stringify(withPlainNames(JSON.parse(body))), body];
-  } else {
-    return false;
-  }
-  request.respellings = respellings + 1;
+/** Gives the request the plain names if a node does not know those of its minor units. Returns whether it did. */
+export function dropNames(request: Request, { errors = [] }: Json): boolean {
+  const { body, namedBody, isRaw } = request;
+  const isUnknown = errors.some(({ code, pointer = "" }: Json) => code === "unknown_field" && SUFFIX.test(pointer));
+  if (!isUnknown || isRaw || typeof body !== "string" || namedBody) return false;
+  [request.body, request.namedBody] = [JSON.stringify(withPlainNames(JSON.parse(body))), body];
   return true;
+}
+
+/** Undoes `dropNames` if a node demands the names. Returns the problem, which is then a passing one: the leader takes one spelling. */
+export function restoreNames(request: Request, problem: Json): Json {
+  if (!request.namedBody || !problem.errors?.some(({ detail }: Json) => detail.includes("_minor"))) return problem;
+  [request.body, request.namedBody] = [request.namedBody, undefined];
+  return { ...problem, retryable: true, detail: MIXED, errors: [] };
 }
 
 function withPlainNames(value: unknown): unknown {
