@@ -10,6 +10,7 @@
 //! | rows to transactions, with what each step leaves of its payment | `bookings` |
 //! | find the transactions that the cluster has already | `presence` |
 //! | play the others through: limits, closed days and balances | `plan` |
+//! | compare the money on hold | `held` |
 //! | send them, give the accounts their state, and compare | `send` |
 
 mod booking;
@@ -17,6 +18,7 @@ mod bookings;
 mod chart;
 mod export;
 mod files;
+mod held;
 mod import;
 mod plan;
 mod presence;

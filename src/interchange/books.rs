@@ -2,6 +2,7 @@
 //! databases too, so they can have the flags and the times that PostgreSQL writes.
 
 mod moment;
+mod old_data;
 #[cfg(test)]
 mod tests;
 
@@ -11,7 +12,9 @@ use quorate_machine::day::Day;
 use quorate_machine::kinds::{Dispute, Kind, Status};
 use quorate_machine::notes::Role;
 use quorate_machine::zone::Zone;
-use quorate_machine::{ASSET_LEN_MAX, Freeze, METADATA_VALUE_LEN_MAX, SCALE_MAX, id, is_asset};
+use quorate_machine::{
+    ASSET_LEN_MAX, Freeze, METADATA_VALUE_LEN_MAX, NormalSide, SCALE_MAX, id, is_asset,
+};
 use serde::{Deserialize, Serialize};
 
 pub use self::moment::Moment;
@@ -33,6 +36,9 @@ pub struct LedgerRow {
     pub time_zone: Option<Zone>,
     /// The first open day.
     pub closed_before: Option<Day>,
+    /// The numbers of its rows in the other two files, which show a file that is cut at a line end.
+    pub account_rows: u64,
+    pub transfer_rows: u64,
 }
 
 /// An account of the books, as it is at their end.
@@ -44,12 +50,15 @@ pub struct AccountRow {
     pub code: u32,
     pub debits_must_not_exceed_credits: bool,
     pub credits_must_not_exceed_debits: bool,
+    pub normal_side: Option<NormalSide>,
     pub credit_limit: Option<Amount>,
     pub is_closed: bool,
     pub frozen: Option<Freeze>,
     /// The balance on the normal side, without its sign.
     pub balance: Option<Amount>,
     pub is_negative: bool,
+    pub debits_pending: Option<Amount>,
+    pub credits_pending: Option<Amount>,
     pub created_at: Option<String>,
     pub metadata: Metadata,
 }
@@ -84,18 +93,26 @@ pub struct PostingRow {
     pub line: usize,
     /// Such as `o77`, or `o77/2` for a later posting of its transaction.
     pub id: String,
+    /// The id of the first posting of its transaction.
+    pub transaction: Option<String>,
+    /// The log index in a list of transfers.
+    pub created_index: Option<u64>,
     pub kind: Option<Kind>,
     pub of: Option<String>,
     pub debit_account: Option<String>,
     pub credit_account: Option<String>,
     pub ledger: Option<String>,
     pub amount: Option<Amount>,
+    /// The amount once more, which a list of transfers has in the unit of the asset.
+    pub decimal_amount: Option<Amount>,
     pub code: Option<u32>,
     pub date: Option<Moment>,
     /// With its text.
     pub created_at: Option<(Moment, String)>,
     pub author: Option<String>,
     pub metadata: Metadata,
+    /// Set if the row has all its metadata in one field.
+    pub has_metadata_object: bool,
     /// The short form of a second posting: the fee of a payment, or the part of it that a refund returns.
     pub fee: Option<Amount>,
     pub fee_account: Option<String>,
@@ -104,8 +121,8 @@ pub struct PostingRow {
     pub part_of: Option<String>,
     pub keep: bool,
     pub is_forced: bool,
-    pub is_reversal: bool,
-    pub is_chargeback: bool,
+    pub is_reversal: Option<bool>,
+    pub is_chargeback: Option<bool>,
     /// Nanoseconds since 1970.
     pub expires_ns: Option<u64>,
     /// This field and the next ones describe the end of the books.
@@ -114,6 +131,20 @@ pub struct PostingRow {
     pub refunded: Option<Amount>,
     /// What a hold still reserves, or what can still be refunded.
     pub remaining: Option<Amount>,
+}
+
+impl PostingRow {
+    /// Returns true if the file says that this row belongs to the transaction of `first`. Its id alone does not, because other systems
+    /// number their invoices `INV-7` and `INV-7/2`.
+    pub fn belongs_to(&self, first: &PostingRow) -> bool {
+        self.transaction.as_ref() == Some(&first.id)
+            || self.part_of.is_some()
+            || self.role.is_some()
+            || self
+                .created_index
+                .is_some_and(|index| first.created_index == Some(index))
+            || self.is_exported_with(first)
+    }
 }
 
 impl Amount {
@@ -127,7 +158,7 @@ impl Amount {
 
 impl<R: Row> Draft<'_, R> {
     /// Returns the one of `choices` that is called `text`.
-    fn choice<T: Copy>(
+    pub(super) fn choice<T: Copy>(
         &mut self,
         name: &str,
         text: &str,
@@ -184,8 +215,17 @@ impl<R: Row> Draft<'_, R> {
 }
 
 impl Row for LedgerRow {
-    const VALID: &'static str = "id, asset, scale, time_zone, closed_before";
-    const FIELDS: &'static [&'static str] = &["id", "asset", "scale", "time_zone", "closed_before"];
+    const VALID: &'static str =
+        "id, asset, scale, time_zone, closed_before, account_rows, transfer_rows";
+    const FIELDS: &'static [&'static str] = &[
+        "id",
+        "asset",
+        "scale",
+        "time_zone",
+        "closed_before",
+        "account_rows",
+        "transfer_rows",
+    ];
     const NEEDED: &'static [&'static str] = &["id", "asset", "scale"];
     const EXPORTED: &'static [&'static str] = &[];
 
@@ -211,6 +251,14 @@ impl Row for LedgerRow {
                 draft.row.scale = draft.number(name, text).unwrap_or_default();
                 (draft.row.scale > SCALE_MAX).then(|| format!("a number from 0 to {SCALE_MAX}"))
             }
+            "account_rows" => {
+                draft.row.account_rows = draft.number(name, text).unwrap_or_default();
+                None
+            }
+            "transfer_rows" => {
+                draft.row.transfer_rows = draft.number(name, text).unwrap_or_default();
+                None
+            }
             "time_zone" => {
                 draft.row.time_zone = Zone::parse(text);
                 draft
@@ -235,13 +283,16 @@ impl Row for LedgerRow {
 }
 
 impl Row for AccountRow {
-    const VALID: &'static str = "id, ledger, balance, code, debits_must_not_exceed_credits, credits_must_not_exceed_debits, \
-        credit_limit, closed, frozen, created_at, metadata.NAME";
+    const VALID: &'static str = "id, ledger, balance, debits_pending, credits_pending, code, normal_side, debits_must_not_exceed_credits, \
+        credits_must_not_exceed_debits, credit_limit, closed, frozen, created_at, metadata.NAME";
     const FIELDS: &'static [&'static str] = &[
         "id",
         "ledger",
         "balance",
+        "debits_pending",
+        "credits_pending",
         "code",
+        "normal_side",
         "debits_must_not_exceed_credits",
         "credits_must_not_exceed_debits",
         "credit_limit",
@@ -281,6 +332,11 @@ impl Row for AccountRow {
             "credits_must_not_exceed_debits" => {
                 draft.row.credits_must_not_exceed_debits = draft.yes_or_no(name, text)
             }
+            "debits_pending" => draft.row.debits_pending = draft.amount(name, text),
+            "credits_pending" => draft.row.credits_pending = draft.amount(name, text),
+            "normal_side" => {
+                draft.row.normal_side = draft.choice(name, text, &NormalSide::ALL, NormalSide::name)
+            }
             "credit_limit" => draft.row.credit_limit = draft.amount(name, text),
             "closed" => draft.row.is_closed = draft.yes_or_no(name, text),
             "frozen" => {
@@ -311,7 +367,7 @@ impl Row for AccountRow {
 
 impl Row for PostingRow {
     const VALID: &'static str = "id, date, created_at, kind, of, debit_account, credit_account, amount, fee, fee_account, code, \
-        status, expires_at, keep, dispute, reversal, metadata.NAME, and those of `quorate books export`";
+        status, expires_at, keep, dispute, reversal, transaction, metadata.NAME, and those of `quorate books export`";
     const FIELDS: &'static [&'static str] = &[
         "id",
         "date",
@@ -340,11 +396,13 @@ impl Row for PostingRow {
         "refunded",
         "refundable",
         "remaining",
+        "transaction",
+        "created_index",
+        "decimal_amount",
     ];
     const NEEDED: &'static [&'static str] = &["id", "amount"];
     /// A list of transfers has these too. They describe only the log.
-    const EXPORTED: &'static [&'static str] =
-        &["of_id", "linked", "created_index", "seq", "balances_after"];
+    const EXPORTED: &'static [&'static str] = &["of_id", "linked", "seq", "balances_after"];
 
     fn new(line: usize) -> PostingRow {
         PostingRow {
@@ -361,6 +419,12 @@ impl Row for PostingRow {
                 shown(text)
             )),
             "id" => draft.row.id = draft.posting(name, text),
+            "transaction" => draft.row.transaction = Some(draft.id(name, text)),
+            "created_index" => draft.row.created_index = draft.number(name, text),
+            "decimal_amount" => match Amount::parse_exact(text) {
+                Ok(amount) => draft.row.decimal_amount = Some(amount),
+                Err(why) => draft.refuse(format!("{name} {why}")),
+            },
             "of" => draft.row.of = Some(draft.posting(name, text)),
             "part_of" => draft.row.part_of = Some(draft.posting(name, text)),
             "debit_account" => draft.row.debit_account = Some(draft.id(name, text)),
@@ -398,14 +462,30 @@ impl Row for PostingRow {
             "name" => draft.row.name = Some(text.to_owned()),
             "keep" => draft.row.keep = draft.yes_or_no(name, text),
             "forced" => draft.row.is_forced = draft.yes_or_no(name, text),
-            "reversal" => draft.row.is_reversal = draft.yes_or_no(name, text),
-            "chargeback" => draft.row.is_chargeback = draft.yes_or_no(name, text),
-            _ => draft.metadata(text),
+            "reversal" => draft.row.is_reversal = Some(draft.yes_or_no(name, text)),
+            "chargeback" => draft.row.is_chargeback = Some(draft.yes_or_no(name, text)),
+            _ => {
+                draft.row.has_metadata_object = true;
+                draft.metadata(text);
+            }
         }
     }
 
     fn add_metadata(draft: &mut Draft<'_, PostingRow>, name: &str, value: &str) {
         draft.add_pair(|row| &mut row.metadata, name, value);
+    }
+
+    fn check(draft: &mut Draft<'_, PostingRow>) {
+        let PostingRow {
+            id, transaction, ..
+        } = &draft.row;
+        if let Some(transaction) = transaction
+            && id.split('/').next() != Some(transaction)
+        {
+            draft.refuse(format!(
+                "the postings of the transaction {transaction} need the ids {transaction}, {transaction}/2 and so on"
+            ));
+        }
     }
 
     /// A void has no amount, and another step can take all that is left.

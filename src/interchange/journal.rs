@@ -6,6 +6,7 @@
 
 pub(super) mod beancount;
 pub(super) mod ledger;
+pub(super) mod whole;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
@@ -89,9 +90,9 @@ impl Posting {
         name.clone_into(&mut self.account);
     }
 
-    /// Returns the signed amount in minor units.
-    fn change(&self, unit: &Unit) -> Result<i128, String> {
-        let size = i128::try_from(self.amount.minor(unit.scale)?)
+    /// Returns the signed amount in the minor units of `scale`.
+    fn change(&self, scale: u8) -> Result<i128, String> {
+        let size = i128::try_from(self.amount.minor(scale)?)
             .map_err(|_| format!("the amount {} is too large", self.amount))?;
         Ok(if self.is_negative { -size } else { size })
     }
@@ -231,22 +232,18 @@ impl Journal {
     /// Converts `postings`, whose commodities have the ledgers `units`.
     ///
     /// # Errors
-    /// If a transaction lacks a posting, cannot be a transaction of the ledger, or has an account whose id would belong to two accounts.
+    /// If a transaction cannot be a transaction of the ledger, or has an account whose id would belong to two accounts.
     pub fn new(
         postings: &[Posting],
         units: &BTreeMap<String, Unit>,
     ) -> Result<Journal, Unreadable> {
         let (mut journal, mut wrong) = (Journal::default(), Unreadable::default());
-        let transactions = by_transaction(postings);
-        for postings in &transactions {
+        for postings in &by_transaction(postings) {
             match journal.transaction(postings, units, &mut wrong) {
                 Ok(chain) if chain.is_empty() => {}
                 Ok(chain) => journal.transactions.push(chain),
                 Err(problem) => wrong.add(problem),
             }
-        }
-        if wrong.count == 0 {
-            missing_postings(&transactions, units).for_each(|problem| wrong.add(problem));
         }
         wrong.unless(journal)
     }
@@ -264,7 +261,7 @@ impl Journal {
             let refuse = |why: String| Problem::new(posting.line, why);
             let unit = &units[&posting.commodity];
             let account = self.account(&posting.account, unit).map_err(refuse)?;
-            let change = posting.change(unit).map_err(refuse)?;
+            let change = posting.change(unit.scale).map_err(refuse)?;
             let (_, open) = open.entry(&unit.ledger).or_insert((unit, Open::default()));
             chain.extend(open.add(account, change, &unit.ledger));
         }
@@ -309,38 +306,6 @@ impl Journal {
             )),
         }
     }
-}
-
-/// Returns a problem for each ledger in which the transactions without an exchange do not add up to zero, as in a file that was
-/// cut. Only their sum counts, because `ledger csv` writes a posting with its own date as a transaction of its own.
-fn missing_postings(
-    transactions: &[Vec<&Posting>],
-    units: &BTreeMap<String, Unit>,
-) -> impl Iterator<Item = Problem> {
-    // For each ledger, the sum so far and the line at which it last left zero.
-    let mut sums: BTreeMap<&str, (i128, usize)> = BTreeMap::new();
-    for postings in transactions {
-        let mut own: BTreeMap<&str, i128> = BTreeMap::new();
-        for posting in postings.iter().filter(|posting| !posting.is_unbalanced) {
-            let unit = &units[&posting.commodity];
-            if let Ok(change) = posting.change(unit)
-                && change != 0
-            {
-                let sum = own.entry(&unit.ledger).or_default();
-                *sum = sum.wrapping_add(change);
-            }
-        }
-        if let (Some((ledger, change)), None) = (own.pop_first(), own.pop_first()) {
-            let (sum, line) = sums.entry(ledger).or_default();
-            if *sum == 0 {
-                *line = postings[0].line;
-            }
-            *sum = sum.wrapping_add(change);
-        }
-    }
-    let open = sums.into_values().filter(|(sum, _)| *sum != 0);
-    let detail = "the transaction does not balance: the file is cut, or a filter has left a posting out. Export whole transactions";
-    open.map(move |(_, line)| Problem::new(line, detail))
 }
 
 /// The postings of a transaction in one ledger that have no counterpart yet. They all have the same sign.
@@ -499,12 +464,24 @@ pub fn add_pair(metadata: &mut BTreeMap<String, String>, name: &str, value: Stri
     metadata.insert(name, value);
 }
 
+/// Renames names such as `Date`, which a node refuses, to `original-Date`. Returns true if there was one.
+pub fn rename_other_dates(metadata: &mut BTreeMap<String, String>) -> bool {
+    let is_other = |name: &&String| *name != DATE && name.trim().eq_ignore_ascii_case(DATE);
+    let names = Vec::from_iter(metadata.keys().filter(is_other).cloned());
+    for name in &names {
+        let value = metadata.remove(name).unwrap_or_default();
+        add_pair(metadata, &format!("original-{name}"), value);
+    }
+    !names.is_empty()
+}
+
 /// Returns the metadata of the transaction that begins with `posting`.
 fn metadata(posting: &Posting, wrong: &mut Unreadable) -> BTreeMap<String, String> {
     let mut pairs = posting.head.fields();
     if posting.head.has_prose() && posting.head.comment_fits() {
         pairs.insert(COMMENT.to_owned(), posting.head.comment.clone());
     }
+    rename_other_dates(&mut pairs);
     let mut draft = Draft::<Transfer>::new(posting.line, false, wrong);
     for (name, value) in &pairs {
         Transfer::add_metadata(&mut draft, name, value);

@@ -173,23 +173,28 @@ pub fn read_accounts(
 /// without a commodity. Such postings change nothing, and are left out.
 ///
 /// # Errors
-/// If any part of the file is wrong or ambiguous.
+/// If any part of the file is wrong or ambiguous, or if a transaction lacks a posting.
 pub fn read_postings(
     bytes: &[u8],
     options: &Options<'_>,
 ) -> Result<Vec<journal::Posting>, Unreadable> {
     let text = decode(bytes, options.encoding)?;
-    let mut postings = if journal::ledger::is_report(&text) {
+    let is_of_ledger = journal::ledger::is_report(&text);
+    let mut postings = if is_of_ledger {
         journal::ledger::read(&text)?
     } else if journal::beancount::is_report(&text) {
         journal::beancount::read(&text)?
     } else {
         rows(bytes, options, &mut Dropped::default())?
     };
+    if options.format.unwrap_or_else(|| format_of(&text)) == Format::Csv && !postings.is_empty() {
+        table::check_end(&text, 1)?;
+    }
     postings.retain(|posting| {
         let amount = &posting.amount;
         !posting.commodity.is_empty() || amount.minor(amount.places()) != Ok(0)
     });
+    journal::whole::check(&postings, is_of_ledger)?;
     Ok(postings)
 }
 

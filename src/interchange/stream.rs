@@ -27,6 +27,7 @@ pub struct RowReader<'o, R, I> {
     line: usize,
     found: Found<R>,
     is_done: bool,
+    is_blank: bool,
 }
 
 impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
@@ -41,6 +42,7 @@ impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
             line: 1,
             found: Found::new(options.major_units),
             is_done: false,
+            is_blank: true,
         }
     }
 
@@ -66,7 +68,14 @@ impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
                 true
             }
         };
+        self.is_blank &=
+            self.heading.is_none() && self.found.rows.is_empty() && self.found.wrong.count == 0;
         Ok(Some(std::mem::take(&mut self.found.rows)))
+    }
+
+    /// Returns true if the file has had neither a row nor a heading so far.
+    pub fn is_blank(&self) -> bool {
+        self.is_blank
     }
 
     /// Returns the problems of the rows so far. The caller can add its own.
@@ -116,13 +125,17 @@ impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
 
     /// Reads the rows in the whole lines of the text, and removes them. Returns `None` if the rest of the file cannot be read.
     fn parse(&mut self, is_last: bool) -> Option<()> {
-        if is_last {
-            self.text.push('\n');
-        }
         let format = *self
             .options
             .format
             .get_or_insert_with(|| format_of(&self.text));
+        let mut cut = None;
+        if is_last {
+            cut = table::check_end(&self.text, self.line)
+                .err()
+                .filter(|_| format == Format::Csv);
+            self.text.push('\n');
+        }
         // The next piece can begin with the second half of CRLF.
         let complete = self.text.strip_suffix('\r').unwrap_or(&self.text);
         let end = match complete.rfind(['\n', '\r']) {
@@ -145,6 +158,9 @@ impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
                 table::read_rows(empty.insert(heading), piece, &mut self.found)?
             }
         };
+        if let Some(problem) = cut {
+            self.found.wrong.add(problem);
+        }
         let read = end - rest.text.len();
         self.line = rest.line;
         self.text.drain(..read);

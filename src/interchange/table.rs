@@ -89,6 +89,16 @@ pub fn read_rows<'t, R: Row>(
     }
 }
 
+/// Checks that the file which ends with `text` was not cut within its last value. `text` begins on `line`.
+pub fn check_end(text: &str, line: usize) -> Result<(), Problem> {
+    let last = text.rsplit(['\n', '\r']).next().unwrap_or_default().trim();
+    if last.is_empty() || last.ends_with('"') {
+        return Ok(());
+    }
+    let detail = "the last row has no line end, so the file may be cut within its last value: export it again, or add the line end";
+    Err(Problem::new(line + line_ends(text.as_bytes()), detail))
+}
+
 /// Returns true if `text` has no values. A spreadsheet saves an empty table with separators.
 pub fn is_blank(text: &str) -> bool {
     !after_hint(text).0.contains(char::is_alphanumeric)

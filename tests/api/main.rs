@@ -60,6 +60,7 @@ mod reposting;
 mod revision;
 mod search;
 mod sessions;
+mod sides;
 mod steps;
 mod stopping;
 mod support_lists;

@@ -3,6 +3,7 @@
 mod forms;
 mod late_request;
 mod random;
+mod whole;
 
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
@@ -14,12 +15,13 @@ use crate::nodes::{Nodes, run};
 
 const LEDGERS: &str =
     "id,asset,scale,time_zone,closed_before\nusd,USD,2,America/New_York,2025-02-01\n";
-const ACCOUNTS: &str = "id,ledger,balance,debits_must_not_exceed_credits,credit_limit,closed,frozen
-bank,usd,-115.00,f,,f,
-fees,usd,1.60,f,,f,
-ann,usd,35.00,t,,f,debits
-bob,usd,0.00,t,5.00,t,
-shop,usd,78.40,t,,f,
+const ACCOUNTS: &str =
+    "id,ledger,balance,debits_must_not_exceed_credits,credit_limit,closed,frozen,debits_pending
+bank,usd,-115.00,f,,f,,
+fees,usd,1.60,f,,f,,
+ann,usd,35.00,t,,f,debits,40.00
+bob,usd,0.00,t,5.00,t,,
+shop,usd,78.40,t,,f,,
 ";
 /// Bob was overdrawn once, and the shop could not cover its refund. Ann's last hold exceeds her balance.
 const TRANSFERS: &str = "id,created_at,kind,of,debit_account,credit_account,amount,fee,fee_account,expires_at,dispute,metadata.note
@@ -371,6 +373,7 @@ fn newer_files_continue_the_books_through_closed_and_frozen_accounts() {
         let transfers = format!("{}{newer}", TRANSFERS.replace(",,\nin-2", ",,edited\nin-2"));
         let accounts = ACCOUNTS
             .replace("35.00", "5.00")
+            .replace("40.00", "0.00")
             .replace("0.00,t,5.00", "3.00,t,9.00")
             .replace("78.40", "105.40");
         let done = cluster
@@ -469,8 +472,8 @@ fn an_ordinary_import_names_the_columns_that_it_leaves_out() {
             ("transfer batch --minor-units", listed, "date, refunded"),
             (
                 "account batch",
-                "id,ledger,balance\nnew,usd,12.50\n",
-                "balance",
+                "id,ledger,balance,created_at\nnew,usd,12.50,2025-03-04T10:00:00Z\n",
+                "balance, created_at",
             ),
         ] {
             let (_dir, path) = file("rows", text);

@@ -308,7 +308,8 @@ class Cases(unittest.TestCase):
         self.assertEqual(created(part), 0)
         post(part.replace("home", "flat"), code=2)
         self.assertEqual(created(part, "--commodity", "EUR=SEK", "--edited", "add"), 2)
-        self.assertIn("count twice", post(hledger(months[0]), "--commodity", "EUR=SEK", "--edited", "add").stderr)
+        self.assertIn("count twice", post(hledger(months[0]), "--commodity", "EUR=SEK", code=4).stderr)
+        self.assertEqual(created(hledger(months[0]), "--commodity", "EUR=SEK", "--edited", "add"), 1)
         run(QUORATE, "journal", "export", "--ledger", "EUR", code=3)
 
     def test_memory_does_not_grow_with_the_stored_transfers(self):

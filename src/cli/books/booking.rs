@@ -102,6 +102,13 @@ impl Leg {
         !matches!(self.kind, Kind::Hold | Kind::Void)
     }
 
+    /// Returns true for a hold that is open at the end of the books. Its status can say so although it has lapsed since.
+    pub fn is_open(&self, now_ns: u64) -> bool {
+        self.kind == Kind::Hold
+            && self.rest.left > 0
+            && (self.stated.status == Some(Status::Held) || !self.has_lapsed(now_ns))
+    }
+
     /// Returns true for a hold that no row ends, but that must be over at the time `now_ns`.
     pub fn has_lapsed(&self, now_ns: u64) -> bool {
         let is_due = self
@@ -126,6 +133,8 @@ pub struct LegTerms {
     pub released: u128,
     pub is_forced: bool,
     pub is_reversal: bool,
+    /// Set for a refund of a refund that is no reversal.
+    pub pays_again: bool,
     pub dispute_step: DisputeStep,
     pub with_parts: Option<WithParts>,
     pub expires_ns: Option<u64>,

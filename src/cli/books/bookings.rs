@@ -1,10 +1,8 @@
 //! Turns the rows of the file of transfers into transactions. Each step is checked against what the earlier rows have left of its
 //! hold or payment, as a node will check it.
 
-use std::collections::BTreeSet;
-
 use quorate_interchange::books::{DisputeState, Metadata, Moment, PostingRow, check_metadata};
-use quorate_interchange::journal::DATE;
+use quorate_interchange::journal::{DATE, rename_other_dates};
 use quorate_interchange::{Amount, Problem};
 use quorate_machine::day::Day;
 use quorate_machine::decimal;
@@ -14,7 +12,7 @@ use quorate_machine::notes::Role;
 
 use super::booking::{Booking, DisputeStep, InCluster, Leg, LegTerms, Link, Rest, Stated};
 use super::chart::{CREDIT, Chart, ChartLedger, DEBIT, keep_as_metadata};
-use super::files::{BookFile, Folder, TRANSFERS};
+use super::files::{BookFile, Folder, LEDGERS, TRANSFERS};
 use super::request::{self, RefundedPayment};
 use super::scratch::{DiskMap, Tape};
 use crate::cli::import::set_date;
@@ -27,18 +25,19 @@ pub struct Bookings {
     /// Their ids, in the order of the file.
     pub ids: Tape<String>,
     pub by_id: DiskMap<Booking>,
-    /// The ledgers without a time zone in which a time has been turned into a day.
-    pub dated_in_utc: BTreeSet<String>,
+    /// Set if `quorate books export` has written all rows.
+    pub are_exported: bool,
 }
 
 impl Bookings {
     pub fn read(folder: &Folder, chart: &mut Chart) -> Result<Bookings> {
         let mut file = folder.open::<PostingRow>(TRANSFERS)?;
+        file.may_be_blank = chart.has_all_balances;
         let mut bookings = Bookings {
             name: file.name.clone(),
             ids: Tape::new()?,
             by_id: DiskMap::new()?,
-            dated_in_utc: BTreeSet::new(),
+            are_exported: true,
         };
         let mut reader = Resolver {
             folder,
@@ -62,12 +61,23 @@ impl Bookings {
                         ),
                     );
                     continue;
+                } else if !row.belongs_to(&transaction[0]) {
+                    let (id, first) = (&row.id, &transaction[0].id);
+                    file.refuse(
+                        row.line,
+                        format!(
+                            "the id {id} would make this row a posting of the transaction {first}. If it is one, write {first} in a column transaction. Otherwise replace the slash, for example by a hyphen"
+                        ),
+                    );
                 }
                 transaction.push(row);
             }
         }
         reader.add(transaction, &mut file)?;
         file.finish()?;
+        chart.check_rows(&bookings.name, "transfer_rows", |ledger| {
+            [ledger.transfer_rows, ledger.row.transfer_rows]
+        })?;
         // A close would refuse the real transfers for ever.
         let closes = |ledger: &&ChartLedger| ledger.row.closed_before > ledger.first_open;
         if let (0, Some(ledger)) = (bookings.ids.len(), chart.ledgers.iter().find(closes)) {
@@ -177,7 +187,10 @@ impl Resolver<'_> {
             row.fee.take().filter(|fee| !is_zero(fee)),
             row.fee_account.take(),
         );
+        self.bookings.are_exported &= row.is_exported();
         self.add_leg(row, booking, refunded)?;
+        let added = booking.legs.last().expect("the row has given a posting");
+        self.chart.ledgers[added.ledger].transfer_rows += 1;
         if fee.is_none() {
             return Ok(());
         }
@@ -196,7 +209,7 @@ impl Resolver<'_> {
             line: payment.line,
             amount: fee,
             part_of: Some(booking.id.clone()),
-            is_reversal: payment.terms.is_reversal,
+            is_reversal: Some(payment.terms.is_reversal),
             ..PostingRow::default()
         };
         if let (true, Some(of)) = (is_refund, &payment.of) {
@@ -248,11 +261,19 @@ impl Resolver<'_> {
             None => (None, None),
         };
         let (of, earlier) = of.unzip();
+        check_intent(&row, kind, earlier.as_ref())?;
         let accounts = accounts_of(&row, kind, earlier.as_ref())?;
         let ledger = self.ledger_of(&accounts, row.ledger.as_deref())?;
         let scale = self.chart.ledgers[ledger].row.scale;
         let minor = |name, amount: &Option<Amount>| self.folder.minor(name, amount.as_ref(), scale);
         let amount = minor("amount", &row.amount)?.filter(|_| kind != Kind::Void);
+        if let Some((amount, decimal)) = amount.zip(row.decimal_amount.as_ref())
+            && decimal.minor(scale) != Ok(amount)
+        {
+            return Err(
+                "amount and decimal_amount differ: a list of transfers needs --minor-units".into(),
+            );
+        }
         if amount == Some(0) {
             return Err("the amount is 0: remove the row".into());
         }
@@ -279,11 +300,11 @@ impl Resolver<'_> {
             date,
             metadata,
             terms: LegTerms {
-                name: row.name,
+                name: row.name.take(),
                 role: row.role,
                 keep: row.keep,
                 is_forced: row.is_forced && kind != Kind::Void,
-                is_reversal: row.is_reversal,
+                is_reversal: row.is_reversal == Some(true),
                 expires_ns: row.expires_ns,
                 ..LegTerms::default()
             },
@@ -300,7 +321,7 @@ impl Resolver<'_> {
                 format!("part_of {id} is no earlier posting of this transaction")
             })?);
         }
-        if row.is_chargeback || row.dispute.is_some() {
+        if is_chargeback(&row) {
             (leg.terms.dispute_step, leg.terms.is_forced) = (DisputeStep::Chargeback, true);
         }
         leg.terms.own_name.clone_from(&leg.terms.name);
@@ -361,6 +382,7 @@ impl Resolver<'_> {
         ledger: usize,
         first: Option<&Leg>,
     ) -> Result<(Day, Metadata), String> {
+        let is_exported = row.is_exported();
         let mut metadata = std::mem::take(&mut row.metadata);
         let (created, created_text) = row.created_at.take().unzip();
         let ledger = &self.chart.ledgers[ledger];
@@ -372,9 +394,20 @@ impl Resolver<'_> {
         {
             return Err("date and metadata.date differ".to_owned());
         }
+        let is_unreadable = own.is_none() && metadata.contains_key(DATE);
+        if (rename_other_dates(&mut metadata) || is_unreadable)
+            && own.is_none()
+            && row.date.is_none()
+            && !is_exported
+        {
+            return Err("the metadata has a date that is not metadata.date with a day such as 2026-01-31: add a column date".to_owned());
+        }
         let moment = own.map(Moment::Day).or(row.date).or(created);
-        if matches!(moment, Some(Moment::Instant(_))) && ledger.zone().is_none() {
-            self.bookings.dated_in_utc.insert(ledger.row.id.clone());
+        if matches!(moment, Some(Moment::Instant(_))) && ledger.zone().is_none() && !is_exported {
+            return Err(format!(
+                "the day of this time depends on the time zone of the ledger {}: name it in time_zone of {LEDGERS}.csv, such as Europe/Berlin or UTC",
+                ledger.row.id
+            ));
         }
         let date = match (moment, first) {
             (Some(moment), _) => day(moment),
@@ -428,20 +461,19 @@ impl Resolver<'_> {
             .own_name
             .take_if(|own| earlier.terms.name.as_ref() == Some(&*own));
         terms.name = terms.name.take().or_else(|| earlier.terms.name.clone());
+        terms.pays_again = earlier.kind == Kind::Refund && !terms.is_reversal;
         if earlier.terms.dispute_step == DisputeStep::Chargeback {
-            if !terms.is_reversal {
-                return Err(format!(
-                    "{of} is a chargeback, which only a reversal takes back: set reversal, or make this row an ordinary transfer"
-                )
-                .into());
-            }
-            let is_withdrawn = earlier.stated.dispute == Some(DisputeState::Withdrawn);
-            terms.dispute_step = if is_withdrawn {
-                DisputeStep::Withdrawal
-            } else {
-                DisputeStep::Win
+            terms.dispute_step = match earlier.stated.dispute {
+                _ if !terms.is_reversal => {
+                    return Err(format!("{of} is a chargeback, which only a reversal takes back: set reversal, or make this row an ordinary transfer").into());
+                }
+                None => {
+                    return Err(format!("this row wins the chargeback {of} or withdraws it: say which in the column dispute of {of}").into());
+                }
+                Some(DisputeState::Withdrawn) => DisputeStep::Withdrawal,
+                Some(DisputeState::Known(_)) => DisputeStep::Win,
             };
-            terms.is_forced |= !is_withdrawn;
+            terms.is_forced |= terms.dispute_step == DisputeStep::Win;
         }
         let stored = &mut self.bookings.leg_mut(&link)?.rest;
         stored.left = if is_refund || terms.keep { rest } else { 0 };
@@ -457,10 +489,33 @@ impl Resolver<'_> {
     }
 }
 
+fn is_chargeback(row: &PostingRow) -> bool {
+    row.is_chargeback == Some(true) || row.dispute.is_some()
+}
+
+/// Checks that a refund of the `earlier` posting says what it is, as a request must.
+fn check_intent(row: &PostingRow, kind: Kind, earlier: Option<&Leg>) -> Result<(), &'static str> {
+    if row.is_chargeback == Some(false) && row.dispute.is_some() {
+        return Err("a refund with a dispute is a chargeback, but chargeback is false");
+    }
+    if kind != Kind::Refund || row.is_exported() || row.created_index.is_some() {
+        return Ok(());
+    }
+    if row.is_reversal.is_none() && earlier.is_some_and(|leg| leg.kind == Kind::Refund) {
+        return Err(
+            "a refund of a refund needs reversal: true takes that refund back, and false is a new payment",
+        );
+    }
+    let is_stated = row.is_chargeback.is_some() || row.dispute.is_some();
+    if row.is_forced && !is_stated && row.is_reversal != Some(true) && row.part_of.is_none() {
+        return Err("a forced refund needs chargeback, true or false");
+    }
+    Ok(())
+}
+
 /// Checks that the columns of `row` fit its `kind`.
 fn check_columns(row: &PostingRow, kind: Kind) -> Result<(), String> {
     let is_step = !matches!(kind, Kind::Transfer | Kind::Hold);
-    let is_chargeback = row.is_chargeback || row.dispute.is_some();
     let fits_status = row.status.is_none_or(|status| match kind {
         Kind::Hold => !matches!(status, Status::Posted | Status::Refused),
         Kind::Void => matches!(status, Status::Posted | Status::Voided),
@@ -484,10 +539,10 @@ fn check_columns(row: &PostingRow, kind: Kind) -> Result<(), String> {
     if row.expires_ns.is_some() && kind != Kind::Hold {
         return Err("expires_at needs the kind hold".to_owned());
     }
-    if row.is_reversal && kind != Kind::Refund {
+    if row.is_reversal == Some(true) && kind != Kind::Refund {
         return Err("reversal needs the kind refund".to_owned());
     }
-    if is_chargeback && kind != Kind::Refund {
+    if is_chargeback(row) && kind != Kind::Refund {
         return Err("a chargeback with its dispute needs a row of the kind refund".to_owned());
     }
     Ok(())

@@ -6,10 +6,11 @@ use quorate_client::api::ledgers::{AccountState, Ledger, Limits};
 use quorate_interchange::books::{AccountRow, LedgerRow, Metadata, check_metadata};
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
-use quorate_machine::{Freeze, decimal};
+use quorate_machine::{Freeze, NormalSide, decimal};
 use serde::{Deserialize, Serialize};
 
 use super::files::{ACCOUNTS, Folder, LEDGERS, now_ns};
+use super::held::{Held, PENDING};
 use super::scratch::{DiskMap, Tape};
 use crate::cli::Global;
 use crate::cli::import::{find_accounts, whole_list};
@@ -30,6 +31,9 @@ pub struct ChartLedger {
     pub first_open: Option<Day>,
     /// The sum of all its debits.
     pub total: u128,
+    /// The numbers of its rows that were read.
+    pub account_rows: u64,
+    pub transfer_rows: u64,
 }
 
 impl ChartLedger {
@@ -46,14 +50,19 @@ pub struct ChartAccount {
     pub ledger: usize,
     pub code: u32,
     pub limits: Limits,
+    /// The normal side, unless the limits imply it.
+    pub named_side: Option<NormalSide>,
     pub is_new: bool,
-    /// This field and the next three have only what must be set.
+    /// This field and the next four have only what must be set.
+    pub adds_limits: bool,
     pub credit_limit: Option<u128>,
     pub metadata: Metadata,
     pub closes: bool,
     pub freeze: Option<Freeze>,
     /// The balance that the user expects, as the API displays it.
     pub balance: Option<String>,
+    /// The pending sums that the user expects.
+    pub pending: [Option<u128>; 2],
 }
 
 /// All that decides whether an account accepts a posting.
@@ -62,11 +71,15 @@ pub struct Funds {
     pub ledger: usize,
     /// For each side, whether it must not exceed the other one.
     pub is_limited: [bool; 2],
+    pub normal_side: NormalSide,
     pub credit_limit: u128,
     pub posted: [u128; 2],
     pub pending: [u128; 2],
-    /// Set if the account is closed or frozen in the cluster.
-    pub is_blocked: bool,
+    /// Its open holds in the files.
+    pub held: [Held; 2],
+    /// Its state in the cluster.
+    pub is_closed: bool,
+    pub is_frozen: [bool; 2],
 }
 
 impl Funds {
@@ -78,10 +91,9 @@ impl Funds {
 
     /// Returns the balance on the normal side, as the API displays it.
     pub fn balance(&self, scale: u8) -> String {
-        let side = if self.is_limited == [false, true] {
-            DEBIT
-        } else {
-            CREDIT
+        let side = match self.normal_side {
+            NormalSide::Debit => DEBIT,
+            NormalSide::Credit => CREDIT,
         };
         let (more, less) = (self.posted[side], self.posted[1 - side]);
         signed(more < less, more.abs_diff(less), scale)
@@ -119,6 +131,7 @@ pub struct Chart {
     pub funds: DiskMap<Funds>,
     /// Number of values that found no room in the metadata of their rows.
     pub unkept: u64,
+    pub has_all_balances: bool,
 }
 
 impl Chart {
@@ -139,6 +152,7 @@ impl Chart {
             accounts: Tape::new()?,
             funds: DiskMap::new()?,
             unkept: 0,
+            has_all_balances: true,
         };
         chart.read_ledgers(global, folder).await?;
         while let Some(rows) = file.next_rows()? {
@@ -176,7 +190,29 @@ impl Chart {
         if chart.accounts.len() == 0 {
             return Err(Failure::usage(format!("{name} has no accounts")));
         }
+        chart.check_rows(&name, "account_rows", |ledger| {
+            [ledger.account_rows, ledger.row.account_rows]
+        })?;
         Ok(chart)
+    }
+
+    /// Fails if the file `name` has fewer rows of a ledger than its `column` states. `counts` returns these two numbers.
+    pub fn check_rows(
+        &self,
+        name: &str,
+        column: &str,
+        counts: fn(&ChartLedger) -> [u64; 2],
+    ) -> Result {
+        for ledger in &self.ledgers {
+            let [found, stated] = counts(ledger);
+            if found < stated {
+                return Err(Failure::usage(format!(
+                    "{name} has only {found} of the {stated} rows of the ledger {}: export it again. If you have removed rows on purpose, remove {column} too",
+                    ledger.row.id
+                )));
+            }
+        }
+        Ok(())
     }
 
     async fn read_ledgers(&mut self, global: &Global, folder: &Folder) -> Result {
@@ -200,6 +236,8 @@ impl Chart {
                         present_zone: None,
                         first_open: None,
                         total: 0,
+                        account_rows: 0,
+                        transfer_rows: 0,
                     }),
                 };
                 let ledger = &mut self.ledgers[place];
@@ -233,6 +271,8 @@ impl Chart {
                     .and_then(|close| Zone::parse(&close.time_zone)),
                 first_open: close.and_then(|close| Day::parse(&close.before?)),
                 total: present.totals.debits_posted,
+                account_rows: 0,
+                transfer_rows: 0,
             }),
         ))
     }
@@ -255,16 +295,19 @@ impl Chart {
         let scale = self.ledgers[ledger].row.scale;
         let credit_limit = folder.minor("credit_limit", row.credit_limit.as_ref(), scale)?;
         let balance = folder.minor("balance", row.balance.as_ref(), scale)?;
-        let mut is_limited = [
-            row.debits_must_not_exceed_credits,
-            row.credits_must_not_exceed_debits,
+        let pending = [
+            folder.minor(PENDING[DEBIT], row.debits_pending.as_ref(), scale)?,
+            folder.minor(PENDING[CREDIT], row.credits_pending.as_ref(), scale)?,
         ];
-        if credit_limit.is_some() {
-            if is_limited == [true; 2] {
-                return Err("an account with both limits cannot have a credit_limit".to_owned());
-            }
-            is_limited[DEBIT] = !is_limited[CREDIT];
-        }
+        self.has_all_balances &= balance.is_some();
+        self.ledgers[ledger].account_rows += 1;
+        let limits = quorate_machine::Limits::from(Limits {
+            debits_must_not_exceed_credits: row.debits_must_not_exceed_credits,
+            credits_must_not_exceed_debits: row.credits_must_not_exceed_debits,
+        });
+        let limits = limits.of_new_account(row.normal_side, credit_limit.is_some()).ok_or(
+            "a credit_limit needs an account whose only limit keeps its balance from going below zero",
+        )?;
         if let Some(time) = row.created_at {
             self.unkept += u64::from(!keep_as_metadata(&mut row.metadata, "created_at", time));
         }
@@ -273,36 +316,51 @@ impl Chart {
             id: row.id,
             ledger,
             code: row.code,
-            limits: Limits {
-                debits_must_not_exceed_credits: is_limited[DEBIT],
-                credits_must_not_exceed_debits: is_limited[CREDIT],
-            },
+            limits: limits.into(),
+            named_side: limits.is_side_reversed.then(|| limits.normal_side()),
             is_new: present.is_none(),
+            adds_limits: false,
             credit_limit,
             metadata: row.metadata,
             closes: row.is_closed,
             freeze: row.frozen,
             balance: balance.map(|units| signed(row.is_negative, units, scale)),
+            pending,
         };
         let mut funds = Funds {
             ledger,
-            is_limited,
+            is_limited: limited_sides(account.limits),
+            normal_side: limits.normal_side(),
             credit_limit: credit_limit.unwrap_or(0),
             posted: [0; 2],
             pending: [0; 2],
-            is_blocked: false,
+            held: Default::default(),
+            is_closed: false,
+            is_frozen: [false; 2],
         };
         if let Some(present) = present {
-            account.leave_out_present(present, &row.ledger)?;
+            account.leave_out_present(present, &row.ledger, funds.normal_side)?;
+            funds.is_limited = limited_sides(present.limits);
             let sums = present.account.balance.sums;
             funds.credit_limit = present.credit_limit.unwrap_or(0);
             funds.posted = [sums.debits_posted, sums.credits_posted];
             funds.pending =
                 [present.debits_pending, present.credits_pending].map(Option::unwrap_or_default);
-            funds.is_blocked = present.closed || present.frozen.is_some();
+            funds.is_closed = present.closed;
+            // A freeze that only a newer node knows counts for both sides.
+            let is_frozen_unless =
+                |other: Freeze| present.frozen.is_some_and(|sides| sides != other.into());
+            funds.is_frozen = [Freeze::Credits, Freeze::Debits].map(is_frozen_unless);
         }
         Ok((account, funds))
     }
+}
+
+fn limited_sides(limits: Limits) -> [bool; 2] {
+    [
+        limits.debits_must_not_exceed_credits,
+        limits.credits_must_not_exceed_debits,
+    ]
 }
 
 /// Checks that `ledger` can become the ledger in `row`.
@@ -335,12 +393,22 @@ fn check_ledger(row: &LedgerRow, ledger: &ChartLedger) -> Result<(), String> {
 
 impl ChartAccount {
     /// Removes what the account in the cluster has already. Fails if it cannot become this one.
-    fn leave_out_present(&mut self, present: &AccountState, ledger: &str) -> Result<(), String> {
+    fn leave_out_present(
+        &mut self,
+        present: &AccountState,
+        ledger: &str,
+        side: NormalSide,
+    ) -> Result<(), String> {
         let (id, fixed) = (&self.id, &present.account);
+        let limits = quorate_machine::Limits::from(fixed.limits).changed_to(self.limits.into());
+        let fits_credit_limit = |limits: quorate_machine::Limits| {
+            present.credit_limit.is_none() || limits.on_side(side).allow_credit_limit()
+        };
         let differences = [
             (fixed.ledger != ledger, "in another ledger"),
             (fixed.code != self.code, "with another code"),
-            (fixed.limits != self.limits, "with other limits"),
+            (!limits.is_some_and(fits_credit_limit), "with other limits"),
+            (fixed.normal_side != side.name(), "with another normal_side"),
             // Somebody has stopped its payments on purpose, and an import must not undo that.
             (
                 present.closed && !self.closes,
@@ -354,6 +422,7 @@ impl ChartAccount {
         if let Some((_, how)) = differences.iter().find(|(differs, _)| *differs) {
             return Err(format!("the cluster has the account {id} {how}"));
         }
+        self.adds_limits = fixed.limits != self.limits;
         self.credit_limit
             .take_if(|limit| present.credit_limit == Some(*limit));
         self.metadata

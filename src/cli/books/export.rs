@@ -12,11 +12,12 @@ use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_client::{Ask, Level};
 use quorate_interchange::books::{DisputeState, Metadata};
 use quorate_machine::decimal;
-use quorate_machine::kinds::Status;
+use quorate_machine::kinds::{Kind, Status};
 use serde::Serialize;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
+use super::chart::{CREDIT, DEBIT};
 use super::files::{ACCOUNTS, LEDGERS, Meter, TRANSFERS};
 use crate::cli::Global;
 use crate::cli::format::{decode, record_lines, tell};
@@ -73,6 +74,33 @@ impl Lines {
     }
 }
 
+/// What the rows so far add up to, by the id of a ledger or an account.
+#[derive(Default)]
+struct Totals {
+    account_rows: BTreeMap<String, u64>,
+    transfer_rows: BTreeMap<String, u64>,
+    /// The pending sums of the accounts themselves would contradict the rows as soon as a hold expires during the export.
+    pending: BTreeMap<String, [u128; 2]>,
+}
+
+impl Totals {
+    fn add(&mut self, posting: &TransferBody) {
+        *self
+            .transfer_rows
+            .entry(posting.ledger.clone().unwrap_or_default())
+            .or_default() += 1;
+        if posting.status == Status::Held.name() {
+            for (side, account) in [
+                (DEBIT, &posting.debit_account),
+                (CREDIT, &posting.credit_account),
+            ] {
+                self.pending.entry(account.clone()).or_default()[side] +=
+                    posting.remaining.unwrap_or(posting.amount);
+            }
+        }
+    }
+}
+
 impl ExportBooks {
     pub async fn run(self, global: &Global) -> Result {
         let client = global.client()?;
@@ -81,6 +109,17 @@ impl ExportBooks {
         let [ledgers, accounts, transfers] =
             [LEDGERS, ACCOUNTS, TRANSFERS].map(|stem| Lines::create(&self.folder, stem));
         let (mut ledgers, mut accounts, mut transfers) = (ledgers?, accounts?, transfers?);
+        let scales = BTreeMap::from_iter(all.iter().map(|ledger| (&*ledger.id, ledger.scale)));
+        let mut totals = Totals::default();
+        let refusals = write_transfers(global, &scales, index, &mut transfers, &mut totals).await?;
+        let mut pages = Pages::of("/v1/accounts");
+        while let Some(page) = pages.next::<AccountState>(global, &client).await? {
+            for body in page.data {
+                *totals.account_rows.entry(body.ledger.clone()).or_default() += 1;
+                let pending = totals.pending.remove(&body.id).unwrap_or_default();
+                accounts.write(&AccountLine::new(body, pending))?;
+            }
+        }
         for ledger in &all {
             let close = read_close(global, &ledger.id).await?;
             let close = close.filter(|close| close.has_time_zone);
@@ -95,16 +134,10 @@ impl ExportBooks {
                 scale: *scale,
                 time_zone,
                 closed_before: closed_before.flatten(),
+                account_rows: totals.account_rows.remove(id).unwrap_or_default(),
+                transfer_rows: totals.transfer_rows.remove(id).unwrap_or_default(),
             })?;
         }
-        let mut pages = Pages::of("/v1/accounts");
-        while let Some(page) = pages.next::<AccountState>(global, &client).await? {
-            page.data
-                .into_iter()
-                .try_for_each(|body| accounts.write(&AccountLine::from(body)))?;
-        }
-        let scales = BTreeMap::from_iter(all.iter().map(|ledger| (&*ledger.id, ledger.scale)));
-        let refusals = write_transfers(global, &scales, index, &mut transfers).await?;
         let counts = [
             (LEDGERS, ledgers.count),
             (ACCOUNTS, accounts.count),
@@ -135,6 +168,7 @@ async fn write_transfers(
     scales: &BTreeMap<&str, u8>,
     index: u64,
     out: &mut Lines,
+    totals: &mut Totals,
 ) -> Result<u64> {
     let (client, mut refusals) = (global.client()?, 0);
     let (mut pages, mut meter) = (
@@ -157,7 +191,9 @@ async fn write_transfers(
                 let scale = scale.filter(|_| is_whole).ok_or_else(|| {
                     Failure::refused(format!("{} is in a period file that the node lacks: `quorate period list` names it", posting.id))
                 })?;
-                out.write(&PostingLine::new(posting, *scale))?;
+                totals.add(posting);
+                let id = (transaction.postings.len() > 1).then_some(&*transaction.id);
+                out.write(&PostingLine::new(posting, id, *scale))?;
             }
         }
     }
@@ -192,6 +228,8 @@ struct LedgerLine<'a> {
     time_zone: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     closed_before: Option<String>,
+    account_rows: u64,
+    transfer_rows: u64,
 }
 
 #[derive(Serialize)]
@@ -199,7 +237,10 @@ struct AccountLine {
     id: String,
     ledger: String,
     balance: String,
+    debits_pending: String,
+    credits_pending: String,
     code: u32,
+    normal_side: String,
     #[serde(flatten)]
     limits: Limits,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -213,14 +254,17 @@ struct AccountLine {
     metadata: Metadata,
 }
 
-impl From<AccountState> for AccountLine {
-    fn from(body: AccountState) -> AccountLine {
+impl AccountLine {
+    fn new(body: AccountState, pending: [u128; 2]) -> AccountLine {
         let (unit, account) = (Unit::of_account(&body.account), body.account);
         AccountLine {
             id: account.id,
             ledger: account.ledger,
             balance: account.balance.display,
+            debits_pending: unit.number(pending[DEBIT]),
+            credits_pending: unit.number(pending[CREDIT]),
             code: account.code,
+            normal_side: account.normal_side,
             limits: account.limits,
             credit_limit: body.credit_limit.map(|limit| unit.number(limit)),
             closed: body.closed,
@@ -234,6 +278,8 @@ impl From<AccountState> for AccountLine {
 #[derive(Serialize)]
 struct PostingLine<'a> {
     id: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transaction: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     date: Option<&'a str>,
     kind: &'a str,
@@ -255,8 +301,10 @@ struct PostingLine<'a> {
     keep: bool,
     #[serde(skip_serializing_if = "Not::not")]
     forced: bool,
-    #[serde(skip_serializing_if = "Not::not")]
-    reversal: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reversal: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    chargeback: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     dispute: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -273,8 +321,8 @@ struct PostingLine<'a> {
     metadata: Option<&'a Metadata>,
 }
 
-impl PostingLine<'_> {
-    fn new(body: &TransferBody, scale: u8) -> PostingLine<'_> {
+impl<'a> PostingLine<'a> {
+    fn new(body: &'a TransferBody, transaction: Option<&'a str>, scale: u8) -> PostingLine<'a> {
         let number = |minor| decimal::format(minor, scale);
         let lacks = |name: &str| {
             body.metadata
@@ -282,8 +330,13 @@ impl PostingLine<'_> {
                 .is_none_or(|pairs| !pairs.contains_key(name))
         };
         let withdrawn = (body.chargeback == Some(true)).then_some(DisputeState::Withdrawn.name());
+        let (is_refund, dispute) = (
+            body.kind() == Kind::Refund,
+            body.dispute.as_deref().or(withdrawn),
+        );
         PostingLine {
             id: &body.id,
+            transaction,
             date: body.date.as_deref(),
             kind: body.kind().name(),
             of: body.of_id.as_deref().or(body.of.as_deref()),
@@ -298,8 +351,9 @@ impl PostingLine<'_> {
             part_of: body.part_of.as_deref(),
             keep: body.keep.unwrap_or_default(),
             forced: body.forced,
-            reversal: body.reversal,
-            dispute: body.dispute.as_deref().or(withdrawn),
+            reversal: is_refund.then_some(body.reversal),
+            chargeback: (is_refund && body.forced && !body.reversal).then_some(dispute.is_some()),
+            dispute,
             refunded: body.refunded.map(number),
             remaining: body.remaining.map(number),
             expires_at: body.expires_at.as_deref(),

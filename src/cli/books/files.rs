@@ -65,16 +65,6 @@ impl Folder {
         let wrong = |error| Failure::usage(format!("{name}: {error}"));
         let file = File::open(path).map_err(wrong)?;
         let len = file.metadata().map_err(wrong)?.len();
-        // A failed export leaves such a file. In JSON Lines, it is the only way to write no rows.
-        if len == 0
-            && path
-                .extension()
-                .is_some_and(|end| end == "csv" || end == "tsv")
-        {
-            return Err(Failure::usage(format!(
-                "{name} is empty: export it again. A file without rows needs its heading"
-            )));
-        }
         let options = Options {
             format: None,
             encoding: self.encoding.as_deref(),
@@ -82,6 +72,10 @@ impl Folder {
         };
         Ok(Some(BookFile {
             name,
+            is_table: path
+                .extension()
+                .is_some_and(|end| end == "csv" || end == "tsv"),
+            may_be_blank: false,
             reader: RowReader::new(file, options),
             meter: Meter::with("reading", Progress::of_bytes("reading", len), len),
         }))
@@ -112,6 +106,9 @@ impl Folder {
 /// A file that is being read.
 pub struct BookFile<'f, R> {
     pub name: String,
+    is_table: bool,
+    /// Set if JSON Lines without a row are accepted. A failed export leaves the same, so something else must show that none is missing.
+    pub may_be_blank: bool,
     reader: RowReader<'f, R, File>,
     meter: Meter,
 }
@@ -129,8 +126,14 @@ impl<R: Row> BookFile<'_, R> {
         self.reader.problems().add(Problem::new(line, detail));
     }
 
-    /// Fails if a row was unreadable or refused. Otherwise, returns the name of the file.
+    /// Fails if the file is empty, or if a row was unreadable or refused. Otherwise, returns the name of the file.
     pub fn finish(mut self) -> Result<String> {
+        if self.reader.is_blank() && (self.is_table || !self.may_be_blank) {
+            return Err(Failure::usage(format!(
+                "{} is empty: export it again. A file without rows must be CSV with its heading",
+                self.name
+            )));
+        }
         fail_if_any(
             &self.name,
             std::mem::take(self.reader.problems()),

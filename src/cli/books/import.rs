@@ -24,12 +24,13 @@ const PLANS_MAX: usize = 3;
 
 The folder has these files, as `quorate books export` writes them or as CSV with a heading:
   ledgers    id, asset, scale; optionally time_zone and closed_before. Not needed for ledgers that exist
-  accounts   id, ledger, balance; optionally credit_limit, debits_must_not_exceed_credits, closed, frozen and metadata.NAME
+  accounts   id, ledger, balance, and debits_pending if it has open holds; optionally normal_side, credit_limit,
+             debits_must_not_exceed_credits, closed, frozen and metadata.NAME
   transfers  id, date or created_at, debit_account, credit_account, amount; optionally kind, of, fee, fee_account, expires_at,
-             dispute, reversal and metadata.NAME. The oldest row comes first
+             status, dispute, reversal, transaction and metadata.NAME. The oldest row comes first
 
-Nothing is sent unless all rows can be posted and give the stated balances. A transfer that a limit would refuse is forced. At the
-end, the balances in the cluster are compared. After an interruption, or with newer files, run the command again: it continues
+Nothing is sent unless all rows can be posted and give the stated sums. A transfer that a limit would refuse is forced. At the
+end, the sums in the cluster are compared. After an interruption, or with newer files, run the command again: it continues
 with what the cluster lacks. Nothing else may write to these accounts meanwhile.
 
 The token needs the scopes ledger:write, ledger:force and ledger:freeze. The exit code is 10 if only a part was done.")]
@@ -59,7 +60,7 @@ impl ImportBooks {
         if tally.balances_compared < tally.accounts {
             let count = tally.accounts - tally.balances_compared;
             note(&format!(
-                "warning: {count} accounts state no balance, so a missing transfer of theirs cannot be noticed"
+                "warning: {count} accounts state no balance, or not their debits_pending, so a missing transfer of theirs cannot be noticed"
             ));
         }
         tell(global.output, &self.summary(&tally), &json!(tally));
@@ -71,7 +72,7 @@ impl ImportBooks {
         for _ in 0..PLANS_MAX {
             let mut chart = Chart::read(global, &self.folder).await?;
             let mut bookings = Bookings::read(&self.folder, &mut chart)?;
-            warn_of_losses(&chart, &bookings);
+            warn_of_losses(&chart);
             // The last request of a killed import can still arrive. The sums of the accounts may or may not include it.
             if presence::mark(global, &mut bookings).await? > chart.index {
                 cause = "another import is posting the same books".to_owned();
@@ -123,12 +124,7 @@ impl ImportBooks {
     }
 }
 
-fn warn_of_losses(chart: &Chart, bookings: &Bookings) {
-    for ledger in &bookings.dated_in_utc {
-        warn_once(&format!(
-            "the ledger {ledger} has no time_zone, so its transfers get their dates in UTC"
-        ));
-    }
+fn warn_of_losses(chart: &Chart) {
     if chart.unkept > 0 {
         warn_once(&format!(
             "{} values of created_at or author are not kept, because the metadata of their rows is full or has that name. The dates are kept",

@@ -12,6 +12,7 @@ use super::booking::{Booking, InCluster, Leg, LegTerms, Link, Rest, Stated};
 use super::bookings::Bookings;
 use super::chart::{CREDIT, Chart, DEBIT, Funds};
 use super::files::{Meter, fail_if_any, now_ns};
+use super::held::{self, PENDING};
 use super::scratch::Tape;
 use crate::cli::output::{Exit, Result};
 
@@ -41,6 +42,7 @@ pub struct Tally {
     /// Transactions that only the import forces, and the id of the first one.
     pub forced: u64,
     pub first_forced: Option<String>,
+    /// Accounts whose rows prove their balance and the money that they have on hold.
     pub balances_compared: u64,
 }
 
@@ -103,32 +105,59 @@ impl Agenda {
             player.agenda.last_lapsed = Some(booking.id.clone());
             player.play(booking)?;
         }
+        for booking in lapsed.read()? {
+            for leg in booking?.legs {
+                for side in [DEBIT, CREDIT] {
+                    let pending = &mut player.funds(&leg.accounts[side])?.pending[side];
+                    *pending = pending.saturating_sub(leg.amount);
+                }
+            }
+        }
         let Player {
             mut agenda,
             problems,
+            now_ns,
             ..
         } = player;
         fail_if_any(&bookings.name, problems, Exit::Refused)?;
-        agenda.tally.balances_compared = check_balances(chart)?;
+        agenda.tally.balances_compared = check_balances(chart, bookings.are_exported, now_ns)?;
         Ok(agenda)
     }
 }
 
-/// Fails unless the accounts will have the balances that their rows state. Returns the number of these rows.
-fn check_balances(chart: &mut Chart) -> Result<u64> {
+/// Fails unless the accounts will have the balances and the pending sums that their rows state. Returns the number of rows that prove both.
+fn check_balances(chart: &mut Chart, are_exported: bool, now_ns: u64) -> Result<u64> {
     let (mut problems, mut count) = (Unreadable::default(), 0);
     for account in chart.accounts.read()? {
         let account = account?;
+        let scale = chart.ledgers[account.ledger].row.scale;
+        let funds = chart
+            .funds
+            .get(&account.id)?
+            .expect("each account has funds");
+        if let Some(why) = held::difference(
+            &account.id,
+            account.pending,
+            funds.held,
+            funds.pending,
+            (scale, now_ns),
+        ) {
+            problems.add(Problem::new(account.line, why));
+        }
         let Some(expected) = account.balance else {
             continue;
         };
-        count += 1;
-        let scale = chart.ledgers[account.ledger].row.scale;
-        let balance = chart
-            .funds
-            .get(&account.id)?
-            .expect("each account has funds")
-            .balance(scale);
+        // The sum of the payer shows each missing hold, so the payee needs none.
+        if funds.held[DEBIT].sum == 0 || account.pending[DEBIT].is_some() {
+            count += 1;
+        } else if !are_exported {
+            let detail = format!(
+                "{} has open holds, so its balance cannot show that one is missing: state their sum in {}",
+                account.id, PENDING[DEBIT]
+            );
+            problems.add(Problem::new(account.line, detail));
+        }
+        let balance = funds.balance(scale);
         if balance != expected {
             let others = if account.is_new {
                 ""
@@ -161,6 +190,12 @@ impl Player<'_> {
         for (place, leg) in booking.legs.iter().enumerate() {
             if let Some(why) = contradiction(leg, self.chart.ledgers[leg.ledger].row.scale) {
                 self.problems.add(Problem::new(leg.line, why));
+            }
+            if leg.is_open(self.now_ns) {
+                for side in [DEBIT, CREDIT] {
+                    self.funds(&leg.accounts[side])?.held[side]
+                        .add(leg.rest.left, leg.terms.expires_ns);
+                }
             }
             if leg.stated.dispute == Some(DisputeState::Known(Dispute::Lost)) {
                 self.agenda
@@ -303,26 +338,32 @@ impl Player<'_> {
     /// Returns true if a node could refuse `group`, which was just applied. Adds the accounts whose limits decide that to `limited`.
     ///
     /// As in a node, the limits apply to the effect of a payment together with its parts, and a hold has passed them for its capture.
+    /// A part passes through the account that it shares with its payment, also if that is closed or frozen.
     fn needs_force(&mut self, group: &[Leg], limited: &mut Vec<String>) -> Result<bool> {
         let counts = |leg: &&Leg| !matches!(leg.kind, Kind::Capture | Kind::Void);
         let mut is_needed = false;
         for (leg, side) in group.iter().flat_map(|leg| [(leg, DEBIT), (leg, CREDIT)]) {
             let account = &leg.accounts[side];
             let funds = self.funds(account)?;
-            is_needed |= funds.is_blocked && leg.kind != Kind::Void;
-            if !funds.is_limited[side] || !counts(&leg) {
-                continue;
-            }
-            limited.push(account.clone());
             let sum = |sum: u128, leg: &Leg| sum.saturating_add(leg.amount);
-            let taken = group
-                .iter()
-                .filter(counts)
-                .filter(|leg| leg.accounts[side] == *account);
-            let given = group
-                .iter()
-                .filter(|leg| leg.moves() && leg.accounts[1 - side] == *account);
-            is_needed |= funds.exceeds(side) && taken.fold(0, sum) > given.fold(0, sum);
+            let is_covered = || {
+                let taken = group
+                    .iter()
+                    .filter(counts)
+                    .filter(|leg| leg.accounts[side] == *account);
+                let given = group
+                    .iter()
+                    .filter(|leg| leg.moves() && leg.accounts[1 - side] == *account);
+                taken.fold(0, sum) <= given.fold(0, sum)
+            };
+            let is_blocked =
+                funds.is_frozen[side] && leg.kind != Kind::Void || funds.is_closed && counts(&leg);
+            let is_shared = leg.part_of.is_some() && group[0].accounts[1 - side] == *account;
+            is_needed |= is_blocked && !(is_shared && is_covered());
+            if funds.is_limited[side] && counts(&leg) {
+                limited.push(account.clone());
+                is_needed |= funds.exceeds(side) && !is_covered();
+            }
         }
         Ok(is_needed)
     }

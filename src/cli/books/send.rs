@@ -9,11 +9,12 @@ use quorate_client::accounts::{AccountTerms, Freeze, freeze_ask};
 use quorate_client::api::batch::{BatchFate, BatchResults};
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::books::time_zone_ask;
-use quorate_client::ledgers::{Change, NewLedger, path};
+use quorate_client::ledgers::{Change, Limits, NewLedger, path};
 use quorate_client::transactions::{TransactionTerms, lose_ask};
 use quorate_client::{Amount, Answer, Ask, Level, Repeat};
 use quorate_interchange::books::Metadata;
 use quorate_interchange::{Problem, Unreadable, metadata_json};
+use quorate_machine::decimal;
 use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::zone::Zone;
 use serde::Serialize;
@@ -21,6 +22,7 @@ use serde::Serialize;
 use super::booking::Booking;
 use super::chart::{Chart, ChartAccount};
 use super::files::{Meter, fail_if_any, now_ns};
+use super::held;
 use super::plan::{Agenda, Amendment, Dispatch};
 use super::request;
 use crate::cli::Global;
@@ -132,7 +134,7 @@ impl<'a> Sender<'a> {
         let states = chart
             .accounts
             .read()?
-            .map(|account| Ok(last_changes(account?)));
+            .map(|account| Ok(last_changes(account?, chart)));
         self.write_all("changing accounts", count, states).await?;
         self.compare(chart).await?;
         self.close_ledgers(chart).await?;
@@ -261,7 +263,7 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    /// Fails unless the cluster has the balances that the file of accounts states.
+    /// Fails unless the cluster has the balances and the pending sums that the file of accounts states.
     async fn compare(&self, chart: &mut Chart) -> Result {
         let (mut accounts, mut problems) = (chart.accounts.read()?, Unreadable::default());
         let (mut meter, mut done) = (Meter::new("comparing balances", chart.accounts.len()), 0);
@@ -271,16 +273,30 @@ impl<'a> Sender<'a> {
                 .take(BALANCES_AT_ONCE)
                 .collect::<Result<Vec<_>>>()?;
             done += some.len() as u64;
-            some.retain(|account| account.balance.is_some());
+            some.retain(|account| account.balance.is_some() || account.pending != [None; 2]);
             let found = find_accounts(
                 self.global,
                 &Vec::from_iter(some.iter().map(|account| &*account.id)),
             )
             .await?;
             for ChartAccount {
-                line, id, balance, ..
+                line,
+                id,
+                ledger,
+                balance,
+                pending,
+                ..
             } in some
             {
+                let held = chart.funds.get(&id)?.expect("each account has funds").held;
+                let sums = found
+                    .get(&id)
+                    .map(|body| [body.debits_pending, body.credits_pending]);
+                let sums = sums.unwrap_or_default().map(Option::unwrap_or_default);
+                let scale = chart.ledgers[ledger].row.scale;
+                if let Some(why) = held::difference(&id, pending, held, sums, (scale, now_ns())) {
+                    problems.add(Problem::new(line, why));
+                }
                 let present = found
                     .get(&id)
                     .map_or("no balance", |body| &body.account.balance.display);
@@ -324,6 +340,9 @@ fn creation(account: ChartAccount, chart: &Chart) -> Option<Ask> {
     let mut terms = AccountTerms::new(&account.id, &chart.ledgers[account.ledger].row.id)
         .code(account.code)
         .limits(account.limits);
+    if let Some(side) = account.named_side {
+        terms = terms.normal_side(side);
+    }
     if let Some(limit) = account.credit_limit {
         terms = terms.credit_limit(Amount::minor_units(limit));
     }
@@ -354,11 +373,13 @@ fn amend(amendment: Amendment) -> Ask {
 }
 
 /// Returns the requests that give `account` the state in its row. A closed or frozen account would have refused its own history.
-fn last_changes(account: ChartAccount) -> Vec<Ask> {
+fn last_changes(account: ChartAccount, chart: &Chart) -> Vec<Ask> {
     #[derive(Default, PartialEq, Serialize)]
     struct Body {
         #[serde(skip_serializing_if = "Metadata::is_empty")]
         metadata: Metadata,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        limits: Option<Limits>,
         #[serde(skip_serializing_if = "Option::is_none")]
         credit_limit: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -366,12 +387,16 @@ fn last_changes(account: ChartAccount) -> Vec<Ask> {
     }
     let mut body = Body {
         closed: account.closes.then_some(true),
+        limits: account.adds_limits.then_some(account.limits),
         ..Body::default()
     };
     if !account.is_new {
+        let scale = chart.ledgers[account.ledger].row.scale;
         (body.metadata, body.credit_limit) = (
             account.metadata,
-            account.credit_limit.map(|limit| limit.to_string()),
+            account
+                .credit_limit
+                .map(|limit| decimal::format(limit, scale)),
         );
     }
     let change = (body != Body::default())

@@ -245,6 +245,12 @@ impl<'a> Edits<'a> {
         }
     }
 
+    /// Returns the date of posted opening balances that already include some of the `new` transactions.
+    pub fn later_opening(&self, new: &[Vec<Transfer>]) -> Option<&str> {
+        let is_included = |chain: &Vec<Transfer>| field(chain, DATE) < self.opened.as_str();
+        new.iter().any(is_included).then_some(&self.opened)
+    }
+
     /// Returns the edited transactions among `new`, and tells the user about the posted ones that stay.
     pub fn finish(mut self, new: &[Vec<Transfer>]) -> Vec<Versions> {
         let mut edited = Vec::new();
@@ -277,15 +283,6 @@ impl<'a> Edits<'a> {
             {
                 note(&format!("  {}", describe(old)));
             }
-        }
-        if new
-            .iter()
-            .any(|chain| field(chain, DATE) < self.opened.as_str())
-        {
-            note(&format!(
-                "warning: opening balances of {} are posted. If they include the earlier transactions of this file, these count twice",
-                self.opened
-            ));
         }
         edited.extend(self.moved(&open));
         edited.sort_by_key(|versions| versions.new[0].line);

@@ -295,6 +295,17 @@ impl ImportJournal {
             }
             // A transaction that is not imported must not take the old version of one that is.
             new.retain(|chain| self.selection.has(chain));
+            if let Some(day) = edits
+                .later_opening(&new)
+                .filter(|_| self.edited != Some(Edited::Add))
+            {
+                return Err(Failure::new(
+                    Exit::Conflict,
+                    format!(
+                        "nothing was sent: opening balances of {day} are posted, so the earlier transactions of this file would count twice. Leave them out with --from {day}, or post them with --edited add"
+                    ),
+                ));
+            }
             edited = edits.finish(&new);
         }
         new.retain(|chain| self.selection.has(chain));
@@ -541,6 +552,7 @@ fn reversal(chain: &[Transfer], line: usize) -> Vec<Transfer> {
     });
     let mut reversed: Vec<_> = reversed.collect();
     reversed[0].metadata = chain[0].metadata.clone();
+    journal::rename_other_dates(&mut reversed[0].metadata);
     journal::name(&mut reversed, &format!("{}{REVERSED}", chain[0].id));
     reversed
 }

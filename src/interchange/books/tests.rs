@@ -46,7 +46,7 @@ fn rows_and_their_lines_are_the_same_wherever_a_piece_ends() {
 fn a_line_end_that_two_pieces_share_counts_once() {
     let heading = "id,amount,metadata.note";
     let padding = " ".repeat((256 << 10) - heading.len() - "\na,1,b\r".len());
-    let (rows, _) = read(format!("{heading}\na,1,b{padding}\r\nc,1,d").as_bytes());
+    let (rows, _) = read(format!("{heading}\na,1,b{padding}\r\nc,1,d\n").as_bytes());
     assert_eq!(rows[1], (3, "c".to_owned(), "d".to_owned()));
 }
 

@@ -104,8 +104,69 @@ fn a_transaction_without_its_other_side_is_refused() {
         );
     }
     assert_eq!(short(&whole).unwrap().transactions.len(), 2);
-    // The other side has a date of its own.
-    short(&[(1, "rent", "800", "EUR"), (2, "bank", "-800", "EUR")]).unwrap();
+    // Only ledger writes a posting with a date of its own as another transaction.
+    short(&[(1, "rent", "800", "EUR"), (2, "bank", "-800", "EUR")]).unwrap_err();
+    let row =
+        |day, amount| format!(r#""2026/01/{day}","","x","a{day}","EUR","{amount}","","""#) + "\n";
+    journal(&(row(10, 800) + &row(20, -800))).unwrap();
+    journal(&(row(10, 800) + &row(20, -80))).unwrap_err();
+}
+
+#[test]
+fn no_cut_of_a_journal_gives_a_transaction_that_the_whole_lacks() {
+    let rows = [
+        (1, "bank", "2000.55", "EUR"),
+        (1, "salary", "-2000.55", "EUR"),
+        (2, "hotel", "120.25", "$"),
+        (2, "train", "80.75", "EUR"),
+        (2, "cash", "-120.25", "$"),
+        (2, "bank", "-80.75", "EUR"),
+    ];
+    let file = |heading: &str, row: fn(&(u8, &str, &str, &str)) -> String| {
+        heading.to_owned() + &String::from_iter(rows.iter().map(row))
+    };
+    for text in [
+        file(HEADING, |(id, account, amount, unit)| {
+            format!("{id},2026-01-31,,,,x,,{account},{amount},{unit},,,,\n")
+        }),
+        file("", |(id, account, amount, unit)| {
+            format!(
+                "\"2026/01/31\",\"\",\"x{id}\",\"{account}\",\"{unit}\",\"{amount}\",\"\",\"\"\n"
+            )
+        }),
+        file(
+            "id,date,account,amount,currency\n",
+            |(id, account, amount, unit)| format!("{id},2026-01-31,{account},{amount},{unit}\n"),
+        ),
+        file(
+            "id,date,account,currency,amount\n",
+            |(id, account, amount, unit)| format!("{id},2026-01-31,{account},{unit},{amount}\n"),
+        ),
+    ] {
+        let whole = journal(&text).unwrap().transactions;
+        assert_eq!(whole.len(), 2, "{text}");
+        for len in 0..text.len() {
+            if let Ok(cut) = journal(&text[..len]) {
+                assert!(whole.starts_with(&cut.transactions), "{}", &text[..len]);
+            }
+        }
+    }
+}
+
+#[test]
+fn amounts_that_balance_only_before_rounding_are_whole() {
+    let rows = ["0.333", "0.333", "0.334", "-1"]
+        .map(|amount| format!("1,2026-01-31,,,,x,,a{amount},{amount},EUR,,,,\n"));
+    let text = format!("{HEADING}{}", rows.concat());
+    let mut postings = read_postings(text.as_bytes(), &Options::default()).unwrap();
+    postings
+        .iter_mut()
+        .for_each(|posting| posting.amount.round(2));
+    let rounded = Journal::new(&postings, &units()).unwrap();
+    assert_eq!(
+        changes(&rounded.transactions[0])["equity:conversion@EUR"],
+        1
+    );
 }
 
 #[test]

@@ -30,7 +30,7 @@ fn rewritten(text: &str, separator: u8, change: impl Fn(&str, &str) -> String) -
 /// Returns both files, with each amount changed.
 fn amounts(separator: u8, change: impl Fn(&str) -> String) -> [Vec<u8>; 2] {
     let cell = |column: &str, value: &str| {
-        if ["amount", "fee", "balance", "credit_limit"].contains(&column) {
+        if ["amount", "fee", "balance", "credit_limit", "debits_pending"].contains(&column) {
             change(value)
         } else {
             value.to_owned()
