@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::NormalSide;
+
 use super::amount::Amount;
 use super::dated::Dated;
 
@@ -70,12 +72,10 @@ pub struct Account {
     pub credits_must_not_exceed_debits: bool,
     /// Metadata: names and values that the sender chose.
     pub metadata: BTreeMap<String, String>,
-    /// How far the balance may go below zero. The API accepts the text of this amount.
+    /// The side on which the balance grows, if the file names it.
+    pub normal_side: Option<NormalSide>,
+    /// How far the balance may go below zero. In major units, its text follows the rules of the API.
     pub credit_limit: Option<Amount>,
-    /// Set if the listed account was closed. A new account can be neither closed nor frozen.
-    pub is_closed: bool,
-    /// Set if a side of the listed account was frozen.
-    pub is_frozen: bool,
 }
 
 /// Returns metadata in the form that the ledger stores: a canonical JSON object, or an empty string if there is no

@@ -22,6 +22,11 @@ impl Dropped {
         }
     }
 
+    /// Returns true if the file has balances, but is no list of accounts. Its author then expects the accounts to get them.
+    pub(super) fn has_opening_balances(&self) -> bool {
+        self.0.contains("balance") && !self.0.contains("created_at")
+    }
+
     /// Returns the warning for a file of accounts.
     pub fn of_accounts(&self) -> Option<String> {
         self.warning(", so a new account begins today, without a balance")

@@ -9,7 +9,7 @@
 //! | bytes to text: byte-order marks, UTF-8, UTF-16, named encodings; packed files, such as workbooks, are refused | `text` |
 //! | CSV text to records and columns | `table` |
 //! | JSON Lines to objects | `json`, `object` |
-//! | values to a [`Transfer`] or an [`Account`], for both formats | `row`, `transfer` |
+//! | values to a [`Transfer`] or an [`Account`], for both formats | `row`, `transfer`, `accounts` |
 //! | the date of a transfer | `dated` |
 //! | the columns that an account leaves out | `dropped` |
 //! | values to the rows of whole books | `books` |
@@ -19,6 +19,7 @@
 //! | what is wrong with a file | `problem` |
 //! | rules across rows: repeated ids, chains, the order of an export | `check` in this file |
 
+mod accounts;
 mod amount;
 mod api;
 #[expect(
@@ -44,6 +45,7 @@ mod transfer;
 
 use std::collections::HashMap;
 
+pub use accounts::{WholeNumbers, read_accounts};
 pub use amount::Amount;
 pub use api::{Account, Format, Options, Transfer, metadata_json};
 pub use dated::{Dated, keep_date};
@@ -104,69 +106,6 @@ pub fn read_transfers_in_minor_units(
         ..*options
     };
     check(rows(bytes, &minor, &mut Dropped::default())?)
-}
-
-/// Checks that the form of `amounts` shows their unit. Each comes with its line, and is in the column `name`.
-fn check_one_unit<'a>(
-    name: &str,
-    mut amounts: impl Iterator<Item = (usize, &'a Amount)> + Clone,
-) -> Result<(), Unreadable> {
-    let first = |has_point| {
-        amounts
-            .clone()
-            .find(|(_, amount)| amount.has_point() == has_point)
-    };
-    let (Some((line, with)), without) = (first(true), first(false)) else {
-        return Ok(());
-    };
-    let detail = if let Some((other_line, without)) = without {
-        format!(
-            "{name} \"{with}\" has a decimal point, but \"{without}\" in line {other_line} has none: write every {name} with a point"
-        )
-    } else if amounts.all(|(_, amount)| amount.is_whole_float()) {
-        format!(
-            "every {name} ends in .0, so the unit is unclear: write \"{with}0\", or minor units without a point"
-        )
-    } else {
-        return Ok(());
-    };
-    let remedy = Some(Remedy::MajorUnits);
-    Err(Problem {
-        line,
-        detail,
-        remedy,
-    }
-    .into())
-}
-
-/// Reads all accounts of a file.
-///
-/// # Errors
-/// If any part of the file is wrong or ambiguous.
-pub fn read_accounts(
-    bytes: &[u8],
-    options: &Options<'_>,
-    dropped: &mut Dropped,
-) -> Result<Vec<Account>, Unreadable> {
-    let mut accounts: Vec<Account> = rows(bytes, options, dropped)?;
-    if options.major_units {
-        for limit in accounts
-            .iter_mut()
-            .filter_map(|row| row.credit_limit.as_mut())
-        {
-            limit.take_as_major();
-        }
-    } else {
-        let limits = accounts
-            .iter()
-            .filter_map(|row| Some((row.line, row.credit_limit.as_ref()?)));
-        // Zero is the same in both units.
-        check_one_unit(
-            "credit_limit",
-            limits.filter(|(_, limit)| limit.minor(limit.places()) != Ok(0)),
-        )?;
-    }
-    Ok(accounts)
 }
 
 /// Reads the postings of a journal, as `hledger print -x -O csv`, `ledger csv` or `bean-query -f csv` writes them. They write the amount 0

@@ -1,13 +1,13 @@
-//! Converts the values of a CSV row or a JSON object into a transfer or an account.
+//! Converts the values of a CSV row or a JSON object into the fields of a row.
 
 use std::collections::BTreeMap;
 
 use quorate_machine::{
-    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, decimal, id,
+    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
 };
 
 use super::amount::Amount;
-use super::api::{Account, metadata_json};
+use super::api::metadata_json;
 use super::dropped::Dropped;
 use super::object::Object;
 use super::problem::{Problem, Remedy, Unreadable};
@@ -338,84 +338,4 @@ pub fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), String>
         }
     }
     Ok(())
-}
-
-impl Row for Account {
-    const VALID: &'static str = "id, ledger, code, debits_must_not_exceed_credits, credits_must_not_exceed_debits, credit_limit, metadata.NAME";
-    const FIELDS: &'static [&'static str] = &[
-        "id",
-        "ledger",
-        "code",
-        "limits",
-        "credit_limit",
-        "debits_must_not_exceed_credits",
-        "credits_must_not_exceed_debits",
-        "metadata",
-        "closed",
-        "frozen",
-    ];
-    const NEEDED: &'static [&'static str] = &["id", "ledger"];
-    const EXPORTED: &'static [&'static str] = &[
-        "normal_side",
-        "balance",
-        "created_at",
-        "created_index",
-        "debits_pending",
-        "credits_pending",
-        "available",
-        "spendable",
-    ];
-
-    fn new(line: usize) -> Account {
-        Account {
-            line,
-            ..Account::default()
-        }
-    }
-
-    /// Adds a metadata entry, whose limits the node checks.
-    fn add_metadata(draft: &mut Draft<'_, Account>, name: &str, value: &str) {
-        draft.row.metadata.insert(name.to_owned(), value.to_owned());
-    }
-
-    fn set(draft: &mut Draft<'_, Account>, name: &'static str, text: &str) {
-        match name {
-            "id" => draft.row.id = draft.id(name, text),
-            "ledger" => draft.row.ledger = draft.id(name, text),
-            "code" => draft.row.code = draft.number(name, text).unwrap_or_default(),
-            "debits_must_not_exceed_credits" => {
-                draft.row.debits_must_not_exceed_credits = draft.flag(name, text);
-            }
-            "credits_must_not_exceed_debits" => {
-                draft.row.credits_must_not_exceed_debits = draft.flag(name, text);
-            }
-            "metadata" => draft.metadata(text),
-            "closed" => draft.row.is_closed = !text.eq_ignore_ascii_case("false"),
-            "frozen" => draft.row.is_frozen = !text.eq_ignore_ascii_case("none"),
-            "credit_limit" => match Amount::parse(text, text.contains('.')) {
-                Ok(limit) if decimal::split(text).is_ok() => draft.row.credit_limit = Some(limit),
-                _ => draft.refuse(format!(
-                    "credit_limit {} is not a number such as 1000.00",
-                    shown(text)
-                )),
-            },
-            // The API has both limits in a JSON object.
-            _ => match Object::<bool>::parse(text) {
-                Err(why) => draft.refuse(format!(
-                    "limits {} is not an object of limits: {why}",
-                    shown(text)
-                )),
-                Ok(limits) => {
-                    for (name, value) in limits {
-                        match field::<Account>(&name) {
-                            Some(Field::Named(limit)) if limit.contains("_must_not_exceed_") => {
-                                Account::set(draft, limit, &value.to_string());
-                            }
-                            _ => draft.refuse(format!("unknown limit {}", shown(&name))),
-                        }
-                    }
-                }
-            },
-        }
-    }
 }

@@ -302,14 +302,15 @@ fn a_packed_file_is_refused_with_its_kind() {
 
 #[test]
 fn accounts_are_read_from_both_formats_and_from_exports() {
-    let table = "ID;Ledger;Code;limits.debits_must_not_exceed_credits;normal_side;balance.display\n\
-        users:alice;usd;7;true;credit;1.00\nbank;usd;;;;\n";
+    let table = "ID;Ledger;Code;limits.debits_must_not_exceed_credits;created_at;balance.display\n\
+        users:alice;usd;7;true;2025-03-04;1.00\nbank;usd;;;;\n";
     let lines = "{\"id\":\"users:alice\",\"ledger\":\"usd\",\"code\":7,\"limits\":{\"debits_must_not_exceed_credits\":true,\
-        \"credits_must_not_exceed_debits\":false},\"balance\":{\"display\":\"1.00\"}}\n\n{\"id\":\"bank\",\"ledger\":\"usd\"}\n";
+        \"credits_must_not_exceed_debits\":false},\"created_at\":\"2025-03-04\",\"balance\":{\"display\":\"1.00\"}}\n\n{\"id\":\"bank\",\"ledger\":\"usd\"}\n";
     let read = |text: &str| {
         read_accounts(
             text.as_bytes(),
             &Options::default(),
+            WholeNumbers::Unnamed,
             &mut Dropped::default(),
         )
         .map_err(|why| why.to_string())
@@ -433,7 +434,13 @@ fn decimal_points_need_no_option_if_every_amount_has_one() {
 #[test]
 fn a_credit_limit_is_read() {
     let text = b"id,ledger,credit_limit\na,usd,50.00\nb,usd,0.5\nc,usd,\n";
-    let rows = read_accounts(text, &Options::default(), &mut Dropped::default()).unwrap();
+    let rows = read_accounts(
+        text,
+        &Options::default(),
+        WholeNumbers::Unnamed,
+        &mut Dropped::default(),
+    )
+    .unwrap();
     let limits = rows.into_iter().map(|row| row.credit_limit?.minor(2).ok());
     assert_eq!(limits.collect::<Vec<_>>(), [Some(5000), Some(50), None]);
 }

@@ -140,22 +140,24 @@ fn csv_has_the_column_forced_only_with_a_forced_transfer() {
 }
 
 #[test]
-fn a_copy_of_accounts_warns_of_the_states_that_it_lacks() {
+fn a_copy_of_accounts_refuses_the_states_that_it_would_lack() {
     run(async {
         let (nodes, url) = prepared().await;
         let ok = async |line: &str| expect(&url, 0, line).await;
-        let warnings = async |format: &str| {
+        let copy = async |code, format: &str| {
             let list = ok(&format!("account list -o {format}")).await;
             let (_dir, path) = file("accounts.txt", list.out);
-            ok(&format!("account batch {path}")).await.err
+            expect(&url, code, &format!("account batch {path}"))
+                .await
+                .err
         };
-        assert!(!warnings("csv").await.contains("but a new account is not"));
+        copy(0, "csv").await;
         ok("account close bank").await;
         ok("account freeze users:alice --side credits").await;
         for format in ["csv", "jsonl"] {
-            let text = warnings(format).await;
+            let text = copy(2, format).await;
             assert!(
-                text.contains("bank is closed") && text.contains("users:alice is frozen"),
+                text.contains("the account is closed") && text.contains("the account is frozen"),
                 "{text}"
             );
         }

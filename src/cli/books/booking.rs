@@ -133,8 +133,6 @@ pub struct LegTerms {
     pub released: u128,
     pub is_forced: bool,
     pub is_reversal: bool,
-    /// Set for a refund of a refund that is no reversal.
-    pub pays_again: bool,
     pub dispute_step: DisputeStep,
     pub with_parts: Option<WithParts>,
     pub expires_ns: Option<u64>,

@@ -461,7 +461,6 @@ impl Resolver<'_> {
             .own_name
             .take_if(|own| earlier.terms.name.as_ref() == Some(&*own));
         terms.name = terms.name.take().or_else(|| earlier.terms.name.clone());
-        terms.pays_again = earlier.kind == Kind::Refund && !terms.is_reversal;
         if earlier.terms.dispute_step == DisputeStep::Chargeback {
             terms.dispute_step = match earlier.stated.dispute {
                 _ if !terms.is_reversal => {

@@ -6,25 +6,19 @@ use std::future::ready;
 use std::ops::Range;
 use std::slice;
 
-use clap::Args;
 use futures_util::{StreamExt as _, stream};
-use quorate_client::accounts::AccountTerms;
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::batch::{BatchResult, BatchResults};
-use quorate_client::ledgers::{Batch, BatchFate, Limits, NewTransfer};
+use quorate_client::ledgers::{Batch, BatchFate, NewTransfer};
 use quorate_client::{Ask, Client, Error, Repeat};
-use quorate_interchange::Account;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::file::{File, SourceFile};
 use crate::cli::Global;
-use crate::cli::amount::Number;
 use crate::cli::format::{
     Column, Csv, Format, WithJson, cells_of, decode, fields, optional, show, tabulate,
 };
 use crate::cli::output::{Exit, Failure, Progress, Result, note, print};
-use crate::cli::unit::{Unit, ledger_unit};
 
 /// Maximum size of a batch as JSON, in bytes. It is below the limit that a node has by default, which is 8 MiB.
 const BATCH_BYTES_MAX: usize = 7 << 20;
@@ -291,100 +285,6 @@ pub fn ends(transfers: &[NewTransfer], max: usize) -> Result<Vec<usize>, String>
 
 /// Maximum number of concurrent requests. The leader writes all accounts to its log together that arrive at the same time.
 pub const AT_ONCE: usize = 256;
-
-/// Create the accounts in a file.
-#[derive(Debug, Args)]
-#[command(after_help = "Examples:
-  quorate account batch accounts.csv
-  quorate account list -o jsonl >accounts.jsonl
-
-A CSV file has a heading with the columns id and ledger, and optionally code, credit_limit, debits_must_not_exceed_credits and
-credits_must_not_exceed_debits. Each line of a JSONL file is an account as the API takes it. Files from `account list -o csv` and
-`-o jsonl` can be used too; the new accounts have no balance and are neither frozen nor closed. Only JSONL has the credit limits.
-
-Nothing is sent if a row cannot be read. It is safe to run the command again: accounts that exist with the same fields stay as they
-are. The exit code is 5 if any account was refused, and 10 if the command stopped after some accounts.")]
-pub struct CreateAll {
-    #[command(flatten)]
-    source: SourceFile,
-    /// All credit limits are in the unit of the asset, also whole numbers.
-    #[arg(long)]
-    decimal: bool,
-}
-
-impl CreateAll {
-    /// Reads the file, creates its accounts, and prints the results.
-    pub async fn run(self, global: &Global) -> Result {
-        let file = self
-            .source
-            .read(self.decimal, quorate_interchange::read_accounts)?;
-        let client = global.client()?;
-        let mut results = Results::default();
-        file.warn(file.dropped.of_accounts());
-        warn_of_state(&file, "frozen", "freeze", |row| row.is_frozen);
-        warn_of_state(&file, "closed", "close", |row| row.is_closed);
-        let (mut accounts, mut units) = (Vec::with_capacity(file.rows.len()), BTreeMap::new());
-        for row in file.rows {
-            accounts.push(terms(global, &mut units, row).await?);
-        }
-        let asks = accounts
-            .into_iter()
-            .map(|(id, terms)| (id, create_account(&terms)));
-        results
-            .collect(&client, "creating", AT_ONCE, asks, |row, csv| {
-                print(&lines(global.output, csv, slice::from_ref(row)));
-            })
-            .await;
-        results.end(global, &client, "accounts")
-    }
-}
-
-/// Warns of the accounts whose `state` is not copied. With that state, a copy would refuse the transfers that give it its balance.
-fn warn_of_state(
-    file: &File<Account>,
-    state: &str,
-    command: &str,
-    has_state: fn(&Account) -> bool,
-) {
-    let mut rows = file.rows.iter().filter(|row| has_state(row));
-    if let Some(first) = rows.next() {
-        let count = 1 + rows.count();
-        note(&format!(
-            "warning: {}, line {}: {} is {state} ({count} in all), but a new account is not. Use `quorate account {command}` after its transfers are posted",
-            file.name, first.line, first.id
-        ));
-    }
-}
-
-/// Returns the id and the fields of `account`. `units` has the ledgers that were read for earlier rows.
-async fn terms(
-    global: &Global,
-    units: &mut BTreeMap<String, Option<Unit>>,
-    account: Account,
-) -> Result<(String, AccountTerms)> {
-    let limits = Limits {
-        debits_must_not_exceed_credits: account.debits_must_not_exceed_credits,
-        credits_must_not_exceed_debits: account.credits_must_not_exceed_debits,
-    };
-    let mut terms = AccountTerms::new(&account.id, &account.ledger)
-        .code(account.code)
-        .limits(limits);
-    for (name, value) in &account.metadata {
-        terms = terms.metadata(name, value);
-    }
-    if let Some(limit) = account.credit_limit {
-        let number: Number = limit.to_string().parse().map_err(Failure::usage)?;
-        if !units.contains_key(&account.ledger) {
-            units.insert(
-                account.ledger.clone(),
-                ledger_unit(global, &account.ledger).await?,
-            );
-        }
-        let unit = units.get(&account.ledger).and_then(Option::as_ref);
-        terms = terms.credit_limit(number.to_amount_in(unit)?);
-    }
-    Ok((account.id, terms))
-}
 
 /// Builds the request to create an account. Without idempotency keys, a large file cannot fill the space that the cluster has for them.
 pub fn create_account(account: &impl Serialize) -> Ask {

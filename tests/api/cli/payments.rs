@@ -164,7 +164,7 @@ fn no_file_changes_the_unit_of_an_amount_silently() {
     run(async {
         let (nodes, url) = prepared().await;
         for (rows, why) in [
-            ("a,usd,500\nb,usd,250.50", "has none"),
+            ("a,usd,500\nb,usd,250.50", "credit_limit_minor"),
             ("a,usd,500.0\nc,usd,0", "ends in .0"),
         ] {
             let (_dir, path) = file("accounts.csv", format!("id,ledger,credit_limit\n{rows}\n"));

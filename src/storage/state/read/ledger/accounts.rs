@@ -7,7 +7,7 @@ use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::store::{
     CLOSED, FROZEN, HAS_ADDED_LIMITS, HAS_CREDIT_LIMIT, HAS_METADATA, parse_amount, parse_row,
 };
-use quorate_machine::{Balance, Freeze, parse_metadata};
+use quorate_machine::{Balance, Freeze, Limits, parse_metadata};
 
 use super::ledgers::ledger_of;
 use super::past_balances::may_have_changed;
@@ -27,12 +27,24 @@ pub const AT_ONCE: usize = if cfg!(test) { 3 } else { 256 };
 pub struct ListedAccount {
     pub(crate) number: AccountNumber,
     pub(crate) row: AccountRow,
+    /// The limits of its creation, and the auxiliary row with the later ones.
+    first_limits: Limits,
+    added_limits: Vec<u8>,
 }
 
 impl ListedAccount {
     /// Returns its metadata as a canonical JSON object.
     pub fn metadata(&self) -> &str {
         &self.row.metadata
+    }
+
+    /// Returns the account with the `balance` and the limits that it had after the entry at `index`.
+    pub(crate) fn at(self, index: u64, balance: Balance) -> Result<AccountRow, ReadFault> {
+        Ok(AccountRow {
+            balance,
+            limits: self.first_limits.at(index, &self.added_limits)?,
+            ..self.row
+        })
     }
 }
 
@@ -153,14 +165,16 @@ impl Reading<'_> {
         mark: impl Fn(&Locked<'s>, u8, AccountNumber) -> Result<Option<Vec<u8>>, ReadFault>,
     ) -> Result<ListedAccount, ReadFault> {
         let ledger = ledger_of(self.core, state.present(), &fixed)?.fixed;
-        let added = state.present_mark(HAS_ADDED_LIMITS, number)?;
+        let added_limits = state
+            .present_mark(HAS_ADDED_LIMITS, number)?
+            .unwrap_or_default();
         let row = AccountRow {
             id: fixed.id,
             ledger: ledger.id,
             asset: ledger.asset,
             scale: ledger.scale,
             code: fixed.code,
-            limits: fixed.limits.at(self.index, &added.unwrap_or_default())?,
+            limits: fixed.limits.at(self.index, &added_limits)?,
             balance: Balance::default(),
             pending: Balance::default(),
             metadata: parse_metadata(mark(state, HAS_METADATA, number)?)?.unwrap_or_default(),
@@ -168,13 +182,20 @@ impl Reading<'_> {
             created: fixed.created,
             created_ns: fixed.created_ns,
         };
-        Ok(ListedAccount { number, row })
+        Ok(ListedAccount {
+            number,
+            row,
+            first_limits: fixed.limits,
+            added_limits,
+        })
     }
 
     fn add_sums(
         &self,
         state: &Locked<'_>,
-        ListedAccount { number, mut row }: ListedAccount,
+        ListedAccount {
+            number, mut row, ..
+        }: ListedAccount,
     ) -> Result<WithPresentBalance, ReadFault> {
         let (db, live) = (&self.core.db, state.present());
         let what = format_args!("of account {number}");

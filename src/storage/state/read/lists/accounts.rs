@@ -165,7 +165,7 @@ impl Reading<'_> {
         drop(state);
         if is_forgotten {
             let changes = self.change_index()?;
-            for ListedAccount { number, row } in &mut found {
+            for ListedAccount { number, row, .. } in &mut found {
                 if let Some(old) = changes.before_first(Subject::Account(*number))? {
                     (row.metadata, row.is_closed) = (old.metadata, old.is_closed);
                 }

@@ -111,10 +111,9 @@ impl BalanceReader {
         accounts.retain(|account| account.number <= self.last_account);
         let numbers = Vec::from_iter(accounts.iter().map(|account| account.number));
         let found = accounts.into_iter().zip(self.read(reading, &numbers)?);
-        Ok(Vec::from_iter(found.map(|(account, balance)| AccountRow {
-            balance,
-            ..account.row
-        })))
+        found
+            .map(|(account, balance)| account.at(self.index, balance))
+            .collect()
     }
 
     /// Returns the balance of the account `id`, which is zero if it did not exist yet.
