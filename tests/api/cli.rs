@@ -47,13 +47,13 @@ impl Ran {
 
     /// Checks that standard output has `words`, whatever white space is between them.
     #[track_caller]
-    fn assert_shows(&self, words: &str) {
+    pub(crate) fn assert_shows(&self, words: &str) {
         let out = Vec::from_iter(self.out.split_whitespace()).join(" ");
         assert!(out.contains(words), "{words}:\n{}", self.out);
     }
 
     /// Standard output as JSON, line by line.
-    fn lines(&self) -> Vec<Value> {
+    pub(crate) fn lines(&self) -> Vec<Value> {
         let lines = self.out.lines();
         lines
             .map(|line| serde_json::from_str(line).unwrap())

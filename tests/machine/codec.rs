@@ -83,7 +83,7 @@ fn mod_index(numbers: &Numbers, which: usize) -> ModIndex {
 }
 
 fn limits(bits: u8) -> Limits {
-    Limits::from_bits(bits & 3).expect("two bits")
+    Limits::from_bits(bits & 0b1011).expect("two limits and a side")
 }
 
 fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
@@ -175,6 +175,15 @@ fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
                 id: &ids[1],
                 closed: [None, Some(true), Some(false)][usize::from(numbers.small[6] % 3)],
                 credit_limit: numbers.amount[1],
+            },
+            metadata: &texts.metadata,
+        }),
+        Command::Change(Change {
+            of: ChangeOf::Limits {
+                id: &ids[1],
+                closed: [None, Some(true), Some(false)][usize::from(numbers.small[6] % 3)],
+                limits: limits(numbers.small[4] & 3),
+                credit_limit: (numbers.small[5] % 2 == 1).then_some(numbers.amount[1]),
             },
             metadata: &texts.metadata,
         }),

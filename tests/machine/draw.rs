@@ -328,9 +328,10 @@ fn credit_account(id: impl Strategy<Value = String>) -> impl Strategy<Value = Ac
         8 => Just((1, true)),
         2 => Just((2, true)),
         2 => (0u8..4, any::<bool>()),
+        2 => (8u8..12, prop::bool::weighted(0.2)),
     ];
     (id, kind, amount(), metadata()).prop_map(|(id, (bits, has_credit), amount, metadata)| {
-        let limits = Limits::from_bits(bits).expect("there are two limits");
+        let limits = Limits::from_bits(bits).expect("there are two limits and a side");
         let new = Ask::Account {
             id,
             ledger: LEDGERS[0].to_owned(),
@@ -381,10 +382,26 @@ fn credit_action() -> impl Strategy<Value = Action> {
         let ask = Box::new(Ask::Change { of, set, closed });
         Action::Plain(Ask::WithCredit { ask, credit_limit })
     });
+    let added = (
+        name(&FEW_ACCOUNTS),
+        metadata(),
+        0u8..4,
+        prop::option::weighted(0.3, 0u128..60),
+    );
+    let added = added.prop_map(|(id, set, bits, credit_limit)| {
+        let limits = Limits::from_bits(bits).expect("there are two limits");
+        Action::Plain(Ask::Limits {
+            id,
+            set,
+            limits,
+            credit_limit,
+        })
+    });
     prop_oneof![
         12 => vec(member.clone(), 1..3).prop_map(Action::Batch),
         2 => vec(member, 2..4).prop_map(Action::Transaction),
         3 => limit,
+        2 => added,
         1 => credit_account(name(&FEW_ACCOUNTS)),
     ]
 }

@@ -51,6 +51,13 @@ pub(crate) enum Ask {
         ask: Box<Ask>,
         credit_limit: u128,
     },
+    /// A change of the limits of an account, perhaps with a credit limit.
+    Limits {
+        id: String,
+        set: String,
+        limits: Limits,
+        credit_limit: Option<u128>,
+    },
     /// Under an idempotency key.
     KeyedCommand {
         key: String,
@@ -170,6 +177,8 @@ pub(crate) struct Model {
     first_credit_limits: BTreeMap<String, u128>,
     /// The last change of the credit limit of each account.
     changed_credit_limits: BTreeMap<String, u128>,
+    /// The bits of the two limits after their last change.
+    changed_limits: BTreeMap<String, u8>,
     pub(crate) taken: Vec<Taken>,
     writes: Vec<Write>,
     /// Oldest first.
@@ -249,9 +258,15 @@ impl Model {
                     of: Object::Account(id),
                     set,
                     closed,
-                } => self.change_with_credit(id, set, *closed, *credit_limit),
+                } => self.change_limits(id, (set, *closed), None, Some(*credit_limit)),
                 new => self.create_account(new, Some(*credit_limit)),
             },
+            Ask::Limits {
+                id,
+                set,
+                limits,
+                credit_limit,
+            } => self.change_limits(id, (set, None), Some(limits.to_bits()), *credit_limit),
             Ask::Change { of, set, closed } => self.change(of, set, *closed),
             Ask::Transfers(batch) => Reply::Transfers(self.transfers(batch)),
             Ask::KeyedCommand { key, ask } => self.once(key, ask, at),
@@ -374,7 +389,7 @@ impl Model {
             return Reply::Rejected(Rejection::LedgerNotFound);
         }
         if let Some(credit_limit) = credit_limit {
-            if limits.to_bits().count_ones() != 1 {
+            if ![1, 2].contains(&limits.to_bits()) {
                 return Reply::Rejected(Rejection::WrongKind);
             }
             self.first_credit_limits.insert(id.clone(), credit_limit);
@@ -414,26 +429,45 @@ impl Model {
         Reply::Changed
     }
 
-    fn change_with_credit(
+    fn change_limits(
         &mut self,
         id: &str,
-        set: &str,
-        closed: Option<bool>,
-        credit_limit: u128,
+        (set, closed): (&str, Option<bool>),
+        bits: Option<u8>,
+        credit_limit: Option<u128>,
     ) -> Reply {
-        if self
-            .account(id)
-            .is_some_and(|account| account.3.to_bits().count_ones() != 1)
+        let Some(first) = self.account(id).map(|account| account.3.to_bits()) else {
+            return Reply::Rejected(Rejection::AccountNotFound);
+        };
+        let before = self.limit_bits(id);
+        let after = bits.unwrap_or(before);
+        // Only the limit that keeps the balance from going below zero can be widened.
+        let widened = if [2, 8, 9, 11].contains(&first) { 2 } else { 1 };
+        if before & !after != 0
+            || credit_limit.or(self.credit_limit(id)).is_some() && after != widened
         {
             return Reply::Rejected(Rejection::WrongKind);
         }
         let reply = self.change(&Object::Account(id.to_owned()), set, closed);
-        if reply == Reply::Changed && self.credit_limit(id) != Some(credit_limit) {
-            self.changed_credit_limits
-                .insert(id.to_owned(), credit_limit);
+        if reply != Reply::Changed {
+            return reply;
+        }
+        if after != before {
+            self.changed_limits.insert(id.to_owned(), after);
+            self.position();
+        }
+        if let Some(new) = credit_limit.filter(|new| self.credit_limit(id) != Some(*new)) {
+            self.changed_credit_limits.insert(id.to_owned(), new);
             self.position();
         }
         reply
+    }
+
+    fn limit_bits(&self, id: &str) -> u8 {
+        let first = self
+            .account(id)
+            .map_or(0, |account| account.3.to_bits() & 3);
+        self.changed_limits.get(id).copied().unwrap_or(first)
     }
 
     pub(crate) fn credit_limit(&self, id: &str) -> Option<u128> {
@@ -731,12 +765,12 @@ impl Model {
             return Err(Rejection::AmountOverflow);
         };
         let may_owe = |id| self.credit_limit(id).unwrap_or(0);
-        if debit.3.debits_must_not_exceed_credits
+        if self.limit_bits(&debit.0) & 1 != 0
             && debits.saturating_sub(balance.credits) > may_owe(&transfer.debit)
         {
             return Err(too_much(true, balance, pending));
         }
-        if credit.3.credits_must_not_exceed_debits
+        if self.limit_bits(&credit.0) & 2 != 0
             && credits.saturating_sub(other.debits) > may_owe(&transfer.credit)
         {
             return Err(too_much(false, other, awaited));

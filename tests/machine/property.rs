@@ -90,6 +90,20 @@ fn command<'a>(store: &mut Memory, ask: &'a Ask, numbers: &[bool]) -> Command<'a
             }),
             other => panic!("{other:?} has no credit limit"),
         },
+        Ask::Limits {
+            id,
+            set,
+            limits,
+            credit_limit,
+        } => Command::Change(Change {
+            of: ChangeOf::Limits {
+                id,
+                closed: None,
+                limits: *limits,
+                credit_limit: *credit_limit,
+            },
+            metadata: set,
+        }),
         Ask::Transfers(batch) => {
             let named = batch.iter().zip(numbers);
             let members = named.map(|(transfer, &by_number)| NewTransfer {

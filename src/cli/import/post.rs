@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::ops::Range;
-use std::slice;
 
 use futures_util::{StreamExt as _, stream};
 use quorate_client::answer::{Created, Existence};
@@ -18,7 +17,7 @@ use crate::cli::Global;
 use crate::cli::format::{
     Column, Csv, Format, WithJson, cells_of, decode, fields, optional, show, tabulate,
 };
-use crate::cli::output::{Exit, Failure, Progress, Result, note, print};
+use crate::cli::output::{Exit, Failure, Progress, Result, print};
 
 /// Maximum size of a batch as JSON, in bytes. It is below the limit that a node has by default, which is 8 MiB.
 const BATCH_BYTES_MAX: usize = 7 << 20;
