@@ -57,7 +57,7 @@ fn a_raised_limit_keeps_its_author_and_outlasts_the_period_file_of_its_account()
             [
                 json!(["admin", "account", [], ["changes"]]),
                 json!(["desk", "account_changed", [], ["changes"]]),
-                limit_change("admin", &json!({ "credit_limit": "100.00" }), "7777700"),
+                limit_change("admin", &json!({ "credit_limit": "10000" }), "7777700"),
             ]
         );
         assert!(page["data"][1]["archived"]["file"].is_string(), "{page}");

@@ -2,7 +2,6 @@
 
 use std::slice;
 
-use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::cli::{Ran, expect, file, prepared, quorate};
@@ -268,7 +267,8 @@ fn an_exported_transaction_is_not_posted_again() {
             ("fee-1", "bank", "users:alice", "500"),
             ("fee-2", "cash", "shop", "500"),
         ] {
-            let posting = json!({ "debit_account": debit, "credit_account": credit, "amount": cents(amount) });
+            let posting =
+                json!({ "debit_account": debit, "credit_account": credit, "amount_minor": amount });
             let fee = json!({ "id": id, "postings": [posting] });
             assert_eq!(nodes.post(1, "/v1/transactions", &fee).await.status, 201);
         }

@@ -1,4 +1,4 @@
-//! Tests `quorate books import` with the files of another database, and the warning of an ordinary import about dropped columns.
+//! Tests `quorate books import` with the files of another database.
 
 mod forms;
 mod late_request;
@@ -321,7 +321,7 @@ fn a_wrong_last_row_changes_nothing() {
             (
                 2,
                 "x,2025-03-01,refund,r1,,,1.00,,,,open,",
-                "r1 is no payment",
+                "a refund of a refund needs reversal",
             ),
             (
                 2,
@@ -459,46 +459,15 @@ fn an_obstacle_in_the_cluster_is_found_before_anything_is_sent() {
 }
 
 #[test]
-fn an_ordinary_import_names_the_columns_that_it_leaves_out() {
+fn a_copy_of_accounts_names_the_columns_that_it_leaves_out() {
     run(async {
         let (nodes, url) = prepared().await;
-        let heading = "id,debit_account,credit_account,amount";
-        let dated = format!(
-            "{heading},created_at,refunded,dispute\nt1,bank,users:alice,5,2025-03-04T10:00:00Z,0.00,\n"
+        let (_dir, path) = file(
+            "rows",
+            "id,ledger,balance,created_at\nnew,usd,12.50,2025-03-04T10:00:00Z\n",
         );
-        let listed = r#"{"id":"t2","debit_account":"bank","credit_account":"users:alice","amount":"0.05","date":"2021-01-20","created_index":"4","seq":0,"refunded":"2"}"#;
-        for (command, text, names) in [
-            ("transfer batch --minor-units", &*dated, "created_at"),
-            ("transfer batch --minor-units", listed, "date, refunded"),
-            (
-                "account batch",
-                "id,ledger,balance,created_at\nnew,usd,12.50,2025-03-04T10:00:00Z\n",
-                "balance, created_at",
-            ),
-        ] {
-            let (_dir, path) = file("rows", text);
-            let ran = expect(&url, 0, &format!("{command} {path}")).await;
-            assert_says(&ran, &format!("the values of {names} are not kept"));
-        }
-        let plain = format!("{heading}\nt3,bank,users:alice,5\n");
-        for (text, is_warned) in [(dated, true), (plain, false)] {
-            let answer = nodes
-                .ask(
-                    1,
-                    "POST",
-                    "/v1/transfers/batch",
-                    &[("content-type", "text/csv")],
-                    text,
-                )
-                .await;
-            assert_eq!(
-                answer
-                    .header("quorate-warning")
-                    .contains("created_at are not kept"),
-                is_warned,
-                "{answer:?}"
-            );
-        }
+        let ran = expect(&url, 0, &format!("account batch {path}")).await;
+        assert_says(&ran, "the values of balance, created_at are not kept");
         nodes.end().await;
     });
 }

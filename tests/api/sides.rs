@@ -151,7 +151,8 @@ fn the_history_and_the_past_show_when_a_limit_came() {
 #[test]
 fn a_cluster_at_version_7_asks_for_the_upgrade() {
     run(async {
-        let market = Market::open_at(7).await;
+        let mut market = Market::open_at(7).await;
+        market.restart().await;
         let bank = account("bank", json!({ "normal_side": "debit" }));
         assert_eq!(
             refusal(&market, "POST", "accounts", bank.clone()).await,

@@ -5,7 +5,6 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use quorate_machine::calendar::parse_time;
-use quorate_test_support::cents;
 use quorate_test_support::random::Random;
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
@@ -13,7 +12,7 @@ use tempfile::TempDir;
 
 use super::Cluster;
 use crate::cli::program;
-use crate::market::{pay, step, with};
+use crate::market::{step, with};
 use crate::nodes::run;
 
 const REQUESTS: u64 = 320;
@@ -47,7 +46,7 @@ impl Author<'_> {
             for name in ACCOUNTS {
                 let terms = match name {
                     "ann" | "bob" => {
-                        json!({ "credit_limit": "200.00", "metadata": { "name": name } })
+                        json!({ "credit_limit_minor": "20000", "metadata": { "name": name } })
                     }
                     "shop" | "courier" => {
                         json!({ "limits": { "debits_must_not_exceed_credits": true } })
@@ -55,6 +54,7 @@ impl Author<'_> {
                     "till" => {
                         json!({ "limits": { "credits_must_not_exceed_debits": true }, "code": 7 })
                     }
+                    "bank" => json!({ "normal_side": "debit" }),
                     _ => json!({}),
                 };
                 self.must(
@@ -94,12 +94,14 @@ impl Author<'_> {
             }
         }
         // The old books then have overdrafts, holds beyond a limit, and accounts and days that accept nothing.
+        let limited = json!({ "limits": { "debits_must_not_exceed_credits": true } });
+        self.must("PATCH", "accounts/usd:bank", limited).await;
         self.must("PATCH", "accounts/usd:ann", json!({ "credit_limit": "0" }))
             .await;
         self.must(
             "PATCH",
             "accounts/jpy:bob",
-            json!({ "credit_limit": "0.05", "closed": true }),
+            json!({ "credit_limit_minor": "5", "closed": true }),
         )
         .await;
         self.must(
@@ -152,7 +154,9 @@ impl Author<'_> {
                 .random
                 .pick(&pairs)
                 .map(|name| format!("{ledger}:{name}"));
-            let mut posting = pay(&debit, &credit, &self.random.between(20, 2000).to_string());
+            let minor = self.random.between(20, 2000).to_string();
+            let mut posting =
+                json!({ "debit_account": debit, "credit_account": credit, "amount_minor": minor });
             posting["code"] = json!(self.random.below(3));
             if self.random.percent(40) {
                 posting["name"] = json!(format!("item{number}"));
@@ -227,7 +231,7 @@ impl Author<'_> {
                     json!({ "code": 9 }),
                     json!({ "force": true, "chargeback": false }),
                     json!({ "chargeback": true }),
-                    json!({ "chargeback": true, "bank_fee": { "account": format!("{ledger}:bank"), "amount": "0.15" } }),
+                    json!({ "chargeback": true, "bank_fee": { "account": format!("{ledger}:bank"), "amount_minor": "15" } }),
                 ];
                 let refund = with(
                     step("refund", &of),
@@ -238,7 +242,7 @@ impl Author<'_> {
         };
         if self.random.percent(50) {
             let whole: u64 = earlier["amount"].as_str().unwrap().parse().unwrap();
-            step["amount"] = json!(cents(self.random.between(1, whole / 2 + 2)));
+            step["amount_minor"] = json!(self.random.between(1, whole / 2 + 2).to_string());
         }
         step
     }
