@@ -45,11 +45,12 @@ pub fn parse(text: &str, scale: u8) -> Result<u128, DecimalError> {
 
 /// Returns the number that consists of the digits before and after a decimal mark.
 pub fn join(whole: &str, fraction: &str) -> Result<u128, DecimalError> {
-    let digits = [whole, fraction].concat();
-    if !is_digits(&digits) {
+    let mut digits = whole.bytes().chain(fraction.bytes());
+    if whole.len() + fraction.len() == 0 || !digits.clone().all(|byte| byte.is_ascii_digit()) {
         return Err(DecimalError::Malformed);
     }
-    digits.parse().map_err(|_| DecimalError::TooLarge)
+    let append = |number: u128, byte: u8| number.checked_mul(10)?.checked_add((byte - b'0').into());
+    digits.try_fold(0, append).ok_or(DecimalError::TooLarge)
 }
 
 /// Converts `digits`, of which the last `places` are decimal places, to minor units.

@@ -82,7 +82,7 @@ impl<'a> Facts<'a> {
     pub async fn scales(
         self,
         call: &ClientRequest,
-        transfers: Vec<AccountPair>,
+        transfers: Vec<AccountPair<'_>>,
     ) -> Result<Vec<u8>> {
         scales::of_transfers(self.app, call, transfers, self.deadline).await
     }

@@ -15,7 +15,7 @@ use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Code, Cost, Result};
 
 /// The debit account and the credit account of a transfer.
-pub type AccountPair = [String; 2];
+pub type AccountPair<'a> = [&'a str; 2];
 
 /// Returns the scale of the ledger in which an account is to be created.
 pub async fn of_ledger(app: &Shared, id: &str, deadline: Instant) -> Result<u8> {
@@ -51,14 +51,19 @@ pub async fn of_account(app: &Shared, id: &str, deadline: Instant) -> Result<u8>
 pub async fn of_transfers(
     app: &Shared,
     call: &ClientRequest,
-    transfers: Vec<AccountPair>,
+    transfers: Vec<AccountPair<'_>>,
     deadline: Instant,
 ) -> Result<Vec<u8>> {
     // An error must not reveal the scale or the existence of another client's account.
     for account in transfers.iter().flatten() {
         call.check_access(Scope::Ledger, Access::Read, account)?;
     }
-    let transfers: &Arc<[AccountPair]> = &transfers.into();
+    let debited = transfers.iter().map(|[debit, _]| *debit);
+    if let Some(scales) = app.state.point(|view| view.scales_in_memory(debited))? {
+        return Ok(scales);
+    }
+    let owned = transfers.iter().map(|pair| pair.map(str::to_owned));
+    let transfers: &Arc<[[String; 2]]> = &owned.collect();
     let find = || async move {
         let (reader, wanted) = (app.state.reader(), transfers.clone());
         let cost = Cost::of_objects(transfers.len());
@@ -77,7 +82,7 @@ pub async fn of_transfers(
 }
 
 /// Returns the scales of the `transfers` before the first one whose accounts are both missing.
-fn known_scales(reading: &Reading<'_>, transfers: &[AccountPair]) -> Result<Vec<u8>, ReadFault> {
+fn known_scales(reading: &Reading<'_>, transfers: &[[String; 2]]) -> Result<Vec<u8>, ReadFault> {
     let mut known = HashMap::new();
     let mut scales = Vec::with_capacity(transfers.len());
     'transfers: for accounts in transfers {

@@ -116,8 +116,8 @@ async fn minor_units(
     deadline: Instant,
 ) -> Result<Vec<u128>> {
     let needs_scale = |row: &&Transfer| matches!(row.amount, Amount::Major(_));
-    let accounts = |row: &Transfer| [row.debit_account.clone(), row.credit_account.clone()];
-    let wanted = transfers.iter().filter(needs_scale).map(accounts).collect();
+    let decimal = transfers.iter().filter(needs_scale);
+    let wanted = Vec::from_iter(decimal.map(|row| [&*row.debit_account, &*row.credit_account]));
     let mut scales = scales::of_transfers(app, call, wanted, deadline)
         .await?
         .into_iter();

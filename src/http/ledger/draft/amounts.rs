@@ -20,8 +20,7 @@ pub async fn resolve_amounts<'a>(
     drafts: Vec<Draft<'a>>,
 ) -> Result<Vec<Draft<'a>>> {
     let unresolved = drafts.iter().filter(|draft| draft.unresolved.is_some());
-    let accounts =
-        Vec::from_iter(unresolved.map(|draft| [draft.debit.to_string(), draft.credit.to_string()]));
+    let accounts = Vec::from_iter(unresolved.map(|draft| [&*draft.debit, &*draft.credit]));
     if accounts.is_empty() {
         return Ok(drafts);
     }

@@ -10,6 +10,7 @@ use crate::state::db::layout::{AccountFixed, account_id_key, after_prefix, ledge
 use crate::state::db::{Range, Table};
 use crate::state::handle::State;
 use crate::state::memory::live::Live;
+use crate::state::read::view::View;
 
 /// Maximum size of a set that a list reads whole, such as the accounts with a prefix. It is small in tests, so that they have
 /// larger sets.
@@ -51,7 +52,30 @@ impl State {
         &self,
         ids: impl Iterator<Item = &'a str>,
     ) -> Result<Vec<Option<u64>>, Fault> {
-        let core = self.core();
+        self.view().account_numbers(ids)
+    }
+}
+
+impl View {
+    /// Returns the scale of each account in `ids`, or `None` unless all of them exist and are in memory. A batch needs thousands.
+    pub fn scales_in_memory<'a>(
+        &self,
+        ids: impl Iterator<Item = &'a str>,
+    ) -> Result<Option<Vec<u8>>, Fault> {
+        let numbers = self.account_numbers(ids)?;
+        let live = self.core.read()?;
+        let scale = |number: Option<u64>| {
+            let account = live.accounts.cached(number?)?.account;
+            Some(live.ledger(account.ledger)?.fixed.scale)
+        };
+        Ok(numbers.into_iter().map(scale).collect())
+    }
+
+    fn account_numbers<'a>(
+        &self,
+        ids: impl Iterator<Item = &'a str>,
+    ) -> Result<Vec<Option<u64>>, Fault> {
+        let core = &self.core;
         let mut missing = Vec::new();
         let mut numbers: Vec<Option<u64>> = {
             let mut names = core.names.lock();
