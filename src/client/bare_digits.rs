@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 use super::amount::MINOR;
-use super::attempt::Attempt;
+use super::attempt::{Attempt, NotNow};
 use super::request::Ask;
 
 /// Returns `ask` with bare digits, if `attempt` shows that the node knows no field for minor units.
@@ -19,13 +19,21 @@ pub(super) fn instead(ask: &Ask, attempt: &Attempt) -> Option<Ask> {
     .then(|| ask.edited(rename))?
 }
 
-/// Returns true if a node has refused bare digits. During an upgrade, the leader can change between two attempts.
-pub(super) fn are_refused(attempt: &Attempt) -> bool {
-    has_error(attempt, |error| {
-        error["detail"]
-            .as_str()
-            .is_some_and(|why| why.ends_with("_minor takes minor units"))
-    })
+/// Turns a refusal of bare digits into a failure of this endpoint, and returns true if there was one. A follower reads a request before
+/// it forwards it, so during an upgrade one node can refuse the name, and the other the digits. The leader alone takes one of them.
+pub(super) fn excuse_refusal(attempt: &mut Attempt) -> bool {
+    let is_refused = has_error(attempt, |error| {
+        let why = error["detail"].as_str().unwrap_or_default();
+        why.ends_with("_minor takes minor units")
+    });
+    if is_refused {
+        *attempt = Attempt::NotNow(NotNow {
+            why: "a node and its leader have different versions, and share no spelling of minor units: list all nodes as endpoints".to_owned(),
+            problem: None,
+            rest: None,
+        });
+    }
+    is_refused
 }
 
 fn has_error(attempt: &Attempt, is_wanted: impl Fn(&Value) -> bool) -> bool {

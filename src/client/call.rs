@@ -98,11 +98,7 @@ impl Client {
                 _ => self.whom.avoid(&address, begun.elapsed()),
             }
             let mut attempt = judge(asked, &address, sent);
-            // The refusal of one spelling of an amount says nothing about the request.
-            if bare.is_some() && bare_digits::are_refused(&attempt) {
-                bare = None;
-                continue;
-            }
+            let is_mixed = bare.is_some() && bare_digits::excuse_refusal(&mut attempt);
             if let Some(other) = bare_digits::instead(asked, &attempt) {
                 bare = Some(other);
                 continue;
@@ -119,6 +115,7 @@ impl Client {
                 Step::Over(over) => {
                     return over.map(|response| (response, address, fate.attempts()));
                 }
+                Step::Again if is_mixed => bare = None,
                 Step::Again => {}
                 Step::WithoutKey => (keyless, bare) = (Some(ask.without_key()), None),
             }
