@@ -166,11 +166,6 @@ impl<'a, R: Row> Draft<'a, R> {
         self.refuse_with(detail, None);
     }
 
-    /// Returns true if the object has had no problem so far.
-    pub(super) fn is_good(&self) -> bool {
-        self.is_good
-    }
-
     /// Keeps the value of the field `name` for [`Draft::deferred`].
     pub(super) fn defer(&mut self, name: &'static str, text: &str) {
         self.deferred.push((name, text.to_owned()));

@@ -12,6 +12,20 @@ use super::row::{Draft, Row, check_metadata, shown};
 const ONLY_TRANSFERS: &str = "a file contains only ordinary transfers, so send holds and steps as JSON, \
     or with `quorate transfer send|hold|capture|void|refund`, and likewise forced transfers. `quorate books import` moves old books whole";
 
+/// The fields that no ordinary transfer has.
+const OF_STEPS: [&str; 10] = [
+    "kind",
+    "of",
+    "of_id",
+    "force",
+    "forced",
+    "reversal",
+    "name",
+    "role",
+    "part_of",
+    "chargeback",
+];
+
 impl Row for Transfer {
     const VALID: &'static str = "id, debit_account, credit_account, amount or amount_minor, code, linked, date, metadata.NAME";
     const FIELDS: &'static [&'static str] = &[
@@ -111,16 +125,7 @@ impl Row for Transfer {
                 ));
             }
             "force" | "forced" | "reversal" if text.eq_ignore_ascii_case("false") => {}
-            // Several fields of one row can show this.
-            "kind" | "of" | "of_id" | "force" | "forced" | "reversal" | "name" | "role"
-            | "part_of" | "chargeback"
-                if draft.is_good() =>
-            {
-                draft.refuse(format!(
-                    "the row has {name} {}: {ONLY_TRANSFERS}",
-                    shown(text)
-                ));
-            }
+            name if OF_STEPS.contains(&name) => draft.defer(name, text),
             _ => {}
         }
     }
@@ -130,6 +135,15 @@ impl Row for Transfer {
     }
 
     fn check(draft: &mut Draft<'_, Transfer>) {
+        if let Some((name, text)) = OF_STEPS
+            .iter()
+            .find_map(|name| Some((name, draft.deferred(name)?)))
+        {
+            draft.refuse(format!(
+                "the row has {name} {}: {ONLY_TRANSFERS}",
+                shown(&text)
+            ));
+        }
         draft.row.amount = amount(draft).unwrap_or(Amount::Minor(0));
         let index = draft
             .deferred("created_index")

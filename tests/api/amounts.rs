@@ -48,8 +48,9 @@ fn a_decimal_amount_is_the_same_as_its_minor_units() {
             ("content-type", "application/json"),
             ("idempotency-key", "k"),
         ];
-        for amount in ["12.50", "1250"] {
-            let body = pay("t", amount).to_string();
+        let mut minor = with(pay("t", ""), "amount_minor", "1250");
+        minor.as_object_mut().unwrap().remove("amount");
+        for body in [pay("t", "12.50").to_string(), minor.to_string()] {
             check(
                 &nodes.ask(1, "POST", "/v1/transfers", &keyed, body).await,
                 201,
@@ -58,11 +59,16 @@ fn a_decimal_amount_is_the_same_as_its_minor_units() {
             );
         }
         check(
-            &send(&nodes, &pay("t", "12.500")).await,
+            &send(&nodes, &pay("t", "12.5000")).await,
             200,
             "/result",
             "exists",
         );
+        // These are refused in a repetition too.
+        for unclear in [json!("1250"), json!(1250), json!("12.500")] {
+            let body = with(pay("t", ""), "amount", unclear);
+            check_invalid(&send(&nodes, &body).await, "/amount");
+        }
         check_invalid(&send(&nodes, &pay("u", "12.505")).await, "/amount");
         // Zero must not stand for all that is left.
         check_invalid(
@@ -90,13 +96,14 @@ fn a_decimal_amount_is_the_same_as_its_minor_units() {
         };
         assert_eq!(file("0.001").await.json()["errors"][0]["line"], 2);
         assert_eq!(file("5.0").await.status, 400);
+        assert_eq!(file("5").await.status, 400);
         assert_eq!(file("5.00").await.status, 200);
         let mut rows = vec![with(pay("lost", "1.00"), "debit_account", "nobody")];
         rows.extend((0..10).map(|number| pay(&format!("b{number}"), "0.1")));
         let batch = nodes
             .post(1, "/v1/transfers/batch", &json!({ "transfers": rows }))
             .await;
-        check(&batch, 207, "/results/0/code", "debit_account_not_found");
+        check(&batch, 422, "/results/0/code", "debit_account_not_found");
         assert_eq!(funds(&nodes, "shop").await[0], "1600");
         nodes.end().await;
     });
@@ -201,7 +208,7 @@ fn available_takes_what_is_there_once() {
         let held = with(hold("h", "available"), "max_amount", "100.00");
         check(&send(&nodes, &held).await, 201, "/amount", "10000");
         let some = with(posting("alice", "shop", "available"), "max_amount", "1.00");
-        let batch = json!({ "transactions": [{ "id": "o", "postings": [posting("bank", "shop", "1"), some] }] });
+        let batch = json!({ "transactions": [{ "id": "o", "postings": [posting("bank", "shop", "0.01"), some] }] });
         check(
             &nodes.post(1, "/v1/transactions/batch", &batch).await,
             200,
@@ -211,9 +218,9 @@ fn available_takes_what_is_there_once() {
         let batch = json!({ "transfers": [pay("all", "available"), pay("none", "available")] });
         for result in ["created", "exists"] {
             let answer = nodes.post(1, "/v1/transfers/batch", &batch).await;
-            check(&answer, 207, "/results/0/result", result);
-            check(&answer, 207, "/results/0/amount", "4900");
-            check(&answer, 207, "/results/1/code", "exceeds_credits");
+            check(&answer, 422, "/results/0/result", result);
+            check(&answer, 422, "/results/0/amount", "4900");
+            check(&answer, 422, "/results/1/code", "exceeds_credits");
         }
         let fixed = send(&nodes, &pay("all", "49.00")).await.json();
         assert!(

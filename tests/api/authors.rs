@@ -6,7 +6,7 @@ use crate::nodes::run;
 use crate::permissions::{ask, closed, create};
 
 #[test]
-fn changes_name_their_token_on_request() {
+fn changes_name_their_token() {
     run(async {
         let (nodes, admin) = closed().await;
         let shop = create(
@@ -68,7 +68,7 @@ fn changes_name_their_token_on_request() {
             send(1, &admin, "PUT", "/v1/kv/large", json!("x".repeat(600_000))).await;
         }
         let plain = send(1, &admin, "GET", "/v1/transfers/t3", Value::Null).await;
-        assert_eq!(plain.json().get("author"), None);
+        assert_eq!(plain.json()["author"], "shop");
         nodes.end().await;
     });
 }

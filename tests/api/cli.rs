@@ -200,7 +200,7 @@ pub(crate) async fn fading(first: Value) -> String {
 fn a_batch_that_fails_after_others_is_not_told_as_not_applied() {
     run(async {
         let transfer = |id: &str| {
-            json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "0.01" })
+            json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount_minor": "1" })
                 .to_string()
                 + "\n"
         };
@@ -318,7 +318,7 @@ fn the_answer_to_a_write_is_the_apis_own_json() {
             "--credit",
             "users:alice",
             "--amount",
-            "1250",
+            "12.50",
             "--metadata",
             "order=77",
             "-o",
@@ -362,7 +362,7 @@ fn exit_codes_tell_not_there_taken_refused_not_applied_and_unknown_apart() {
             "--credit",
             "bank",
             "--amount",
-            "1",
+            "0.01",
         ];
         let put = ["kv", "put", "a", "1", "--timeout", BRIEF];
         for (endpoint, args, code) in [
@@ -453,7 +453,7 @@ fn a_key_is_compared_and_set_and_a_write_under_one_key_is_done_once() {
 fn a_file_of_transfers_is_posted_once_however_often_it_is_sent() {
     run(async {
         let (nodes, url) = prepared().await;
-        let head = "id,debit_account,credit_account,amount,metadata.note\n";
+        let head = "id,debit_account,credit_account,amount_minor,metadata.note\n";
         let rows =
             "b1,bank,users:alice,5,\"x, y\"\nb2,bank,users:alice,6,\nb3,users:alice,bank,100,\n";
         let (_dir, csv) = file("all.csv", format!("{head}{rows}"));

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::cli::{Ran, fading, file, prepared, quorate};
 use crate::nodes::{Nodes, run};
 
-const HEADING: &str = "id,debit_account,credit_account,amount\n";
+const HEADING: &str = "id,debit_account,credit_account,amount_minor\n";
 
 async fn batch(url: &str, path: &str, options: &[&str]) -> Ran {
     quorate(url, &[&["transfer", "batch", path], options].concat()).await
@@ -31,7 +31,9 @@ fn a_file_of_a_spreadsheet_is_posted_and_one_wrong_row_keeps_all_back() {
         let whole = batch(&url, &path, &[]).await;
         assert_eq!(whole.code, 2, "{whole:?}");
         assert!(
-            whole.err.contains("Payments.CSV, line 2: amount \"12,50\"")
+            whole
+                .err
+                .contains("Payments.CSV, line 2: \"12,50\" has no decimal point")
                 && whole.err.contains("--decimal"),
             "{whole:?}"
         );
@@ -94,7 +96,7 @@ fn a_dry_run_tells_what_the_same_command_then_does() {
             d3,users:alice,bank,6,\nc1,bank,users:alice,7,true\nc2,users:alice,bank,500,\nd4,bank,users:alice,1,\n";
         let (_dir, path) = file(
             "t.csv",
-            format!("id,debit_account,credit_account,amount,linked\n{rows}"),
+            format!("id,debit_account,credit_account,amount_minor,linked\n{rows}"),
         );
         let options = ["--batch", "3", "-o", "json"];
         let dry = batch(&url, &path, &[&options[..], &["--dry-run"]].concat()).await;
@@ -133,7 +135,7 @@ fn a_dry_run_tells_what_the_same_command_then_does() {
         );
         assert_eq!(
             told["ledgers"][0],
-            json!({ "ledger": "usd", "asset": "USD", "transfers": 3, "amount": "0.66" })
+            json!({ "ledger": "usd", "asset": "USD", "transfers": 3, "amount": "66" })
         );
         nodes.end().await;
     });
@@ -162,7 +164,7 @@ fn refused_transfers_are_posted_once_under_new_ids() {
         let rows = "r1,users:alice,bank,5,\nr2,bank,users:alice,3,true\nr3,users:alice,bank,7,\n";
         let (_dir, path) = file(
             "t.csv",
-            format!("id,debit_account,credit_account,amount,linked\n{rows}"),
+            format!("id,debit_account,credit_account,amount_minor,linked\n{rows}"),
         );
         let first = batch(&url, &path, &["--retry-refused", "-o", "json"]).await;
         // Nothing was refused before, so there is nothing to send again yet.
@@ -235,7 +237,7 @@ fn an_export_that_is_imported_gives_the_same_export() {
         let rows = "e1,bank,users:alice,50,3,,a note\ne2,bank,users:alice,7,,true,\ne3,users:alice,bank,9,,,\"\"\n";
         let (_dir, path) = file(
             "t.csv",
-            format!("id,debit_account,credit_account,amount,code,linked,metadata.k\n{rows}"),
+            format!("id,debit_account,credit_account,amount_minor,code,linked,metadata.k\n{rows}"),
         );
         assert_eq!(batch(&url, &path, &[]).await.code, 0);
         let list = ["transfer", "list", "--account", "bank", "--all", "-o"];
@@ -424,18 +426,15 @@ fn exported_accounts_can_be_created_in_another_cluster() {
 }
 
 #[test]
-fn a_repeated_id_is_reported_and_posted_once() {
+fn a_repeated_id_refuses_the_file() {
     run(async {
         let (nodes, url) = prepared().await;
         let rows = "NONREF,bank,users:alice,5\n".repeat(3);
         let (_dir, path) = file("t.csv", format!("{HEADING}{rows}n1,bank,users:alice,5\n"));
         let ran = batch(&url, &path, &["-o", "json"]).await;
-        assert_eq!(
-            ran.json()["summary"],
-            json!({ "batches": 1, "created": 2, "exists": 2, "refused": 0 })
-        );
-        let warning = "the id NONREF stands in 3 rows, first in lines 2 and 3";
-        assert!(ran.err.contains(warning), "{ran:?}");
+        let why = "line 3: the id NONREF stands in line 2 too";
+        assert!(ran.code == 2 && ran.err.contains(why), "{ran:?}");
+        assert_eq!(credits(&nodes, "users:alice").await, "0");
         nodes.end().await;
     });
 }
@@ -502,26 +501,27 @@ fn empty_input_is_an_error_but_a_heading_alone_is_not() {
 }
 
 #[test]
-fn a_date_that_statements_do_not_read_gets_a_warning() {
+fn a_date_that_cannot_be_read_refuses_the_file() {
     run(async {
         let (nodes, url) = prepared().await;
-        for (column, date, warns) in [
+        for (column, date, is_refused) in [
             ("metadata.date", "2024-02-29", false),
             ("metadata.date", "2023-02-29", true),
             ("metadata.date", "2024/01/31", true),
             ("metadata.date", "45322", true),
             ("METADATA.DATE", "2024-01-31", true),
+            ("date", "31.01.2024", true),
+            ("created_at", "31.01.2024 10:00", true),
         ] {
-            let (_dir, path) = file(
-                "a.csv",
-                format!("{column},{HEADING}{date},t,bank,users:alice,5\n"),
-            );
+            let text = format!("{column},{HEADING}{date},t,bank,users:alice,5\n");
+            let (_dir, path) = file("a.csv", &text);
             let ran = batch(&url, &path, &["--dry-run"]).await;
-            assert_eq!(
-                (ran.code, ran.err.contains("day of posting")),
-                (0, warns),
-                "{ran:?}"
-            );
+            assert_eq!(ran.code, if is_refused { 2 } else { 0 }, "{ran:?}");
+            let csv = [("content-type", "text/csv")];
+            let sent = nodes
+                .ask(1, "POST", "/v1/transfers/batch", &csv, text)
+                .await;
+            assert_eq!(sent.status, if is_refused { 400 } else { 200 }, "{sent:?}");
         }
         nodes.end().await;
     });

@@ -156,7 +156,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
                 "captured",
             ),
             (step("x3", "void", "h1"), "hold_ended", "ended", "captured"),
-            (step("v2", "void", "h2"), "", "amount", "30.00"),
+            (step("v2", "void", "h2"), "", "amount", "3000"),
             (step("x4", "capture", "h2"), "hold_ended", "ended", "voided"),
             (part("r1", "refund", "c1", "9999"), "", "status", "posted"),
             (
@@ -165,7 +165,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
                 "remaining",
                 "1",
             ),
-            (step("r2", "refund", "c1"), "", "amount", "0.01"),
+            (step("r2", "refund", "c1"), "", "amount", "1"),
             (
                 step("x6", "refund", "c1"),
                 "exceeds_remaining",
@@ -195,7 +195,7 @@ fn held_money_cannot_be_spent_and_nothing_is_taken_twice() {
                 json!({ "id": "r3", "kind": "refund", "of": "r1", "reversal": false }),
                 "",
                 "amount",
-                "99.99",
+                "9999",
             ),
         ] {
             let answer = send(&nodes, &body).await;

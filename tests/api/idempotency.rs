@@ -50,7 +50,7 @@ fn writes() -> Vec<Write> {
             "/v1/transfers/batch",
             &[JSON],
             batch.to_string(),
-            207,
+            422,
         ),
         ("PUT", "/v1/kv/a", &[], "1".into(), 201),
         ("PUT", "/v1/kv/a", &[], "2".into(), 200),
@@ -154,7 +154,7 @@ fn a_key_stands_for_one_request_however_it_is_written() {
         let again = nodes.ask(1, "POST", "/v1/ledgers", &json, spaced).await;
         assert_eq!((first.status, again.status), (201, 201));
         assert_eq!(again.body, first.body);
-        let one = json!({ "id": "t", "debit_account": "x", "credit_account": "y", "amount": "0.01", "code": 1 });
+        let one = json!({ "id": "t", "debit_account": "x", "credit_account": "y", "amount_minor": "1", "code": 1 });
         let json = [JSON, ("idempotency-key", "t")];
         let single = nodes
             .ask(1, "POST", "/v1/transfers", &json, one.to_string())

@@ -190,7 +190,7 @@ fn a_batch_tells_the_fate_of_each_transfer() {
         let some = nodes
             .post(1, "/v1/transfers/batch", &json!({ "transfers": chain }))
             .await;
-        assert_eq!(some.status, 207);
+        assert_eq!(some.status, 422);
         let results = some.json()["results"].clone();
         assert_eq!(results[0]["code"], "chain_failed");
         assert_eq!(results[1]["code"], "exceeds_credits");
@@ -314,22 +314,22 @@ fn a_missing_account_is_a_dated_fact() {
 }
 
 #[test]
-fn a_batch_that_posts_nothing_fails_if_the_client_asks_for_it() {
+fn a_batch_with_a_refused_row_fails_unless_the_client_reads_the_results() {
     run(async {
         let nodes = filled().await;
         let mut payment = transfer("pay", "alice", "bank", "100");
         payment["linked"] = json!(true);
         let fee = transfer("fee", "alice", "bank", "1");
         let chain = json!({ "transfers": [payment, fee] });
-        let target = "/v1/transfers/batch";
-        let released = nodes.post(1, target, &chain).await;
-        assert_eq!(released.status, 207, "{released:?}");
+        let lenient = "/v1/transfers/batch?on_refusal=result";
+        let listed = nodes.post(1, lenient, &chain).await;
+        assert_eq!(listed.status, 207, "{listed:?}");
 
-        let strict = "/v1/transfers/batch?on_refusal=error";
+        let strict = "/v1/transfers/batch";
         let refused = nodes.post(1, strict, &chain).await;
         assert_eq!(refused.problem(), (422, "nothing_posted".to_owned()));
         let problem = refused.json();
-        assert_eq!(problem["summary"], released.json()["summary"]);
+        assert_eq!(problem["summary"], listed.json()["summary"]);
         assert_eq!(problem["results"][0]["code"], "exceeds_credits");
         assert_eq!(problem["results"][1]["code"], "chain_failed");
         assert_eq!(problem["index"], refused.header("quorate-index"));
@@ -348,11 +348,15 @@ fn a_batch_that_posts_nothing_fails_if_the_client_asks_for_it() {
             assert_eq!(answer.status, 422);
             assert_eq!(answer.header("idempotency-replayed"), replayed);
         }
-        // As soon as one transfer is posted, each result counts.
         let poor = transfer("poor", "alice", "bank", "100");
         let mixed = json!({ "transfers": [transfer("gift", "bank", "alice", "5"), poor] });
-        assert_eq!(nodes.post(1, strict, &mixed).await.status, 207);
-        assert_eq!(nodes.post(1, strict, &mixed).await.status, 207);
+        for result in ["created", "exists"] {
+            let partly = nodes.post(1, strict, &mixed).await;
+            assert_eq!(partly.problem(), (422, "batch_refused".to_owned()));
+            assert_eq!(partly.json()["outcome"], "partly_applied");
+            assert_eq!(partly.json()["results"][0]["result"], result);
+        }
+        assert_eq!(nodes.post(1, lenient, &mixed).await.status, 207);
         let wrong = nodes
             .post(1, "/v1/transfers/batch?on_refusal=fail", &mixed)
             .await;
@@ -371,8 +375,9 @@ fn a_file_over_http_has_one_of_the_usual_types_and_keeps_its_lines() {
                 .ask(1, "POST", "/v1/transfers/batch", &headers, body)
                 .await
         };
-        let csv =
-            |id: &str| format!("id,debit_account,credit_account,amount\n{id},bank,users:alice,5\n");
+        let csv = |id: &str| {
+            format!("id,debit_account,credit_account,amount\n{id},bank,users:alice,0.05\n")
+        };
         for (id, media) in [("a", "text/csv"), ("b", "application/csv")] {
             assert_eq!(post(media, csv(id)).await.status, 200, "{media}");
         }

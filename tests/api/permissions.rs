@@ -184,7 +184,7 @@ fn a_scope_with_a_prefix_permits_only_its_accounts_and_keys() {
         let batch = json!({ "transfers": [taken] });
         let batch = post(shop, "/v1/transfers/batch", batch).await;
         let taken = post(shop, "/v1/transfers", taken).await;
-        assert_eq!((taken.status, batch.status), (409, 207));
+        assert_eq!((taken.status, batch.status), (409, 422));
         let hidden = ask(&nodes, 1, shop, "GET", "/v1/transfers/t1", Value::Null).await;
         let row = "id,ledger,debit_account,credit_account,amount\nt5,eur,bank,shop:1,5\n";
         let bearer = format!("Bearer {}", token);

@@ -1,6 +1,5 @@
 //! Requests that are wrong.
 
-use quorate_test_support::cents;
 use serde_json::{Value, json};
 
 use crate::nodes::{Nodes, run};
@@ -258,8 +257,8 @@ fn a_refusal_names_the_values_that_caused_it() {
         ] {
             assert_eq!(nodes.post(1, "/v1/accounts", &account).await.status, 201);
         }
-        let transfer = |id: &str, debit: &str, credit: &str, amount: Value| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": cents(amount) });
-        let paid = transfer("p1", "bank", "alice", json!("2500"));
+        let transfer = |id: &str, debit: &str, credit: &str, amount: Value| json!({ "id": id, "debit_account": debit, "credit_account": credit, "amount": amount });
+        let paid = transfer("p1", "bank", "alice", json!("25.00"));
         assert_eq!(nodes.post(1, "/v1/transfers", &paid).await.status, 201);
         for (path, body, expected) in [
             (
@@ -279,22 +278,22 @@ fn a_refusal_names_the_values_that_caused_it() {
             ),
             (
                 "/v1/transfers",
-                transfer("p1", "bank", "alice", json!(5)),
+                transfer("p1", "bank", "alice", json!("0.05")),
                 "Transfer p1 already exists with different values: amount is 2500, not 5",
             ),
             (
                 "/v1/transfers",
-                transfer("p2", "alice", "bank", json!(9999)),
+                transfer("p2", "alice", "bank", json!("99.99")),
                 "Account alice had only 25.00 USD available for the transfer of 99.99 USD: its debits must not exceed its credits",
             ),
             (
                 "/v1/transfers",
-                transfer("p3", "alice", "nobody", json!(1)),
+                transfer("p3", "alice", "nobody", json!("0.01")),
                 "Credit account nobody does not exist",
             ),
             (
                 "/v1/transfers",
-                transfer("p4", "alice", "bank", json!(0)),
+                transfer("p4", "alice", "bank", json!("0")),
                 "The amount must be greater than 0",
             ),
             (

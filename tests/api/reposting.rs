@@ -1,8 +1,9 @@
 //! An exported transfer that is posted again keeps its meaning, or is refused.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::cli::{expect, file, prepared};
+use crate::cli::{expect, file, prepared, quorate};
+use crate::market::with;
 use crate::nodes::{Nodes, run};
 
 const PAY: &str = "--debit bank --credit users:alice --amount 1.00";
@@ -88,8 +89,9 @@ fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
             200
         );
         let ordinary = download(nodes, "/v1/transfers?ledger=usd", "text/csv").await;
-        assert!(ordinary.lines().next().unwrap().ends_with(",seq,status"));
         expect(url, 0, "transfer refund t0 --id back").await;
+        let with_step = download(nodes, "/v1/transfers?ledger=usd", "text/csv").await;
+        assert_eq!(ordinary.lines().next(), with_step.lines().next());
         for text in [
             expect(url, 0, "transfer list --ledger usd -o csv")
                 .await
@@ -97,8 +99,17 @@ fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
             download(nodes, "/v1/transfers?ledger=usd", "text/csv").await,
         ] {
             let mut lines: Vec<&str> = text.lines().collect();
-            assert!(lines[0].ends_with(",seq,status,kind,of"), "{}", lines[0]);
-            assert!(lines.pop().unwrap().ends_with(",posted,refund,t0"));
+            assert!(
+                lines[0].contains(",seq,status,kind,of,forced,decimal_amount,"),
+                "{}",
+                lines[0]
+            );
+            assert!(
+                lines
+                    .pop()
+                    .unwrap()
+                    .contains(",posted,refund,t0,false,0.01,")
+            );
             assert_refused(&cluster, &text, "text/csv", REFUSAL).await;
             let (_dir, path) = file("ordinary.csv", lines.join("\n"));
             let ran = expect(url, 0, &format!("transfer batch {path} -o json")).await;
@@ -108,15 +119,96 @@ fn a_step_after_the_first_page_keeps_its_kind_in_csv() {
     });
 }
 
+/// Returns the decimal amount, the date and the metadata of the transfer `id`.
+async fn meaning(nodes: &Nodes, id: &str) -> Value {
+    let row = nodes.get(1, &format!("/v1/transfers/{id}")).await.json();
+    json!([row["decimal_amount"], row["date"], row["metadata"]])
+}
+
 #[test]
-fn csv_has_the_column_forced_only_with_a_forced_transfer() {
+fn a_printed_transfer_is_posted_again_as_it_is_or_refused() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        expect(&url, 0, &format!("transfer send --id t {PAY}")).await;
+        let printed = nodes.get(1, "/v1/transfers/t").await.json();
+        let send = async |changes: Value| {
+            let row = with(printed.clone(), changes);
+            nodes.post(1, "/v1/transfers", &row).await
+        };
+        assert_eq!(send(json!({})).await.json()["result"], "exists");
+        assert_eq!(send(json!({ "id": "copy" })).await.status, 201);
+        assert_eq!(meaning(&nodes, "copy").await, meaning(&nodes, "t").await);
+        for mut changes in [
+            json!({ "amount": "200" }),
+            json!({ "amount": "2.00" }),
+            json!({ "decimal_amount": "2.00" }),
+            json!({ "ledger": "eur" }),
+            json!({ "status": "refused" }),
+            json!({ "date": "31.01.2026" }),
+            json!({ "forced": true }),
+        ] {
+            changes["id"] = json!("wrong");
+            let refused = send(changes.clone()).await;
+            assert_eq!(refused.status, 400, "{changes}: {refused:?}");
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_row_keeps_its_day_at_every_door() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let ledger =
+            json!({ "id": "nzd", "asset": "NZD", "scale": 2, "time_zone": "Pacific/Auckland" });
+        assert_eq!(nodes.post(1, "/v1/ledgers", &ledger).await.status, 201);
+        for id in ["a", "b"] {
+            expect(&url, 0, &format!("account create {id} --ledger nzd")).await;
+        }
+        let row = |id: &str| {
+            json!({ "id": id, "debit_account": "a", "credit_account": "b", "amount": "4700", "decimal_amount": "47.00",
+                    "created_at": "2026-01-31T20:00:00Z", "created_index": "7" })
+        };
+        // Returns whether the door has accepted the row.
+        let post = async |door: &str, id: &str| {
+            let line = format!("{}\n", row(id));
+            let (target, media) = match door {
+                "json" => ("/v1/transfers", "application/json"),
+                "upload" => ("/v1/transfers/batch", "application/x-ndjson"),
+                _ => {
+                    let (_dir, path) = file("rows.jsonl", line);
+                    return quorate(&url, &["transfer", "batch", &path]).await.code == 0;
+                }
+            };
+            nodes
+                .ask(1, "POST", target, &[("content-type", media)], line)
+                .await
+                .status
+                < 300
+        };
+        // This transfer has no date of its own, as if the row were from its list.
+        expect(
+            &url,
+            0,
+            "transfer send --id known --debit a --credit b --amount 47.00",
+        )
+        .await;
+        for door in ["json", "upload", "command"] {
+            for id in [door, door, "known"] {
+                assert!(post(door, id).await, "{door}: {id}");
+            }
+            let dated = json!(["47.00", "2026-02-01", { "date": "2026-02-01" }]);
+            assert_eq!(meaning(&nodes, door).await, dated, "{door}");
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn no_csv_of_a_forced_transfer_is_posted_as_an_ordinary_one() {
     run(async {
         let cluster = prepared().await;
         let (nodes, url) = &cluster;
-        let transfer = |number| json!({ "id": format!("t{number}"), "debit_account": "bank", "credit_account": "users:alice", "amount": "0.01" });
-        let batch = json!({ "transfers": Vec::from_iter((0..1001).map(transfer)) });
-        let posted = nodes.post(1, "/v1/transfers/batch", &batch).await;
-        assert_eq!(posted.status, 200);
         for options in ["--id plain", "--id seized --force --code 7"] {
             let line = format!("transfer send {PAY} --metadata case=1 {options}");
             expect(url, 0, &line).await;
@@ -127,14 +219,12 @@ fn csv_has_the_column_forced_only_with_a_forced_transfer() {
             "transfer list --metadata case=1",
             "transfer list --metadata case=1 --steps",
             "transfer show seized",
-            "transaction show seized",
         ] {
             let text = expect(url, 0, &format!("{command} -o csv")).await.out;
             assert_refused(&cluster, &text, "text/csv", "the row has forced").await;
         }
-        let others = expect(url, 0, "transfer list --ledger usd --code 0 -o csv").await;
-        let heading = others.out.lines().next().unwrap();
-        assert!(heading.ends_with(",seq,status,kind,of"), "{heading}");
+        let text = download(nodes, "/v1/transfers?ledger=usd", "text/csv").await;
+        assert_refused(&cluster, &text, "text/csv", "the row has forced").await;
         cluster.0.end().await;
     });
 }

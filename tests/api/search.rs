@@ -27,7 +27,7 @@ async fn fill(nodes: &Nodes, token: Option<&str>, count: usize) {
         }
     }
     // A new cluster accepts holds as soon as it indexes metadata.
-    let mut first = hold("hold", "1");
+    let mut first = hold("hold", "1.0");
     first["debit_account"] = json!("alice:usd");
     first["credit_account"] = json!("shop:usd");
     first["metadata"] = json!({ "order": "1" });
@@ -37,7 +37,7 @@ async fn fill(nodes: &Nodes, token: Option<&str>, count: usize) {
         let credit = ["shop", "alice"][number / 2 % 2];
         let transfer = json!({
             "id": format!("t{number:05}"), "debit_account": format!("bank:{ledger}"),
-            "credit_account": format!("{credit}:{ledger}"), "amount": "0.01", "metadata": metadata(number),
+            "credit_account": format!("{credit}:{ledger}"), "amount": "1", "metadata": metadata(number),
         });
         post("/v1/transfers", transfer).await;
     }
@@ -202,7 +202,7 @@ fn searches_and_closed_accounts_follow_random_changes() {
                     let (id, other) = (format!("t{round}"), (one + 1) % 3);
                     let transfer = json!({
                         "id": id, "debit_account": accounts[one].0, "credit_account": accounts[other].0,
-                        "amount": "0.01", "metadata": (!tag.is_null()).then(|| &change["metadata"]),
+                        "amount_minor": "1", "metadata": (!tag.is_null()).then(|| &change["metadata"]),
                     });
                     let answer = nodes.post(1, "/v1/transfers", &transfer).await;
                     if closed[one] || closed[other] {

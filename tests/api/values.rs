@@ -126,7 +126,7 @@ fn amounts_have_their_unit_when_the_node_is_slow() {
                 "12.00 USD",
             ),
             (
-                "transfer send --debit bank --credit shop --amount 12.00",
+                "transfer send --debit bank --credit shop --minor-units 1200",
                 "12.00 USD",
             ),
             ("transfer list --account alice", "150.00"),

@@ -13,7 +13,7 @@ use super::file::File;
 use super::whole::{AT_ONCE, GROUP_LEN_MAX};
 use crate::cli::Global;
 use crate::cli::format::decode;
-use crate::cli::output::{Exit, Failure, Progress, Result, note};
+use crate::cli::output::{Exit, Failure, Progress, Result};
 use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;
 
@@ -93,11 +93,12 @@ impl Accounts {
         self.0.get(id).map(|body| Unit::of_account(&body.account))
     }
 
-    /// Fails if `--decimal=PLACES` would multiply or divide amounts. If all ledgers have the scale 0,
-    /// the user may want that, so it only warns.
+    /// Fails if `--decimal=PLACES` would multiply or divide amounts. Ledgers of scale 0 that count a smaller unit
+    /// are what the option is for.
     pub(super) fn check_places(&self, places: u8) -> Result {
         let scale = |account: &Account| Unit::of_account(account).scale;
-        let Some(account) = self.all().find(|account| scale(account) != places) else {
+        let other = self.all().find(|account| scale(account) != places);
+        let Some(account) = other.filter(|_| self.all().any(|account| scale(account) > 0)) else {
             return Ok(());
         };
         let why = format!(
@@ -106,11 +107,7 @@ impl Accounts {
             account.ledger,
             scale(account)
         );
-        if self.all().any(|account| scale(account) > 0) {
-            return Err(Failure::usage(format!("nothing was sent\n{why}")));
-        }
-        note(&format!("warning: {why}"));
-        Ok(())
+        Err(Failure::usage(format!("nothing was sent\n{why}")))
     }
 
     /// Checks that both accounts of `transfer` exist.

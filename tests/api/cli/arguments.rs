@@ -53,9 +53,12 @@ fn a_decimal_amount_is_posted_and_a_refusal_names_its_unit() {
         let sent = send("bank", "users:alice", "5.00").await;
         assert!(sent.out.contains("amount    5.00 USD\n"), "{sent:?}");
         let whole = send("bank", "users:alice", "5").await;
-        assert!(whole.out.contains("amount    0.05 USD\n"), "{whole:?}");
+        assert!(
+            whole.code == 2 && whole.err.contains("write 5.00, or 0.05"),
+            "{whole:?}"
+        );
         let poor = send("users:alice", "bank", "50.00").await;
-        let why = "users:alice had only 5.05 USD available for the transfer of 50.00 USD";
+        let why = "users:alice had only 5.00 USD available for the transfer of 50.00 USD";
         assert_eq!(poor.code, 5, "{poor:?}");
         assert!(poor.err.contains(why), "{poor:?}");
         let finer = send("bank", "users:alice", "5.001").await;
@@ -71,7 +74,7 @@ fn a_decimal_amount_is_posted_and_a_refusal_names_its_unit() {
         let alice = dry.out.lines().find(|line| line.starts_with("users:alice"));
         assert!(alice.is_some_and(|line| line.ends_with(" 5.05")), "{dry:?}");
         let batch = quorate(&url, &["transfer", "batch", &path, "-o", "jsonl"]).await;
-        assert!(batch.out.contains("only 5.05 USD available"), "{batch:?}");
+        assert!(batch.out.contains("only 5.00 USD available"), "{batch:?}");
         nodes.end().await;
     });
 }

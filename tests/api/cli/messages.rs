@@ -23,14 +23,14 @@ fn a_message_names_the_problem_and_the_remedy() {
             ]
             .concat()
         };
-        assert_eq!(quorate(&url, &send("p1", "2500")).await.code, 0);
+        assert_eq!(quorate(&url, &send("p1", "25.00")).await.code, 0);
         let put = &["kv", "put", "a", "1", "--timeout", BRIEF][..];
         let get = &["kv", "get", "a", "--timeout", BRIEF][..];
-        let (taken, mine) = (send("p1", "5"), send("p2", "12,50"));
+        let (taken, mine) = (send("p1", "0.05"), send("p2", "12,50"));
         let usd = ["ledger", "create", "usd", "--asset", "EUR", "--scale", "3"];
         let no_node = format!("no node answers at {nobody}: connection refused");
         let no_client_port = format!("{peer} is not a client port of Quorate");
-        let doubtful = [&send("p3", "5")[..], &["--timeout", BRIEF]].concat();
+        let doubtful = [&send("p3", "0.05")[..], &["--timeout", BRIEF]].concat();
         for (endpoint, args, code, parts) in [
             (
                 &silent,

@@ -7,10 +7,10 @@ const DEPOSIT: &str = "--debit bank --credit users:alice";
 const PAYOUT: &str = "--debit users:alice --credit bank";
 
 #[test]
-fn every_command_warns_of_a_whole_number_and_of_no_decimal_one() {
+fn every_command_refuses_a_whole_number() {
     run(async {
         let (nodes, url) = prepared().await;
-        for (id, amount) in [("whole", "12"), ("decimal", "0.12")] {
+        for (id, amount) in [("decimal", "0.12"), ("whole", "12")] {
             let rows = format!(
                 "id,debit_account,credit_account,amount\nb{id},bank,users:alice,{amount}\n"
             );
@@ -21,8 +21,8 @@ fn every_command_warns_of_a_whole_number_and_of_no_decimal_one() {
             for line in [
                 format!("transfer send {DEPOSIT} --amount {amount} -o json"),
                 format!("transfer hold --id h{id} {DEPOSIT} --amount {amount}"),
-                format!("transfer capture h{id} --id c{id} --amount {amount}"),
-                format!("transfer refund c{id} --amount {amount}"),
+                format!("transfer capture hdecimal --id c{id} --amount {amount}"),
+                format!("transfer refund cdecimal --amount {amount}"),
                 format!("transfer batch {path}"),
                 format!(r#"transaction post {{"id":"t{id}","postings":[{posting}]}}"#),
                 format!("transfer send {PAYOUT} --amount available --max-amount {amount}"),
@@ -32,19 +32,20 @@ fn every_command_warns_of_a_whole_number_and_of_no_decimal_one() {
                     r#"transaction post {{"id":"s{id}","postings":[{{"name":"a","debit_account":"bank","credit_account":"users:alice","amount":"0.12","splits":[{{"account":"bank","amount":"{amount}"}}]}}]}}"#
                 ),
                 format!(
-                    r#"transaction post {{"id":"r{id}","postings":[{{"kind":"refund","of":"s{id}/a","amount":"{amount}"}}]}}"#
+                    r#"transaction post {{"id":"r{id}","postings":[{{"kind":"refund","of":"sdecimal/a","amount":"{amount}"}}]}}"#
                 ),
             ] {
-                let err = expect(&url, 0, &line).await.err;
-                let warns = err.contains("12 was read as minor units: 0.12 USD");
+                let is_whole = id == "whole";
+                let err = expect(&url, if is_whole { 2 } else { 0 }, &line).await.err;
+                let advises = err.contains("12 has no decimal point: write 12.00, or 0.12");
                 assert!(
-                    if id == "whole" { warns } else { err.is_empty() },
+                    if is_whole { advises } else { err.is_empty() },
                     "{line}: {err}"
                 );
             }
         }
         let alice = expect(&url, 0, "account show users:alice -o json").await;
-        assert_eq!(alice.json()["balance"]["display"], "0.48");
+        assert_eq!(alice.json()["balance"]["display"], "0.24");
         nodes.end().await;
     });
 }
@@ -71,16 +72,16 @@ fn new_fields_do_not_shift_the_columns_of_csv() {
         };
         for line in ["transfer show t", "transfer list --account bank"] {
             let heading = heading(line).await;
-            assert!(heading.ends_with(",metadata,seq,status,forced"));
+            assert!(heading.contains(",metadata,seq,status,kind,of,forced,decimal_amount,"));
         }
-        assert!(heading("transfer show h").await.contains(",remaining,"));
+        assert_eq!(
+            heading("transfer show h").await,
+            heading("transfer show t").await
+        );
         let before = heading("account list --prefix users:").await;
         expect(&url, 0, "account set users:alice --credit-limit 1.00").await;
         expect(&url, 0, "account freeze users:alice").await;
-        assert_eq!(
-            heading("account list --prefix users:").await,
-            before + ",frozen"
-        );
+        assert_eq!(heading("account list --prefix users:").await, before);
         nodes.end().await;
     });
 }

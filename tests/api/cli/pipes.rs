@@ -40,7 +40,7 @@ fn a_list_in_a_pipe_has_all_rows() {
         let rows: String = rows.collect();
         let (_dir, path) = file(
             "rows.csv",
-            format!("id,debit_account,credit_account,amount\n{rows}"),
+            format!("id,debit_account,credit_account,amount_minor\n{rows}"),
         );
         let posted = quorate(&url, &["transfer", "batch", &path]).await;
         assert_eq!(posted.code, 0, "{posted:?}");

@@ -48,7 +48,7 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
             ("account turnover usd fees --code 4", "CREDITS 4 9.00 USD"),
             (
                 "transfer list --kind refund -o csv",
-                ",id,kind,ledger,linked,metadata,of,seq,",
+                ",id,ledger,linked,metadata,seq,status,kind,of,",
             ),
             ("transfer list --kind capture -o csv", ",id,kind,"),
             ("transfer list --kind refund -o csv", ",paid,0,posted"),
