@@ -66,13 +66,13 @@ fn a_decimal_amount_is_posted_and_a_refusal_names_its_unit() {
         let nobody = send("nobody", "users:alice", "5.00").await;
         assert_eq!(nobody.code, 3, "{nobody:?}");
         assert!(nobody.err.contains("nothing was posted"), "{nobody:?}");
-        let rows = "id,debit_account,credit_account,amount\nb1,users:alice,bank,5000\n";
+        let rows = "id,debit_account,credit_account,amount\nb1,users:alice,bank,50.00\n";
         let (_dir, path) = file("rows.csv", rows);
         let dry = quorate(&url, &["transfer", "batch", &path, "--dry-run"]).await;
-        let sums = "debits of 0.00 USD and credits of 5.05";
+        let sums = "debits of 0.00 USD and credits of 5.00";
         assert!(dry.out.contains(sums), "{dry:?}");
         let alice = dry.out.lines().find(|line| line.starts_with("users:alice"));
-        assert!(alice.is_some_and(|line| line.ends_with(" 5.05")), "{dry:?}");
+        assert!(alice.is_some_and(|line| line.ends_with(" 5.00")), "{dry:?}");
         let batch = quorate(&url, &["transfer", "batch", &path, "-o", "jsonl"]).await;
         assert!(batch.out.contains("only 5.00 USD available"), "{batch:?}");
         nodes.end().await;
