@@ -64,3 +64,18 @@ fn rename(value: &mut Value) -> bool {
     }
     has_renamed
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn all_amounts_are_renamed_and_no_metadata() {
+        let body = |name: &str| json!({ "postings": [{ name: "5", "fee": { name: "1" } }], "metadata": { "amount_minor": "x" } });
+        let mut sent = body("amount_minor");
+        assert!(rename(&mut sent));
+        assert_eq!(sent, body("amount"));
+    }
+}

@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 
 use super::answer::OF_A_NODE;
 use super::kv::Put;
-use super::{Client, Error, Options};
+use super::{Amount, Ask, Client, Error, Options, Repeat};
 
 /// The reaction of a simulated node to a request.
 #[derive(Clone)]
@@ -258,4 +258,26 @@ async fn an_absent_account_is_an_answer_to_a_read() {
     assert!(client.account_state("a").await.unwrap().is_none());
     let told = client.account_state("a").await;
     assert!(matches!(told, Err(Error::Protocol(_))), "{told:?}");
+}
+
+#[tokio::test]
+async fn minor_units_lose_their_name_only_for_a_node_that_refuses_it() {
+    let unknown = answer(
+        400,
+        r#"{"status":400,"code":"unknown_field","outcome":"not_applied",
+            "errors":[{"code":"unknown_field","pointer":"/credit_limit_minor"}]}"#,
+    );
+    let unnamed = answer(
+        400,
+        r#"{"status":400,"code":"invalid_value","outcome":"not_applied",
+            "errors":[{"detail":"5 has no decimal point. The field credit_limit_minor takes minor units"}]}"#,
+    );
+    // The leader has been upgraded after the first attempt.
+    let node = Node::start(vec![unknown, unnamed, answer(200, "{}")]).await;
+    let limit = Amount::minor_units(5).field("credit_limit");
+    let ask = Ask::patch("/v1/accounts/a", &limit, Repeat::ById);
+    client(&[&node.url]).ask(&ask).await.unwrap();
+    let [named, bare] = [r#"{"credit_limit_minor":"5"}"#, r#"{"credit_limit":"5"}"#];
+    let lengths = [named, bare, named].map(|body| Some(body.len().to_string()));
+    assert_eq!(node.header("content-length"), lengths);
 }

@@ -352,7 +352,10 @@ fn a_batch_with_a_refused_row_fails_unless_the_client_reads_the_results() {
         let mixed = json!({ "transfers": [transfer("gift", "bank", "alice", "5"), poor] });
         for result in ["created", "exists"] {
             let partly = nodes.post(1, strict, &mixed).await;
-            assert_eq!(partly.problem(), (422, "batch_refused".to_owned()));
+            assert_eq!(
+                (partly.status, &partly.json()["code"]),
+                (422, &json!("batch_refused"))
+            );
             assert_eq!(partly.json()["outcome"], "partly_applied");
             assert_eq!(partly.json()["results"][0]["result"], result);
         }

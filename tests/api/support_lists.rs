@@ -78,7 +78,7 @@ async fn busy_market() -> Market {
             "back",
             &[with(
                 step("refund", "both/ann"),
-                json!({ "force": true, "amount": "1.00" }),
+                json!({ "chargeback": true, "amount": "1.00" }),
             )],
         )
         .await;

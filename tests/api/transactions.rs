@@ -454,7 +454,7 @@ fn the_id_of_a_transaction_stands_for_its_postings_for_ever() {
         first["metadata"] = json!({ "order": "77" });
         let batch = json!({ "transfers": [first, named("t4", false)] });
         let answer = nodes.post(1, "/v1/transfers/batch", &batch).await;
-        assert_eq!(answer.status, 207);
+        assert_eq!(answer.status, 422);
         let results = &answer.json()["results"];
         let codes = [&results[0]["code"], &results[1]["code"]];
         assert_eq!(codes, ["exists_with_different_fields", "chain_failed"]);
@@ -578,7 +578,7 @@ fn each_transaction_of_a_batch_has_its_own_result() {
         };
         for (first, earlier) in [("created", ""), ("exists", "true")] {
             let answer = post("", &all).await;
-            assert_eq!(answer.status, 207, "{answer:?}");
+            assert_eq!(answer.status, 422, "{answer:?}");
             assert_eq!(answer.header("quorate-refused-earlier"), earlier);
             let results = answer.json()["results"].take();
             let brief =
@@ -769,9 +769,10 @@ fn the_command_line_and_the_client_post_transactions() {
         let shown = quorate(&url, &["transaction", "show", "o77", "-o", "json"]).await;
         assert_eq!(shown.json()["postings"][1]["id"], "o77/2");
         let rows = quorate(&url, &["transaction", "show", "o77", "-o", "csv"]).await;
-        assert_eq!(
-            rows.out.lines().nth(2),
-            Some("o77/2,,shop,fees,30,usd,posted,")
+        let fee = rows.out.lines().nth(2).unwrap();
+        assert!(
+            fee.starts_with("o77/2,,shop,fees,30,usd,posted,,o77,"),
+            "{fee}"
         );
         let fee = quorate(&url, &["transfer", "refund", "o77/2", "--amount", "0.10"]).await;
         assert_eq!(fee.code, 0, "{fee:?}");

@@ -30,7 +30,9 @@ fn a_message_names_the_problem_and_the_remedy() {
         let usd = ["ledger", "create", "usd", "--asset", "EUR", "--scale", "3"];
         let no_node = format!("no node answers at {nobody}: connection refused");
         let no_client_port = format!("{peer} is not a client port of Quorate");
-        let doubtful = [&send("p3", "0.05")[..], &["--timeout", BRIEF]].concat();
+        // A decimal amount would end at the read of its account.
+        let mut doubtful = [&send("p3", "5")[..], &["--timeout", BRIEF]].concat();
+        doubtful[4] = "--minor-units";
         for (endpoint, args, code, parts) in [
             (
                 &silent,

@@ -50,7 +50,7 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
                 "transfer list --kind refund -o csv",
                 ",id,ledger,linked,metadata,seq,status,kind,of,",
             ),
-            ("transfer list --kind capture -o csv", ",id,kind,"),
+            ("transfer list --kind capture -o csv", ",capture,cart,"),
             ("transfer list --kind refund -o csv", ",paid,0,posted"),
             (
                 "transaction list --forced -o csv",
