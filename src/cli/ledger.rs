@@ -256,7 +256,7 @@ pub enum Account {
         visible_alias = "get",
         after_help = "Examples:
   quorate account show users:alice -c follower
-  quorate account show users:alice --at 2026-02-01 --by date"
+  quorate account show users:alice --at 2026-02-01"
     )]
     Show {
         /// Id of the account.
@@ -277,7 +277,7 @@ pub enum Account {
     /// Print the statement of an account: its balance at first, each transfer, and its balance at last.
     #[command(after_help = "Examples:
   quorate account statement users:alice --from 2026-01-01 --to 2026-02-01 -o spreadsheet >january.csv
-  quorate account statement users:alice --from 2026-01-01 --to 2026-02-01 --by date")]
+  quorate account statement users:alice --from 2026-01-31T08:00:00Z --to 2026-01-31T20:00:00Z")]
     Statement {
         /// Id of the account.
         #[arg(value_parser = checked_id)]

@@ -1,4 +1,4 @@
-//! The options `--at`, `--by` and `--time-zone`, the closed days of a ledger, and the dates of transfers.
+//! The options `--at`, `--from`, `--to`, `--by` and `--time-zone`, the closed days of a ledger, and the dates of transfers.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,8 @@ use clap::{Args, ValueEnum};
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::books::LedgerClose;
 use quorate_client::ledgers::path;
-use quorate_client::{AsOf, Ask, Error};
+use quorate_client::{Ask, Error};
+use quorate_machine::bound;
 use quorate_machine::calendar::parse_time;
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
@@ -25,12 +26,12 @@ pub enum By {
 /// Selects past balances.
 #[derive(Debug, Args)]
 pub struct Past {
-    /// Show the balances right before this time or date.
-    #[arg(long, value_name = "TIME")]
+    /// Show the balances of the dates before this day, or of what was posted before this time.
+    #[arg(long, value_name = "DAY|TIME")]
     pub at: Option<String>,
-    /// Count a transfer from another time than that of its posting.
-    #[arg(long, value_enum, requires = "at")]
-    pub by: Option<By>,
+    /// A day implies it.
+    #[arg(long, value_enum, requires = "at", hide = true)]
+    by: Option<By>,
     #[command(flatten)]
     zone: ZoneOption,
 }
@@ -38,19 +39,65 @@ pub struct Past {
 impl Past {
     /// Adds the parameters of these options to the request `ask`.
     pub fn of(&self, ask: Ask) -> Ask {
-        let as_of = match (self.at.as_deref(), self.by) {
-            (None, _) => AsOf::Now,
-            (Some(time), None) => AsOf::Before(time.into()),
-            (Some(day), Some(By::Date)) => AsOf::DatedBefore(day.to_owned()),
-        };
-        self.zone.of(as_of.of(ask))
+        let at = [("at", self.at.as_deref())];
+        self.zone.of(ask.bounds(&at, self.by.is_some()))
+    }
+}
+
+/// The period of a report.
+#[derive(Debug, Args)]
+pub struct Period {
+    /// The first date, or the first time of posting [default: the beginning of the ledger].
+    #[arg(long, value_name = "DAY|TIME")]
+    from: Option<String>,
+    /// The end, which is excluded. It is a day if --from is one.
+    #[arg(long, value_name = "DAY|TIME")]
+    to: Option<String>,
+    /// Go by date also without --from and --to. A day in either implies it.
+    #[arg(long, value_enum)]
+    by: Option<By>,
+    #[command(flatten)]
+    zone: ZoneOption,
+}
+
+impl Period {
+    /// Returns whether the transfers count by their dates.
+    pub fn is_by_date(&self) -> bool {
+        self.by.is_some() || bound::is_by_date(self.bounds().map(|(_, text)| text))
+    }
+
+    /// Adds the parameters of these options to the request `ask`.
+    pub fn of(&self, ask: Ask) -> Result<Ask> {
+        if self.is_by_date() {
+            self.check_days()?;
+        }
+        let bounds = [("from", self.from.as_deref()), ("to", self.to.as_deref())];
+        Ok(self.zone.of(ask.bounds(&bounds, self.by.is_some())))
+    }
+
+    /// Returns the given options with their values.
+    fn bounds(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let options = [("--from", &self.from), ("--to", &self.to)].into_iter();
+        options.filter_map(|(option, text)| Some((option, text.as_deref()?)))
+    }
+
+    fn check_days(&self) -> Result {
+        if let Some((option, _)) = self.bounds().find(|(_, text)| Day::parse(text).is_none()) {
+            return Err(Failure::usage(format!(
+                "{option} must be a date, such as 2026-01-31: write both bounds as days, or both as times and without --by date"
+            )));
+        }
+        if self.to.is_some() && self.to < self.from {
+            return Err(Failure::usage("--to is earlier than --from"));
+        }
+        Ok(())
     }
 }
 
 /// Selects the time zone of days.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ZoneOption {
-    /// The time zone in which days begin, such as Europe/Berlin [default: UTC; for dates, that of the ledger].
+    /// The time zone of the days of posting, such as Europe/Berlin [default: that of the ledger].
     #[arg(long, value_name = "NAME", value_parser = zone)]
     pub time_zone: Option<Zone>,
 }
@@ -150,15 +197,6 @@ impl Calendars {
         given.unwrap_or_else(|| {
             let zone = self.zone.of_dates(self.close_of(transfer));
             zone.date_of("", parse_time(&transfer.created_at).unwrap_or_default())
-        })
-    }
-
-    /// Returns true if `ledger` has stored sums for all days before `end`.
-    pub fn has_sums(&self, ledger: &str, end: Day) -> bool {
-        self.closes.get(ledger).is_some_and(|&closed| {
-            closed.is_complete
-                && end <= closed.before
-                && self.zone.of_dates(Some(closed)) == closed.zone
         })
     }
 

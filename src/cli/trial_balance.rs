@@ -3,7 +3,6 @@
 use clap::Args;
 use quorate_client::accounts::AccountState;
 use quorate_client::ledgers;
-use quorate_interchange::journal::short_id;
 use serde::Serialize;
 
 use super::Global;
@@ -21,7 +20,7 @@ use super::unit::Unit;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   quorate trial-balance usd
-  quorate trial-balance usd --at 2026-02-01 --by date -o spreadsheet >january.csv
+  quorate trial-balance usd --at 2026-02-01 -o spreadsheet >january.csv
 
 With --at or -o spreadsheet, the command lists all accounts.")]
 pub struct TrialBalance {
@@ -65,12 +64,11 @@ impl TrialBalance {
         let ledger = ledger.map_err(|_| Failure::refused("the answer is not a ledger"))?;
         let unit = Unit::of_ledger(&ledger);
         let (mut count, mut debits, mut credits) = (0, 0_u128, 0_u128);
-        let (mut is_final, mut is_imported) = (true, false);
+        let mut is_final = true;
         let add = async |row: WithJson<AccountState>| {
             let ledgers::Account { id, balance, .. } = row.value.account;
             count += 1;
             is_final &= row.value.is_final == Some(true);
-            is_imported |= short_id(&id, &balance.asset) != id;
             // Each sum of a ledger is below 2^128.
             debits = debits.saturating_add(balance.sums.debits_posted);
             credits = credits.saturating_add(balance.sums.credits_posted);
@@ -99,11 +97,6 @@ impl TrialBalance {
                 "the ledger {} did not exist at that time, or had no accounts yet",
                 self.ledger
             ));
-        }
-        if self.past.by.is_none() && (count == 0 || is_imported) {
-            note(
-                "--at counts each transfer at the time of posting, also an imported one. For balances by the date of the payment, add --by date",
-            );
         }
         if !is_final {
             note("not final: transfers before this moment can still be missing");

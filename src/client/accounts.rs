@@ -13,7 +13,7 @@ use super::change::Change;
 use super::pages::Rows;
 use super::paths::path;
 use super::request::{Ask, Key, Repeat};
-use super::time::{AsOf, Time};
+use super::time::{AsOf, Time, period};
 pub use crate::api::ledgers::{AccountState, Freeze, NormalSide};
 use crate::api::ledgers::{Ledger, Limits, TrialBalance};
 pub use crate::api::sums::{Group, PrefixSums};
@@ -273,7 +273,7 @@ impl Client {
     /// Reads an account with its balance at a past moment. Returns `None` if it did not exist then.
     ///
     /// # Errors
-    /// See [`Error`]. Only [`Client::find_accounts`] accepts [`AsOf::DatedBefore`].
+    /// See [`Error`].
     pub async fn account_state_at(
         &self,
         id: &str,
@@ -299,7 +299,8 @@ impl Client {
         self.rows(Ask::read("/v1/ledgers", self.options().level))
     }
 
-    /// Lists the statement of an account, from the time `from` until right before the time `to`.
+    /// Lists the statement of an account, from the time `from` until right before the time `to`. Between
+    /// days, it is sorted by date.
     pub fn statement_lines(
         &self,
         account: &str,
@@ -308,13 +309,12 @@ impl Client {
     ) -> Rows<StatementLine> {
         let path = path("accounts", account, "/statement");
         let ask = Ask::read(path, self.options().level)
-            .param("from", from.map(|time| time.0).as_deref())
-            .param("to", to.map(|time| time.0).as_deref());
+            .bounds(&period(from.as_ref(), to.as_ref()), false);
         self.rows(ask)
     }
 
     /// Lists the statement of an account by the dates of its transfers, from the day `from` until right
-    /// before the day `to`. The default `time_zone` is that of the close, or else UTC.
+    /// before the day `to`. The default `time_zone` is that of the ledger.
     pub fn statement_by_date(
         &self,
         account: &str,
@@ -324,9 +324,7 @@ impl Client {
     ) -> Rows<StatementLine> {
         let path = path("accounts", account, "/statement");
         let ask = Ask::read(path, self.options().level)
-            .param("by", Some("date"))
-            .param("from", Some(from))
-            .param("to", Some(to))
+            .bounds(&[("from", Some(from)), ("to", Some(to))], true)
             .param("time_zone", time_zone);
         self.rows(ask)
     }

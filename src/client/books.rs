@@ -6,7 +6,7 @@ use super::Client;
 use super::answer::{Error, Read, Unknown, Written};
 use super::paths::path;
 use super::request::{Ask, Repeat};
-use super::time::Time;
+use super::time::{Time, period};
 pub use crate::api::sums::{CodeSums, LedgerClose, Turnover};
 
 /// The transfers that a turnover adds up. The default has all of them.
@@ -35,13 +35,13 @@ impl TurnoverQuery {
         self
     }
 
-    /// Only transfers from this time on.
+    /// Only transfers from this day or time on.
     pub fn from(mut self, time: impl Into<Time>) -> TurnoverQuery {
         self.from = Some(time.into());
         self
     }
 
-    /// Only transfers before this time.
+    /// Only transfers before this day or time.
     pub fn to(mut self, time: impl Into<Time>) -> TurnoverQuery {
         self.to = Some(time.into());
         self
@@ -53,13 +53,13 @@ impl TurnoverQuery {
         self
     }
 
-    /// Lets days begin in this time zone, such as `Pacific/Auckland`.
+    /// Lets days of posting begin in another time zone than that of the ledger.
     pub fn time_zone(mut self, name: &str) -> TurnoverQuery {
         self.time_zone = Some(name.to_owned());
         self
     }
 
-    /// Compares `from` and `to`, which must be days, with the date of each transfer.
+    /// Refuses times in `from` and `to`. Days are compared with the date of each transfer anyway.
     pub fn by_date(mut self) -> TurnoverQuery {
         self.is_by_date = true;
         self
@@ -120,11 +120,12 @@ impl Client {
         let ask = Ask::read(path("ledgers", ledger, "/turnover"), self.options().level)
             .param("prefix", query.prefix.as_deref())
             .param("depth", Some(&query.depth.to_string()))
-            .param("from", query.from.as_ref().map(|time| time.0.as_str()))
-            .param("to", query.to.as_ref().map(|time| time.0.as_str()))
+            .bounds(
+                &period(query.from.as_ref(), query.to.as_ref()),
+                query.is_by_date,
+            )
             .param("code", query.code.map(|code| code.to_string()).as_deref())
-            .param("time_zone", query.time_zone.as_deref())
-            .param("by", query.is_by_date.then_some("date"));
+            .param("time_zone", query.time_zone.as_deref());
         self.find(&ask, "ledger_not_found").await
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::{Buf as _, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
+use quorate_machine::bound;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -273,6 +274,7 @@ impl Client {
     /// Follows the changes of one ledger, or of all. `since` is as in [`Client::watch`], or a time.
     pub fn feed(&self, ledger: Option<&str>, since: Option<&str>) -> Events {
         let ask = Ask::get("/v1/feed").param("ledger", ledger);
+        let ask = ask.checked(since.map_or(Ok(()), bound::check_moment));
         self.events(ask.header("prefer", "changes"), since)
     }
 

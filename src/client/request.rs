@@ -8,6 +8,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request};
+use quorate_machine::bound;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -102,6 +103,8 @@ pub struct Ask {
     body: Bytes,
     repeat: Repeat,
     place: Place,
+    /// Why the request must not be sent, if a node might misread it.
+    mistake: Option<String>,
 }
 
 impl Ask {
@@ -114,6 +117,7 @@ impl Ask {
             body: Bytes::new(),
             repeat: Repeat::Read,
             place: Place::Anywhere,
+            mistake: None,
         }
     }
 
@@ -174,6 +178,7 @@ impl Ask {
             body,
             repeat,
             place: Place::Leader,
+            mistake: None,
         }
     }
 
@@ -203,6 +208,25 @@ impl Ask {
         if let Some(value) = value {
             self.add_param(name, value);
         }
+        self
+    }
+
+    /// Adds the `bounds` of a report, which are names and values. A day selects transfers by their dates, and so does `is_by_date`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bounds(self, bounds: &[(&str, Option<&str>)], is_by_date: bool) -> Ask {
+        // A node of 0.1.7 does not conclude this from a day.
+        let is_by_date =
+            is_by_date || bound::is_by_date(bounds.iter().filter_map(|(_, text)| *text));
+        let ask = bounds
+            .iter()
+            .fold(self, |ask, (name, text)| ask.param(name, *text));
+        ask.param("by", is_by_date.then_some("date"))
+    }
+
+    /// Lets the request fail with [`Error::Invalid`] if `check` has failed.
+    pub(super) fn checked(mut self, check: Result<(), String>) -> Ask {
+        self.mistake = self.mistake.or(check.err());
         self
     }
 
@@ -276,6 +300,9 @@ impl Ask {
     /// Builds the HTTP request for one attempt. `left` is the timeout that is sent to the node.
     pub(super) fn request(&self, left: Duration) -> Result<Request<Full<Bytes>>, Error> {
         let invalid = |error: &dyn std::fmt::Display| Error::Invalid(error.to_string());
+        if let Some(mistake) = &self.mistake {
+            return Err(invalid(mistake));
+        }
         let mut request = Request::new(Full::new(self.body.clone()));
         *request.method_mut() = self.method.clone();
         *request.uri_mut() = self.target.parse().map_err(|error| invalid(&error))?;

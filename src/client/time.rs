@@ -12,13 +12,14 @@ use super::answer::Error;
 use super::request::Ask;
 
 /// A time in a request: a [`SystemTime`], a text in the format of RFC 3339, or a day such as
-/// `"2026-02-01"`, which stands for its beginning, by default in UTC. The node checks a text.
+/// `"2026-02-01"`. A report compares a day with the date of each transfer, and any other time with
+/// that of its posting. A list takes a day only together with `by_date`. The node checks a text.
 #[derive(Clone, Debug)]
 pub struct Time(pub(super) String);
 
 impl Time {
     /// Returns the beginning of a day, such as `2026-02-01`, in a time zone, such as `Europe/Berlin`.
-    /// The zone rules of this program can differ from those of the node, so prefer the `time_zone` of a query.
+    /// The zone rules of this program can differ from those of the node. The result is a time of posting, unlike the day itself.
     ///
     /// # Errors
     /// [`Error::Invalid`] if the day or the time zone does not exist.
@@ -28,6 +29,14 @@ impl Time {
         let day = Day::parse(day).ok_or_else(|| wrong(day, "day"))?;
         Ok(Time(rfc3339(zone.start_ns(day))))
     }
+}
+
+/// Returns the parameters `from` and `to`.
+pub(super) fn period<'a>(
+    from: Option<&'a Time>,
+    to: Option<&'a Time>,
+) -> [(&'static str, Option<&'a str>); 2] {
+    [("from", from), ("to", to)].map(|(name, time)| (name, time.map(|time| &*time.0)))
 }
 
 impl From<SystemTime> for Time {
@@ -57,14 +66,14 @@ pub enum AsOf {
     /// All transfers.
     #[default]
     Now,
-    /// Those that were posted before this time.
+    /// Those that were posted before this time, or whose date is before this day.
     Before(Time),
     /// Those up to and including the log entry at this index.
     Index(u64),
     /// Those whose date is before this day (`YYYY-MM-DD`). The date of a transfer is its metadata
     /// `date`, or else the day of posting.
     DatedBefore(String),
-    /// The same with the days of posting in another time zone than UTC, or than that of the close.
+    /// The same with the days of posting in another time zone than that of the ledger.
     DatedBeforeIn {
         /// The first day that does not count.
         day: String,
@@ -78,9 +87,9 @@ impl AsOf {
     pub fn of(&self, ask: Ask) -> Ask {
         match self {
             AsOf::Now => ask,
-            AsOf::Before(time) => ask.param("at", Some(&time.0)),
+            AsOf::Before(time) => ask.bounds(&[("at", Some(&time.0))], false),
             AsOf::Index(index) => ask.param("at_index", Some(&index.to_string())),
-            AsOf::DatedBefore(day) => ask.param("at", Some(day)).param("by", Some("date")),
+            AsOf::DatedBefore(day) => ask.bounds(&[("at", Some(day))], true),
             AsOf::DatedBeforeIn { day, time_zone } => AsOf::DatedBefore(day.clone())
                 .of(ask)
                 .param("time_zone", Some(time_zone)),
@@ -97,4 +106,17 @@ pub(super) fn system_time(text: &str) -> Result<SystemTime, String> {
 /// Formats a duration for a request.
 pub(super) fn duration_text(duration: Duration) -> String {
     format!("{}ms", duration.as_millis())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_asks_for_dates_by_itself_and_a_time_does_not() {
+        for (time, is_by_date) in [("2026-02-01", true), ("2026-02-01T00:00:00Z", false)] {
+            let ask = AsOf::Before(time.into()).of(Ask::get("/v1/accounts"));
+            assert_eq!(ask.curl("a:1").contains("by=date"), is_by_date, "{time}");
+        }
+    }
 }

@@ -4,7 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use quorate_machine::bound;
 use quorate_machine::kinds::Kind;
+use quorate_machine::zone::Zone;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -16,7 +18,7 @@ use super::pages::Rows;
 pub use super::parts::{BankFee, Fee, Remainder, Role, Split};
 use super::paths::path;
 use super::request::{Ask, Key, Repeat};
-use super::time::{Time, duration_text, system_time};
+use super::time::{Time, duration_text, period, system_time};
 use super::{Client, Level};
 use crate::api::batch::BatchResults;
 pub use crate::api::transfers::SkippedPosting;
@@ -626,7 +628,7 @@ impl TransferQuery {
         self
     }
 
-    /// Only transfers from this time on.
+    /// Only transfers from this time on. A day needs [`TransferQuery::by_date`].
     pub fn from(mut self, time: impl Into<Time>) -> TransferQuery {
         self.from = Some(time.into());
         self
@@ -686,12 +688,21 @@ impl TransferQuery {
         } else {
             "created_at"
         };
+        let bounds = period(self.from.as_ref(), self.to.as_ref());
+        let zone = self.time_zone.as_deref().and_then(Zone::parse);
+        let mut times = bounds.iter().filter_map(|(_, text)| *text);
+        // A node of 0.1.7 would take a day as midnight in UTC.
+        let check = if self.is_by_date {
+            Ok(())
+        } else {
+            times.try_for_each(|text| bound::check_in_list(text, zone, "by_date()"))
+        };
         ask.with_details()
+            .checked(check)
             .param("account", self.account.as_deref())
             .param("side", self.side)
             .param("ledger", self.ledger.as_deref())
-            .param("from", self.from.as_ref().map(|time| time.0.as_str()))
-            .param("to", self.to.as_ref().map(|time| time.0.as_str()))
+            .bounds(&bounds, self.is_by_date)
             .metadata(&self.metadata)
             .param("sort", Some(order))
             .param("code", self.code.map(|code| code.to_string()).as_deref())
@@ -710,7 +721,6 @@ impl TransferQuery {
             .param("forced", self.is_forced.then_some("true"))
             .param("time_zone", self.time_zone.as_deref())
             .param("steps", self.has_steps.then_some("true"))
-            .param("by", self.is_by_date.then_some("date"))
     }
 }
 

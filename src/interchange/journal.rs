@@ -6,9 +6,10 @@
 
 pub(super) mod beancount;
 pub(super) mod ledger;
+pub mod signs;
 pub(super) mod whole;
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use quorate_machine::day::Day;
 use quorate_machine::id::{self, ID_LEN_MAX};
@@ -51,6 +52,8 @@ pub struct Posting {
     account: String,
     /// Set for an account in round brackets, whose posting needs no counterpart.
     is_unbalanced: bool,
+    /// Set if an export has given the account the debit side.
+    has_debit_side: bool,
     /// Set if the comment of the posting gives it a date of its own.
     pub has_date: bool,
     /// Number of the transaction in its file.
@@ -148,6 +151,7 @@ impl Row for Posting {
             is_negative: false,
             account: String::new(),
             is_unbalanced: false,
+            has_debit_side: false,
             has_date: false,
             transaction: 0,
             head: Default::default(),
@@ -226,6 +230,8 @@ pub struct Journal {
     pub transactions: Vec<Vec<Transfer>>,
     /// The full name of each account, by its id.
     pub names: BTreeMap<String, String>,
+    /// The ids of the accounts whose normal side is debit: see [`signs`].
+    pub debit_sides: BTreeSet<String>,
 }
 
 impl Journal {
@@ -262,6 +268,9 @@ impl Journal {
             let unit = &units[&posting.commodity];
             let account = self.account(&posting.account, unit).map_err(refuse)?;
             let change = posting.change(unit.scale).map_err(refuse)?;
+            if posting.has_debit_side {
+                self.debit_sides.insert(account.clone());
+            }
             let (_, open) = open.entry(&unit.ledger).or_insert((unit, Open::default()));
             chain.extend(open.add(account, change, &unit.ledger));
         }

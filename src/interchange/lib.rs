@@ -134,6 +134,7 @@ pub fn read_postings(
         !posting.commodity.is_empty() || amount.minor(amount.places()) != Ok(0)
     });
     journal::whole::check(&postings, is_of_ledger)?;
+    postings.iter_mut().for_each(journal::signs::apply);
     Ok(postings)
 }
 

@@ -22,9 +22,32 @@ pub struct DayStart {
 
 /// Returns the text that canonical metadata has under the name `date`, with its escape sequences.
 pub fn date_text(metadata: &str) -> Option<&str> {
-    metadata::pairs(metadata)
-        .find_map(|pair| pair.strip_prefix("\"date\":\""))?
-        .strip_suffix('"')
+    metadata::pairs(metadata).find_map(date_in_pair)
+}
+
+/// Checks a pair for the metadata of a transfer. A date that reports cannot read would silently count on the day of posting.
+///
+/// # Errors
+/// If the pair is meant as a date, but is not `date` with a day.
+pub fn check_date(name: &str, value: &str) -> Result<(), String> {
+    if !name.trim().eq_ignore_ascii_case("date") {
+        return Ok(());
+    }
+    if name != "date" {
+        return Err(format!(
+            "the metadata {name:?} does not set the date: write \"date\", or choose another name"
+        ));
+    }
+    Day::parse(value).map(drop).ok_or_else(|| {
+        format!(
+            "the metadata \"date\" is {value:?}: write a day such as 2026-01-31, or choose another name"
+        )
+    })
+}
+
+#[inline]
+fn date_in_pair(pair: &str) -> Option<&str> {
+    pair.strip_prefix("\"date\":\"")?.strip_suffix('"')
 }
 
 impl Day {
@@ -47,6 +70,17 @@ impl Day {
     /// Returns the day that canonical metadata has under the name `date`.
     pub fn in_metadata(metadata: &str) -> Option<Day> {
         Day::parse(date_text(metadata)?)
+    }
+
+    /// Returns the day in a pair of canonical metadata, if its name is `date`.
+    #[inline]
+    pub fn in_pair(pair: &str) -> Option<Day> {
+        Day::parse(date_in_pair(pair)?)
+    }
+
+    /// Returns the pair of canonical metadata that gives a transfer this day.
+    pub fn pair(self) -> String {
+        format!("\"date\":\"{self}\"")
     }
 
     /// Returns the day of `date`, whose year must have four digits.

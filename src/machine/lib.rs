@@ -22,6 +22,7 @@
 pub mod amount;
 mod apply;
 pub mod authors;
+pub mod bound;
 mod bytes;
 pub mod calendar;
 pub mod commands;

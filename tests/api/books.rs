@@ -79,7 +79,7 @@ async fn with_books(nodes: &Nodes) {
             json!({ "date": "1969-12-31", "note": "=1+1" }),
         ),
         ("t2", "s:eu:b", "300", json!({ "date": "2020-02-01" })),
-        ("t3", "s:z", "7", json!({ "date": "soon" })),
+        ("t3", "s:z", "7", json!({ "due": "soon" })),
     ] {
         open_account(nodes, account.to_owned()).await;
         let transfer = json!({
@@ -211,10 +211,10 @@ fn spreadsheets_have_decimals_and_columns_for_metadata() {
         assert_eq!(
             spreadsheet(&nodes, &format!("{SUMS}?depth=2")).await,
             [
-                "prefix,depth,accounts,debits,credits,balance,asset,final",
-                ",0,4,15.57,15.57,0.00,USD,",
-                "s:,1,3,0.00,15.57,15.57,USD,",
-                "s:eu:,2,2,0.00,15.50,15.50,USD,",
+                "prefix,depth,accounts,debits,credits,balance,asset,final,normal_side",
+                ",0,4,15.57,15.57,0.00,USD,,credit",
+                "s:,1,3,0.00,15.57,15.57,USD,,credit",
+                "s:eu:,2,2,0.00,15.50,15.50,USD,,credit",
             ]
         );
         let accounts = "/v1/accounts?by=date&at=2020-02-01";

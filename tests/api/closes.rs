@@ -255,7 +255,9 @@ fn a_time_zone_decides_the_day_of_a_transfer() {
                 );
                 assert_eq!(
                     market
-                        .ids(&format!("transfers?from={query}"))
+                        .ids(&format!(
+                            "transfers?from={day}&time_zone={zone}&by=date&prefix=fees"
+                        ))
                         .await
                         .is_empty(),
                     zone == west

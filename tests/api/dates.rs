@@ -3,6 +3,7 @@
 use quorate_test_support::random::Random;
 use serde_json::{Value, json};
 
+use crate::cli::{expect, file};
 use crate::market::{Market, pay, with};
 use crate::nodes::run;
 
@@ -105,52 +106,196 @@ fn a_statement_by_date_is_sorted_in_every_form_and_final_after_the_close() {
 }
 
 #[test]
-fn every_write_warns_of_a_date_that_is_no_day_and_the_first_close_of_its_zone() {
+fn every_write_refuses_a_date_that_reports_cannot_read() {
     run(async {
         let market = Market::open().await;
-        for (name, date, warns) in [
-            ("a", "2026-01-31", false),
-            ("b", "2026/01/31 \u{e9}\n", true),
-        ] {
-            let (metadata, posting) = (
-                json!({ "metadata": { "date": date } }),
-                pay("ann", "bob", "1"),
-            );
-            let new = |number, fields| {
-                with(
-                    with(fields, metadata.clone()),
-                    json!({ "id": format!("{name}{number}") }),
-                )
+        let pairs = [
+            ("date", "2026-01-31"),
+            ("date", "2026-01-31T10:00:00Z"),
+            ("date", "31.01.2026"),
+            ("date", "2026-02-29"),
+            ("date", " 2026-01-31"),
+            ("date", ""),
+            ("date", &"x".repeat(100)),
+            ("Date", "2026-01-31"),
+            ("DATE ", "2026-01-31"),
+        ];
+        for (place, (name, value)) in pairs.into_iter().enumerate() {
+            let metadata = json!({ "metadata": { name: value } });
+            let posting = pay("ann", "bob", "1.00");
+            let new = |kind, fields| {
+                let id = json!({ "id": format!("{kind}{place}") });
+                with(with(fields, metadata.clone()), id)
             };
+            let postings = json!({ "postings": [posting] });
             for (method, path, body) in [
-                ("POST", "transfers", new(1, posting.clone())),
+                ("POST", "transfers", new("a", posting.clone())),
                 (
                     "POST",
                     "transfers/batch",
-                    json!({ "transfers": [new(2, posting.clone())] }),
+                    json!({ "transfers": [new("b", posting.clone())] }),
                 ),
-                (
-                    "POST",
-                    "transactions",
-                    new(3, json!({ "postings": [posting] })),
-                ),
+                ("POST", "transactions", new("c", postings.clone())),
                 (
                     "POST",
                     "transactions/batch",
-                    json!({ "transactions": [new(4, json!({ "postings": [posting] }))] }),
+                    json!({ "transactions": [new("d", postings.clone())] }),
                 ),
-                ("PATCH", "transfers/a1", metadata.clone()),
-                ("PATCH", "transactions/a3", metadata.clone()),
+                ("PATCH", "transfers/a0", metadata.clone()),
+                ("PATCH", "transactions/c0", metadata.clone()),
             ] {
                 let response = market.ask(method, path, body).await;
-                assert!(response.status < 300, "{response:?}");
+                let is_refused = response.status == 400
+                    && response.json()["errors"]
+                        .to_string()
+                        .contains("another name");
                 assert_eq!(
-                    response.header("quorate-warning").contains("is not a day"),
-                    warns,
-                    "{path}"
+                    (is_refused, response.status < 300),
+                    (place > 0, place == 0),
+                    "{path}: {response:?}"
                 );
             }
+            // The metadata of an account has no date.
+            market.must("PATCH", "accounts/ann", metadata).await;
         }
+        let january = market.get("accounts/bob?at=2026-02-01").await;
+        assert_eq!(january["balance"]["display"], "4.00");
+        let removal = json!({ "metadata": { "date": null, "Date": null } });
+        market.must("PATCH", "transfers/a0", removal).await;
+        market.nodes.end().await;
+    });
+}
+
+/// Posts a sale that counts for January 2020, and closes that month.
+async fn with_closed_january() -> Market {
+    let market = Market::open().await;
+    let sale = json!({ "id": "sale", "metadata": { "date": "2020-01-31" } });
+    market
+        .must("POST", "transfers", with(pay("ann", "bob", "47.00"), sale))
+        .await;
+    close(&market, "2020-02-01", "America/New_York").await;
+    market
+}
+
+#[test]
+fn in_a_report_a_day_is_a_date_and_a_time_is_that_of_posting() {
+    run(async {
+        let market = with_closed_january().await;
+        for report in [
+            "accounts/bob?at=",
+            "accounts?ledger=usd&at=",
+            "accounts?at=",
+            "accounts/bob/statement?to=",
+            "ledgers/usd/sums?at=",
+            "ledgers/usd/trial-balance?at=",
+            "ledgers/usd/turnover?to=",
+        ] {
+            for (bound, has_sale) in [("2020-02-01", true), ("2020-02-01T05:00:00Z", false)] {
+                let found = market
+                    .ask("GET", &format!("{report}{bound}"), Value::Null)
+                    .await;
+                let text = found.json().to_string();
+                let shows_sale = text.contains(r#""4700""#) || text.contains(r#""47.00""#);
+                assert_eq!(shows_sale, has_sale, "{report}{bound}: {text}");
+            }
+        }
+        let url = format!("http://{}", market.nodes.addresses[0]);
+        let (_dir, token) = file("token", market.token.clone());
+        for line in [
+            "account show bob --at",
+            "account list --at",
+            "account statement bob --limit 5 --to",
+            "account sum usd bob --at",
+            "account turnover usd bob --to",
+            "trial-balance usd --at",
+        ] {
+            let ran = expect(&url, 0, &format!("{line} 2020-02-01 --token-file {token}")).await;
+            assert!(ran.out.contains("47.00"), "{line}: {ran:?}");
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_day_that_could_mean_either_is_refused_with_the_way_to_say_which() {
+    run(async {
+        let market = with_closed_january().await;
+        let either = "add by=date, or write a time such as 2020-02-01T00:00:00Z";
+        for (target, advice) in [
+            ("transfers?ledger=usd&to=2020-02-01", either),
+            ("transactions?from=2020-02-01", either),
+            ("accounts/bob/transfers?from=2020-02-01", either),
+            (
+                "transactions?to=2020-02-01&time_zone=Asia/Tokyo",
+                "such as 2020-01-31T15:00:00Z",
+            ),
+            ("feed?since=2020-02-01", "such as 2020-02-01T00:00:00Z"),
+            (
+                "accounts/bob/statement?from=2020-01-01&to=2020-02-01T00:00:00Z",
+                "all bounds as days",
+            ),
+            (
+                "ledgers/usd/turnover?from=2020-01-01T00:00:00Z&to=2020-02-01",
+                "all bounds as days",
+            ),
+        ] {
+            let refused = market.ask("GET", target, Value::Null).await;
+            let says_it = refused.json()["errors"].to_string().contains(advice);
+            assert!(refused.status == 400 && says_it, "{target}: {refused:?}");
+        }
+        let url = format!("http://{}", market.nodes.addresses[0]);
+        for (line, advice) in [
+            (
+                "transfer list --ledger usd --to 2020-02-01",
+                "add --by date",
+            ),
+            ("transaction list --from 2020-02-01", "add --by date"),
+            ("feed --since 2020-02-01", "2020-02-01T00:00:00Z"),
+            (
+                "undo --author a --from 2020-02-01 --to 2020-02-02T00:00:00Z",
+                "2020-02-01T00:00:00Z",
+            ),
+            (
+                "account turnover usd --from 2020-01-01 --to 2020-02-01T00:00:00Z",
+                "both bounds as days",
+            ),
+        ] {
+            let ran = expect(&url, 2, line).await;
+            assert!(ran.err.contains(advice), "{line}: {ran:?}");
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_sum_has_the_side_that_its_accounts_share() {
+    run(async {
+        let market = Market::open().await;
+        for (id, side) in [
+            ("x:cash:1", "debit"),
+            ("x:cash:2", "debit"),
+            ("x:owed:1", "credit"),
+        ] {
+            let account = json!({ "id": id, "ledger": "usd", "normal_side": side });
+            market.must("POST", "accounts", account).await;
+        }
+        let postings = [
+            pay("x:cash:1", "x:owed:1", "3.00"),
+            pay("x:cash:2", "bob", "4.00"),
+        ];
+        market.post("t", &postings).await;
+        let shown = |group: &Value| json!([group["normal_side"], group["display"]]);
+        for report in ["sums", "turnover"] {
+            let all = market
+                .get(&format!("ledgers/usd/{report}?prefix=x:&depth=1"))
+                .await;
+            assert_eq!(
+                json!([&all, &all["groups"][0], &all["groups"][1]].map(shown)),
+                json!([["credit", "-4.00"], ["debit", "7.00"], ["credit", "3.00"]])
+            );
+        }
+        let cash = market.get("ledgers/usd/turnover?prefix=x:cash:").await;
+        assert_eq!(shown(&cash["codes"][0]), json!(["debit", "7.00"]));
         market.nodes.end().await;
     });
 }

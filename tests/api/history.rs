@@ -121,7 +121,7 @@ fn a_list_holds_what_its_filters_let_through_and_nothing_else() {
             earlier.sort();
             assert_eq!(earlier, expected(25, |_| true), "{sort}");
         }
-        let none = all(&nodes, "/v1/transfers?account=bank&to=2001-01-31").await;
+        let none = all(&nodes, "/v1/transfers?account=bank&to=2001-01-31T00:00:00Z").await;
         assert!(none.is_empty());
         nodes.end().await;
     });
@@ -165,7 +165,7 @@ fn every_page_shows_the_moment_of_the_first() {
             for other in [
                 "sort=created_at&side=debit",
                 "sort=created_at&code=1",
-                "sort=created_at&from=2020-01-01",
+                "sort=created_at&from=2020-01-01T00:00:00Z",
             ] {
                 let target = format!("/v1/accounts/bank/transfers?{other}&cursor={cursor}");
                 assert_eq!(

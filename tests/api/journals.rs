@@ -264,11 +264,11 @@ fn an_exported_transaction_is_not_posted_again() {
             assert_eq!(quorate(&url, args).await.code, 0);
         }
         for (id, debit, credit, amount) in [
-            ("fee-1", "bank", "users:alice", "500"),
+            ("fee-1", "bank", "users:alice", "5.00"),
             ("fee-2", "cash", "shop", "500"),
         ] {
             let posting =
-                json!({ "debit_account": debit, "credit_account": credit, "amount_minor": amount });
+                json!({ "debit_account": debit, "credit_account": credit, "amount": amount });
             let fee = json!({ "id": id, "postings": [posting] });
             assert_eq!(nodes.post(1, "/v1/transactions", &fee).await.status, 201);
         }
@@ -394,16 +394,18 @@ fn import_and_export_work_without_a_period_file() {
         assert_eq!(ran.json()["summary"], summary(1, 2), "{ran:?}");
         assert!(ran.err.contains("lacks period files"), "{ran:?}");
         assert_eq!(balance(&nodes, "expenses:food@USD").await, "7.00");
-        let ran = quorate(&url, &["journal", "export"]).await;
+        // A journal that begins later needs only the sums of the missing transfers, which the balances have recorded.
+        let ran = quorate(&url, &["journal", "export", "--from", "2400-01-01"]).await;
         let wanted = " * Opening balances\n    ; quorate-opening: usd\n    \
-            a  -0.05 USD\n    assets:bank  -3.50 USD\n    b  0.05 USD\n    expenses:food  3.50 USD\n\n\
-            2026-01-03 * Coffee\n    assets:bank  -3.50 USD\n    expenses:food  3.50 USD\n";
-        assert!(
-            ran.out.ends_with(wanted) && ran.err.contains("lacks period files"),
-            "{ran:?}"
-        );
-        let ran = quorate(&url, &["journal", "export", "--to", "2020-01-01"]).await;
-        assert_eq!((ran.code, &*ran.out), (1, ""), "{ran:?}");
+            a  -0.05 USD\n    assets:bank  -7.00 USD\n    b  0.05 USD\n    expenses:food  7.00 USD\n";
+        assert!(ran.out.ends_with(wanted) && ran.err.is_empty(), "{ran:?}");
+        for period in ["", "--to 2020-01-01", "--from 2026-01-03"] {
+            let ran = expect(&url, 1, format!("journal export {period}").trim()).await;
+            assert!(
+                ran.out.is_empty() && ran.err.contains("lacks period files"),
+                "{ran:?}"
+            );
+        }
         nodes.end().await;
     });
 }

@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::cli::{Ran, expect, file, prepared, quorate};
-use crate::market::{Market, pay};
 use crate::nodes::{Nodes, run};
 
 const LEDGERS: &str =
@@ -199,69 +198,6 @@ fn old_books_keep_their_dates_refunds_holds_and_overdrafts() {
         let again = cluster.import(0, &books, "-o json").await.json();
         assert_eq!(again["exists"], 11);
         cluster.nodes.end().await;
-    });
-}
-
-#[test]
-fn reports_by_the_time_of_posting_point_to_the_dates() {
-    run(async {
-        let cluster = Cluster::new().await;
-        cluster.import(0, &folder(ACCOUNTS, TRANSFERS), "").await;
-        for line in [
-            "account statement shop --from 2025-01-01 --to 2025-02-01",
-            "account statement shop --from 2025-01-01",
-            "account turnover usd --from 2025-01-01 --to 2025-02-01",
-            "account sum usd --at 2025-02-01",
-            "account list --ledger usd --at 2025-02-01",
-            "trial-balance usd --at 2025-02-01",
-        ] {
-            assert_says(&cluster.run(0, line).await, "--by date");
-            let by_date = cluster.run(0, &format!("{line} --by date")).await;
-            assert!(!by_date.err.contains("warning"), "{line}: {by_date:?}");
-        }
-        assert_says(
-            &cluster.run(3, "account show shop --at 2025-02-01").await,
-            "--by date",
-        );
-        cluster.run(0, "account create new --ledger usd").await;
-        cluster
-            .run(0, "transfer send --debit bank --credit new --amount 1.00")
-            .await;
-        for line in [
-            "account statement shop",
-            "account statement new --from 2025-01-01",
-        ] {
-            assert!(
-                !cluster.run(0, line).await.err.contains("warning"),
-                "{line}"
-            );
-        }
-        cluster.nodes.end().await;
-    });
-}
-
-#[test]
-fn the_hint_at_dates_does_not_tell_a_token_with_a_prefix_when_a_ledger_was_created() {
-    run(async {
-        let mut market = Market::open().await;
-        let old = [pay("ann", "bob", "5")];
-        let dated = json!({ "id": "old", "postings": old, "metadata": { "date": "2025-01-10" } });
-        market.must("POST", "transactions", dated).await;
-        for (name, scope, is_warned) in [
-            ("all", "ledger:read", true),
-            ("few", "ledger:read:s:", false),
-        ] {
-            market.act_as(name, &[scope]).await;
-            let list = "accounts?ledger=usd&prefix=s:&at=2025-02-01";
-            let listed = market.ask("GET", list, Value::Null).await;
-            assert_eq!(listed.status, 200, "{listed:?}");
-            assert_eq!(
-                listed.header("quorate-warning").contains("by=date"),
-                is_warned,
-                "{name}"
-            );
-        }
-        market.nodes.end().await;
     });
 }
 

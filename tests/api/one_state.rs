@@ -224,7 +224,7 @@ fn a_final_balance_names_the_same_index_after_archiving() {
 fn a_cursor_begins_as_in_earlier_releases_so_that_their_nodes_continue_the_list() {
     let lists = [
         (
-            "transfers?account=ann&side=debit&code=0&from=2020-01-01",
+            "transfers?account=ann&side=debit&code=0&from=2020-01-01T00:00:00Z",
             "01ff95b5cfeef520ab",
         ),
         ("transfers?account=ann&status=held", "010881298f8a1a0551"),

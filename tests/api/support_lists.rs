@@ -30,7 +30,7 @@ const LISTS: [(&str, &str); 18] = [
         "ann both both/2 back back/2",
     ),
     (
-        "transfers?metadata.order=bob&inherit=true&from=2020-01-01&status=posted",
+        "transfers?metadata.order=bob&inherit=true&from=2020-01-01T00:00:00Z&status=posted",
         "both/3 both/4",
     ),
     (

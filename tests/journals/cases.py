@@ -209,12 +209,10 @@ class Cases(unittest.TestCase):
         done = post(hledger("".join(paid("2025-06-30", "cheque", "roof", f"9 EUR  ; {comment}") for comment in comments)))
         self.assertIn("2 postings have a date of their own", done.stderr)
 
-    def test_a_report_by_the_time_of_posting_says_so(self):
+    def test_a_report_uses_the_dates_of_the_journal(self):
         post(hledger(paid("1965-06-30", "cheque", "roof", "9 EUR")))
-        self.assertIn("did not exist at that time", run(QUORATE, "trial-balance", "eur", "--at", "2020-01-01").stderr)
-        statement = [QUORATE, "account", "statement", "roof@EUR", "--to", "2020-01-01"]
-        self.assertIn("--by date", run(*statement).stderr)
-        self.assertIn("1965-06-30", run(*statement, "--by", "date").stdout)
+        self.assertIn("9.00", run(QUORATE, "trial-balance", "eur", "--at", "2020-01-01").stdout)
+        self.assertIn("1965-06-30", run(QUORATE, "account", "statement", "roof@EUR", "--to", "2020-01-01").stdout)
 
     def test_a_price_does_not_choose_the_scale(self):
         gas = paid("2025-06-02", "gas", "tank", "12.5 KG @ 1.333 EUR") + paid("2025-06-03", "gas", "tank", "0.5 KG @ 0.25 EUR")
@@ -267,7 +265,7 @@ class Cases(unittest.TestCase):
         pairs = [(name, "1/") for name in ["uuid", "UUID", "Payee", "value", "a:", "quorate-id", "quorate-opening", "lineno"]]
         comments = ["due [2031-05-01]", "see [1]", "[=x]", "uuid: 7", "a UUID: 8", "b:: 1/", "a: b\n[3]", "quorate-id: z", "payee: z"]
         pairs += [("comment", text) for text in comments] + [("customer", "Roe, Kim"), ("code", "a)b")]
-        pairs += [("date", text) for text in ["2025-02-29", "2025-04-31", "0001-01-01", "30.06.2025"]]
+        pairs += [("date", text) for text in ["0001-01-01"]] + [("quorate-positive", "debit"), ("comment", "quorate-positive: debit")]
         sent = [transfer(f"t{number}", "bank", "a:b", {"date": "2025-06-02", name: text}) for number, (name, text) in enumerate(pairs * 2)]
         sent += [transfer(f"a{number}", "bank", account, {}) for number, account in enumerate([*accounts, *named])]
         batch("transfer", sent)
@@ -286,15 +284,33 @@ class Cases(unittest.TestCase):
         found = [(row["date"], row["description"], Decimal(row["amount"])) for row in rows(beancount(export("--beancount").stdout))]
         self.assertEqual(found, [(date, description, amount) for date, description, _, amount in wanted])
         values = run("hledger", "-f", "-", "tags", "--values", "customer|original-date", text=done.stdout).stdout.splitlines()
-        self.assertLessEqual({"Roe; Kim", "30.06.2025"}, set(values))
-        self.assertRegex(done.stderr, "8 transactions.*original-date")
+        self.assertLessEqual({"Roe; Kim", "0001-01-01"}, set(values))
+        self.assertRegex(done.stderr, "2 transactions.*original-date")
 
-    def test_debits_can_be_positive(self):
+    def test_an_account_with_the_debit_side_needs_a_sign_and_an_import_keeps_the_books(self):
+        def books() -> list[tuple[str, ...]]:
+            accounts = rows(run(QUORATE, "account", "list", "-o", "spreadsheet").stdout)
+            return sorted((row["debits"], row["credits"], row["balance"], row["normal_side"]) for row in accounts)
+
         create("USD", "sales")
-        run(QUORATE, "account", "create", "cash", "--ledger", "usd", "--credits-must-not-exceed-debits")
-        batch("transfer", [transfer("t", "cash", "sales", {})])
-        self.assertIn("--debits-positive", export().stderr)
-        self.assertEqual(sums(hledger(export("--debits-positive").stdout)), {"cash@USD": 5, "sales@USD": -5})
+        for name in ("cash", "till"):
+            run(QUORATE, "account", "create", name, "--ledger", "usd", "--normal-side", "debit")
+        payments = [("cash", "sales", "5.00", "2025-01-01"), ("till", "cash", "2.00", "2025-02-01")]
+        batch("transfer", ({**transfer(debit, debit, credit, {"date": date}), "amount": amount} for debit, credit, amount, date in payments))
+        refused = run(QUORATE, "journal", "export", code=2)
+        self.assertTrue("--debits-positive" in refused.stderr and not refused.stdout, refused)
+        self.assertEqual(sums(hledger(export("--debits-positive").stdout)), {"cash@USD": 3, "till@USD": 2, "sales@USD": -5})
+        self.assertEqual(sums(hledger(export("--credits-positive").stdout)), {"cash@USD": -3, "till@USD": -2, "sales@USD": 5})
+        wanted, tables = books(), []
+        for sign in ("--debits-positive", "--credits-positive"):
+            journal = export(sign).stdout
+            self.assertEqual(created(hledger(journal)), 0)
+            tables += [hledger(journal), ledger(journal), beancount(export(sign, "--beancount").stdout)]
+            tables.append(hledger(export(sign, "--from", "2025-02-01").stdout))
+        for table in tables:
+            with self.subTest(table), testbed.Node() as other:
+                ENVIRONMENT["QUORATE_ENDPOINTS"] = other.start().form().url
+                self.assertEqual((created(table), books()), (2, wanted))
 
     def test_a_period_begins_with_opening_balances(self):
         months = [paid(f"2025-0{month}-01", f"month {month}", "home", f"{month} EUR") for month in (1, 2, 3)]

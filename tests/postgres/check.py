@@ -172,12 +172,21 @@ class Feed(unittest.TestCase):
         ask("POST", "/v1/transfers", id="back", kind="refund", of=paid, amount="2")
         ask("POST", "/v1/transfers", id="held", kind="hold", debit_account="usd:a", credit_account="usd:b", amount="7")
         ask("POST", "/v1/accounts", id="usd:unused", ledger="usd")
-        for copy in (new_copy(), released_copy()):
+        ask("POST", "/v1/accounts", id="usd:cash", ledger="usd", normal_side="debit")
+        ask("POST", "/v1/transfers", id="cash", debit_account="usd:cash", credit_account="usd:b", amount="3.00")
+        ask("PATCH", "/v1/accounts/usd:cash", limits={"credits_must_not_exceed_debits": True})
+        # As 0.1.7 leaves it, this copy has all tables, and a view of balances without their sides.
+        without_sides = new_copy()
+        _, *view = (HERE / "released-views.sql").read_text().partition("create or replace view quorate_balances")
+        without_sides.sql("drop view quorate_balances; " + "".join(view))
+        for copy in (new_copy(), released_copy(), without_sides):
             copy.sql("create view of_the_user as select id, amount from quorate_transfers")
             self.assert_continues(copy)
             self.assertEqual(copy.sql("select decimal_amount, asset, of from quorate_transfers where id = 'back'"), f"0.02|USD|{paid}")
             accounts = [f"{row['id']}|{row['balance']['display']}|{row['balance']['asset']}" for row in ask("GET", "/v1/accounts")["data"]]
             self.assertCountEqual(copy.sql("select account, balance, asset from quorate_balances").splitlines(), accounts)
+            limits = "select normal_side, debits_must_not_exceed_credits, credits_must_not_exceed_debits from quorate_accounts"
+            self.assertEqual(copy.sql(f"{limits} where id = 'usd:cash'"), "debit|f|t")
 
     def test_each_refund_joins_its_posting(self):
         postings = [{"debit_account": "usd:a", "credit_account": "usd:b", "amount": str(number)} for number in range(1, 12)]

@@ -9,7 +9,8 @@ use quorate_backup::{
     Target, check_objects, rebuild,
 };
 use quorate_client::cluster::NewMember;
-use quorate_machine::calendar::{parse_time, rfc3339};
+use quorate_machine::bound::parse_moment;
+use quorate_machine::calendar::rfc3339;
 use quorate_machine::text::Text;
 use quorate_storage::directory::keep_private;
 use quorate_storage::identity::Restoring;
@@ -53,7 +54,9 @@ pub struct RestoreOptions {
 }
 
 fn time(text: &str) -> Result<u64, &'static str> {
-    parse_time(text).ok_or("a time needs its day and its zone, such as 2026-03-02T14:03:00Z")
+    parse_moment(text).or(Err(
+        "a time needs its day and its zone, such as 2026-03-02T14:03:00Z",
+    ))
 }
 
 impl From<Error> for Failure {

@@ -5,6 +5,7 @@
 //! | 0.1.3 or earlier | the cluster, the epoch and the ledger of its position | `tables.sql`, `position.sql`, [`Clues`] |
 //! | 0.1.5 or earlier | the dates of transfers | `warnings.sql` |
 //! | 0.1.6 or earlier | the column `fact`, and the state of disputes | `tables.sql`, `facts.sql`, `warnings.sql`, `dispute.sql` |
+//! | 0.1.7 or earlier | the normal sides in its views | [`guarded_claim`] |
 //!
 //! No folder of `tests/formats` has a copy. `tests/postgres/check.py` proves these rules with the tables of `released.sql` and
 //! `released-views.sql`.
@@ -37,13 +38,14 @@ pub fn complete(sql: &str) -> String {
     })
 }
 
-/// Returns statements that run `schema` if the tables lack columns, and then `claim`. A role that may not change the tables gets a
+/// Returns statements that run `schema` if the tables or views lack columns, and then `claim`. A role that may not change the tables gets a
 /// warning, and its feed goes on without these columns.
 pub fn guarded_claim(schema: &str, claim: &str) -> String {
     format!(
         "begin\n\
          if not exists (select from pg_attribute where attrelid = 'quorate_events'::regclass and attname = 'fact')\n\
-         or not (select to_jsonb(quorate_feed) ? 'cluster' from quorate_feed) then\n{schema}end if;\n\
+         or not (select to_jsonb(quorate_feed) ? 'cluster' from quorate_feed)\n\
+         or (select not bool_or(attname = 'normal_side') from pg_attribute where attrelid = to_regclass('quorate_balances')) then\n{schema}end if;\n\
          exception when insufficient_privilege then\n\
          raise warning 'the owner of the tables must run quorate feed --schema to bring them up to date: %', sqlerrm;\n\
          end;\n\

@@ -148,21 +148,25 @@ create or replace view quorate_holds as
 create or replace view quorate_accounts as
   select distinct on (data->>'id') data->>'id' as id, data->>'ledger' as ledger, data->'balance'->>'asset' as asset,
     (data->>'code')::bigint as code, (data->>'created_at')::timestamptz as created_at, data->'metadata' as metadata,
-    (data->>'credit_limit')::numeric as credit_limit, coalesce((data->>'closed')::boolean, false) as closed, data->>'frozen' as frozen
+    (data->>'credit_limit')::numeric as credit_limit, coalesce((data->>'closed')::boolean, false) as closed, data->>'frozen' as frozen,
+    data->>'normal_side' as normal_side,
+    coalesce((data->'limits'->>'debits_must_not_exceed_credits')::boolean, false) as debits_must_not_exceed_credits,
+    coalesce((data->'limits'->>'credits_must_not_exceed_debits')::boolean, false) as credits_must_not_exceed_debits
   from quorate_events where event in ('account', 'account_changed') order by data->>'id', log_index desc, seq desc;
 -- Each transfer has the totals of its accounts, which never fall. Unlike a sum, their maximum is
 -- also right if the copy lacks earlier transfers.
 create or replace view quorate_balances as
   select account, ledger, debits * minor_unit as debits, credits * minor_unit as credits,
-    (credits - debits) * minor_unit as balance, asset, debits as debits_posted, credits as credits_posted
+    case normal_side when 'debit' then debits - credits when 'credit' then credits - debits end * minor_unit as balance,
+    asset, debits as debits_posted, credits as credits_posted, normal_side
   from (
     select account, ledger, coalesce(max((totals->>'debits_posted')::numeric), 0) as debits,
-      coalesce(max((totals->>'credits_posted')::numeric), 0) as credits
+      coalesce(max((totals->>'credits_posted')::numeric), 0) as credits, max(normal_side) as normal_side
     from (
-      select data->>(side || '_account') as account, data->>'ledger' as ledger, data->'balances_after'->side as totals
+      select data->>(side || '_account') as account, data->>'ledger' as ledger, data->'balances_after'->side as totals, null as normal_side
         from quorate_events, (values ('debit'), ('credit')) sides (side) where event in ('transfer', 'capture', 'refund')
       union all
-      select data->>'id', data->>'ledger', null from quorate_events where event = 'account'
+      select data->>'id', data->>'ledger', null, data->>'normal_side' from quorate_events where event in ('account', 'account_changed')
     ) postings group by account, ledger
   ) accounts left join quorate_ledgers ledgers on ledgers.id = ledger;
 -- An event changes its own object, and a capture or a void also its hold. Each branch has an index for its id.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
 use clap::{Args, ValueEnum};
-use quorate_client::accounts::{AccountState, AccountTerms};
+use quorate_client::accounts::{AccountState, AccountTerms, NormalSide};
 use quorate_client::ledgers::{Account, Balance, Ledger, Limits, NewLedger, NewTransfer, Sums};
 use quorate_client::transactions::{NewPosting, TransactionTerms};
 use quorate_client::{Amount, Ask, Client, Repeat};
@@ -99,6 +99,7 @@ impl ImportJournal {
         let Journal {
             transactions,
             names,
+            debit_sides,
         } = journal.map_err(|why| unusable(&message(&file.name, &why)))?;
         let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
         let of_units = units.values().map(|unit| (&*unit.ledger, unit.scale));
@@ -151,7 +152,7 @@ impl ImportJournal {
         check_names(&known, &names)?;
         let closed = known.values().filter(|known| known.closed);
         let closed: BTreeSet<String> = closed.map(|known| known.account.id.clone()).collect();
-        let (accounts, new) = with_missing(known, &file.rows, &units, &names);
+        let (accounts, new) = with_missing(known, &file.rows, &units, &names, &debit_sides);
         file.check(|transfer| {
             let sides = [&transfer.debit_account, &transfer.credit_account];
             match sides.into_iter().find(|id| closed.contains(*id)) {
@@ -466,6 +467,7 @@ fn with_missing(
     rows: &[Transfer],
     units: &BTreeMap<String, Unit>,
     names: &BTreeMap<String, String>,
+    debit_sides: &BTreeSet<String>,
 ) -> (Accounts, Vec<(String, AccountTerms)>) {
     let (mut accounts, mut new) = (Accounts(BTreeMap::new()), Vec::new());
     for transfer in rows {
@@ -479,11 +481,12 @@ fn with_missing(
                 let unit = units.values().find(|unit| unit.ledger == ledger);
                 let unit = unit.expect("the ledger belongs to a commodity of the file");
                 let limits = Limits::default();
+                let side = debit_sides.contains(id).then_some(NormalSide::Debit);
                 let empty = Account {
                     id: id.clone(),
                     ledger: ledger.clone(),
                     code: 0,
-                    normal_side: "credit".to_owned(),
+                    normal_side: side.unwrap_or(NormalSide::Credit).name().to_owned(),
                     limits,
                     balance: Balance {
                         sums: Sums::default(),
@@ -495,6 +498,9 @@ fn with_missing(
                     created_index: 0,
                 };
                 let mut terms = AccountTerms::new(id, &ledger);
+                if let Some(side) = side {
+                    terms = terms.normal_side(side);
+                }
                 if let Some(name) = names.get(id) {
                     terms = terms.metadata(NAME, name);
                 }

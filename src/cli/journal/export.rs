@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use quorate_client::AsOf;
 use quorate_client::accounts::AccountState;
 use quorate_client::api::sums::PrefixSums;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::{Ledger, Sums, path};
+use quorate_client::{AsOf, Client};
 use quorate_interchange::journal::{DATE, changes, field, is_day};
 use quorate_machine::day::Day;
 
@@ -19,7 +19,7 @@ use crate::cli::format::decode;
 use crate::cli::import::{
     Gap, Posted, Selection, Sources, Transactions, each, set_date, whole_list,
 };
-use crate::cli::output::{Failure, Result, at, hint, note, print};
+use crate::cli::output::{Failure, Result, at, print};
 use crate::cli::past::{Calendars, ZoneOption};
 use crate::cli::unit::Unit;
 
@@ -33,11 +33,11 @@ const FIRST_DAY: &str = "1400-01-01";
   quorate journal export --beancount >books.beancount
   quorate journal export --ledger usd --from 2026-01-01 --to 2026-02-01 --debits-positive
 
-hledger and ledger read the journal. A credit is positive, as in `quorate journal import`, so an account whose balance is debits minus
-credits has the opposite sign. --debits-positive gives the signs that accountants expect for books that were not imported.
+hledger and ledger read the journal. A credit is positive, so each account has the sign of its balance. If an account has the debit side,
+that is impossible, and you must choose: --debits-positive gives the signs that accountants expect.
 
-Each posting has the date that it has in the reports of the node. Transactions before --from, and those in missing period
-files, become opening balances. Accounts such as assets:bank@EUR and assets:bank@USD become one account again. Prices and balance
+Each posting has the date that it has in the reports of the node. Transactions before --from
+become opening balances. Accounts such as assets:bank@EUR and assets:bank@USD become one account again. Prices and balance
 assertions are not kept. Held money is not included. The tag quorate-id shows `quorate journal import` that a transaction is posted.")]
 pub struct Export {
     #[command(flatten)]
@@ -59,11 +59,6 @@ impl Export {
         let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
         let scales: BTreeMap<_, _> = scales.collect();
         selection.check(|id| scales.contains_key(id))?;
-        if !self.form.debits_positive {
-            hint(
-                "credits are positive: for books that were not imported, --debits-positive gives the usual signs",
-            );
-        }
         let selected = Vec::from_iter(scales.keys().copied().filter(|id| selection.has_ledger(id)));
         let calendars = Calendars::read(global, self.zone, &selected).await?;
         let mut writer = Writer::new(self.form);
@@ -103,28 +98,19 @@ impl Export {
         };
         entries.read(&mut transactions, index).await?;
         if let Some(gap) = &transactions.gap {
-            self.check_closed_period(global, gap, &calendars, &openings)
-                .await?;
+            self.check_gap(global, &client, gap, &openings).await?;
         }
-        if let Some(date) = self.opening_date(transactions.gap.as_ref(), &spool)? {
+        if let Some(date) = selection.from.as_deref().filter(|_| self.author.is_none()) {
+            let date = date.max(FIRST_DAY);
             for (ledger, accounts) in openings.0.iter().rev() {
                 let balances = balances(ledger, accounts)?;
                 if !balances.is_empty() {
-                    let entry = writer.opening(ledger, &date, &balances)?;
-                    spool.add(&date, &entry).map_err(at(&temporary))?;
+                    let entry = writer.opening(ledger, date, &balances)?;
+                    spool.add(date, &entry).map_err(at(&temporary))?;
                 }
             }
         }
         print("; Exported from Quorate. Prices and balance assertions are not kept.\n");
-        if let Some(gap) = &transactions.gap {
-            let effect = match self.author {
-                None => "The opening balances include these transfers, whatever their dates are",
-                Some(_) => "The journal lacks them",
-            };
-            let warning = format!("warning: {gap}. {effect}");
-            print(&format!("; {warning}\n"));
-            note(&warning);
-        }
         if let Some(date) = spool.first_date() {
             print(&writer.declarations(date));
         }
@@ -135,51 +121,31 @@ impl Export {
         Ok(())
     }
 
-    /// Fails if the missing files would change the figures of a closed period. They do not if all their transfers have earlier dates,
-    /// which the stored sums show.
-    async fn check_closed_period(
+    /// Fails unless all transfers in the missing files have dates before the period. The sums of the node show that.
+    async fn check_gap(
         &self,
         global: &Global,
+        client: &Client,
         gap: &Gap,
-        calendars: &Calendars,
         openings: &Openings,
     ) -> Result {
-        let to = self.selection.to.as_deref().and_then(Day::parse);
-        let (Some(from), Some(to)) = (&self.selection.from, to) else {
-            return Ok(());
-        };
-        for (ledger, accounts) in openings
-            .0
-            .iter()
-            .filter(|(id, _)| calendars.has_sums(id, to))
-        {
-            let ask =
-                AsOf::DatedBefore(from.clone()).of(global.read(&path("ledgers", ledger, "/sums")));
-            let stored: PrefixSums = decode(&global.ask(&ask).await?)?;
+        let from = self.selection.from.clone();
+        let as_of = AsOf::DatedBefore(from.unwrap_or_else(|| Day::FIRST.to_string()));
+        for (ledger, accounts) in &openings.0 {
+            let ask = as_of.of(global.read(&path("ledgers", ledger, "/sums")));
+            let before = match global.try_ask(client, &self.zone.of(ask)).await {
+                Ok(answer) => Some(decode::<PrefixSums>(&answer)?.total.debits_posted),
+                Err(error) if error.code() == Some("history_archived") => None,
+                Err(error) => return Err(Failure::of(error, client)),
+            };
             let debits = accounts.values().map(|opening| opening.rest.debits_posted);
-            if debits.fold(0, u128::saturating_add) != stored.total.debits_posted {
+            if before != Some(debits.fold(0, u128::saturating_add)) {
                 return Err(Failure::refused(format!(
-                    "{gap}, so the journal would differ from the closed books of {ledger}: restore the files (see `quorate period list`)"
+                    "{gap}, so the journal would differ from the books of {ledger}: let --from begin after their dates, or restore the files (see `quorate period list`)"
                 )));
             }
         }
         Ok(())
-    }
-
-    /// Returns the date of the opening balances, if the journal needs them.
-    fn opening_date(&self, gap: Option<&Gap>, spool: &Spool) -> Result<Option<String>> {
-        if self.author.is_some() {
-            return Ok(None);
-        }
-        if let Some(gap) = gap.filter(|gap| self.selection.is_late(&gap.to)) {
-            return Err(Failure::refused(format!(
-                "{gap}, so the balances before --to are unknown: choose a later date, or restore the files (see `quorate period list`)"
-            )));
-        }
-        let first_missing = gap.and_then(|gap| gap.from.get(..FIRST_DAY.len()));
-        let first = first_missing.map(|day| spool.first_date().unwrap_or(day).min(day));
-        let date = self.selection.from.as_deref().or(first);
-        Ok(date.map(|date| date.max(FIRST_DAY).to_owned()))
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_interchange::journal::{DATE, signs};
+
 /// The names that things have in a journal. Different things have different names.
 #[derive(Debug, Default)]
 pub struct Names {
@@ -104,7 +106,10 @@ pub fn key(name: &str) -> String {
     if let Some(first) = valid.get_mut(..1) {
         first.make_ascii_lowercase();
     }
-    if !valid.starts_with(|c: char| c.is_ascii_lowercase()) || valid.len() < 2 {
+    if !valid.starts_with(|c: char| c.is_ascii_lowercase())
+        || valid.len() < 2
+        || signs::is_tag(&valid)
+    {
         valid.insert_str(0, "x-");
     }
     valid
@@ -123,22 +128,23 @@ pub fn commodity(name: &str) -> String {
 }
 
 /// Returns true if ledger acts on the tag `name`. It drops a transaction whose `uuid` it knows, replaces the description with `payee`, and
-/// evaluates `value`.
+/// evaluates `value`. An import acts on the tags of [`signs`].
 pub fn is_special_tag(name: &str) -> bool {
-    ["uuid", "payee", "value"]
-        .iter()
-        .any(|special| name.eq_ignore_ascii_case(special))
+    let is_same = |special: &&str| name.eq_ignore_ascii_case(special);
+    ["uuid", "payee", "value"].iter().any(is_same) || signs::is_tag(name)
 }
 
 /// Returns the name of metadata as a tag of hledger and ledger.
 pub fn tag(name: &str) -> String {
-    if is_special_tag(name) {
-        return format!("x-{name}");
-    }
-    name.replace(
+    let tag = name.replace(
         |c: char| c.is_whitespace() || c.is_control() || [',', ':'].contains(&c),
         "-",
-    )
+    );
+    // No transfer can be posted with a name such as `Date`.
+    if is_special_tag(&tag) || tag.eq_ignore_ascii_case(DATE) {
+        return format!("x-{tag}");
+    }
+    tag
 }
 
 #[cfg(test)]

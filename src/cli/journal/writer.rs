@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use clap::Args;
-use quorate_client::accounts::AccountState;
+use quorate_client::accounts::{AccountState, NormalSide};
 use quorate_interchange::journal::{
     CODE, COMMENT, DATE, DESCRIPTION, Head, ID, OPENING, PREFIX, account_id, add_pair, short_id,
-    tags,
+    signs, tags,
 };
 use quorate_machine::decimal;
 
@@ -24,9 +24,12 @@ pub struct Form {
     /// Write a journal for beancount. Account names get its form, and one of its five roots.
     #[arg(long)]
     beancount: bool,
-    /// Write debits as positive amounts, and credits as negative ones.
+    /// Write debits as positive amounts, and credits as negative ones, as accountants do.
     #[arg(long)]
-    pub debits_positive: bool,
+    debits_positive: bool,
+    /// Write credits as positive amounts, also for accounts with the debit side.
+    #[arg(long, conflicts_with = "debits_positive")]
+    credits_positive: bool,
 }
 
 /// An account as the journal shows it.
@@ -70,7 +73,7 @@ impl Writer {
             commodity: balance.asset.clone(),
             scale,
             keeps_id: false,
-            has_debit_balance: account.normal_side == "debit",
+            has_debit_balance: account.normal_side == NormalSide::Debit.name(),
         };
         self.accounts.insert(id.clone(), account);
     }
@@ -127,7 +130,8 @@ impl Writer {
         } else {
             format!("\n{date} * Opening balances\n    ; {OPENING}: {ledger}\n")
         };
-        Ok(head + &self.postings("the opening balances", balances)?)
+        let postings = self.postings("the opening balances", balances)?;
+        Ok(head + &self.sign_tags(balances) + &postings)
     }
 
     /// Returns the transaction `id` after an empty line. Its `metadata` has a valid date.
@@ -150,8 +154,9 @@ impl Writer {
             }
         }
         let postings = self.postings(id, changes)?;
+        let sign_tags = self.sign_tags(changes);
         if self.form.beancount {
-            return Ok(beancount_head(&date, &description, &metadata) + &postings);
+            return Ok(beancount_head(&date, &description, &metadata) + &sign_tags + &postings);
         }
         let code = line(&metadata.remove(CODE).unwrap_or_default());
         if description.contains(';') || code.contains(['(', ')']) {
@@ -165,14 +170,14 @@ impl Writer {
             ..Head::default()
         };
         let keeps_id = || {
-            !self.form.debits_positive
+            sign_tags.is_empty()
                 && changes.keys().all(|id| self.accounts[*id].keeps_id)
                 && id.starts_with(&head.id(changes))
         };
         if is_imported && !keeps_id() {
             let _ = writeln!(head.comment, "{ID}: {id}");
         }
-        Ok(ledger_head(&head) + &postings)
+        Ok(ledger_head(&head) + &sign_tags + &postings)
     }
 
     /// Returns the comment and the tags of the transaction `id` as lines for hledger and ledger.
@@ -200,6 +205,30 @@ impl Writer {
         text
     }
 
+    /// Returns the lines with the tags of [`signs`] for a transaction with these `changes`.
+    fn sign_tags(&self, changes: &BTreeMap<&str, i128>) -> String {
+        let mut tags = Vec::new();
+        if self.form.debits_positive {
+            tags.push((signs::POSITIVE.to_owned(), signs::DEBIT.to_owned()));
+        }
+        let (accounts, mut names) = (
+            changes.keys().map(|id| &self.accounts[*id]),
+            Names::default(),
+        );
+        for account in accounts.filter(|account| account.has_debit_balance) {
+            let value = signs::account_in_tag(&account.name, account.commodity.trim_matches('"'));
+            tags.push((names.name(&value, signs::DEBIT_SIDE), value));
+        }
+        let line = |(name, value): (String, String)| {
+            if self.form.beancount {
+                format!("  {name}: {}\n", quoted(&value))
+            } else {
+                format!("    ; {name}: {value}\n")
+            }
+        };
+        tags.into_iter().map(line).collect()
+    }
+
     fn postings(&mut self, transaction: &str, changes: &BTreeMap<&str, i128>) -> Result<String> {
         let mut text = String::new();
         for (&id, &change) in changes {
@@ -221,8 +250,14 @@ impl Writer {
                 account.scale,
             );
             let _ = writeln!(text, "    {}  {amount} {}", account.name, account.commodity);
-            if account.has_debit_balance && !self.form.debits_positive {
-                self.remark("have an account whose balance is debits minus credits: it has the opposite sign without --debits-positive", transaction);
+            // The postings of a transaction add up to zero, so the two sides cannot both have the signs of their balances.
+            if account.has_debit_balance
+                && !self.form.debits_positive
+                && !self.form.credits_positive
+            {
+                return Err(Failure::usage(format!(
+                    "the balance of {id} is debits minus credits, but a journal has one sign for all accounts: add --debits-positive, as accountants expect, or --credits-positive"
+                )));
             }
             if self.form.beancount && change.unsigned_abs() >= 10u128.pow(BEANCOUNT_DIGITS) {
                 self.remark(

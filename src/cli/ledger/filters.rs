@@ -3,11 +3,12 @@
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use quorate_client::transactions::{Dispute, Side, TransferKind, TransferQuery, TransferStatus};
+use quorate_machine::bound;
 use quorate_machine::kinds::{Kind, Status};
 
 use crate::cli::arguments::{check_once, checked_id};
 use crate::cli::changes::pair;
-use crate::cli::output::Result;
+use crate::cli::output::{Failure, Result};
 use crate::cli::past::{By, ZoneOption};
 
 /// The filters and the order of a list.
@@ -49,13 +50,13 @@ pub struct Filters {
     /// Only those with this code.
     #[arg(long)]
     code: Option<u32>,
-    /// Only those from this time or date on.
+    /// Only those that were posted from this time on. A day needs --by date.
     #[arg(long, value_name = "TIME")]
     from: Option<String>,
-    /// Only those before this time or date.
+    /// Only those that were posted before this time. A day needs --by date.
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
-    /// Compare --from and --to with another time than that of posting.
+    /// Compare the days in --from and --to with the date of each transfer.
     #[arg(long, value_enum)]
     pub by: Option<By>,
     #[command(flatten)]
@@ -94,6 +95,12 @@ impl Filters {
     /// Returns the search that the options describe.
     pub fn query(&self) -> Result<TransferQuery> {
         check_once("metadata", self.metadata.iter().map(|(name, _)| name))?;
+        if self.by.is_none() {
+            for text in self.from.iter().chain(&self.to) {
+                bound::check_in_list(text, self.zone.time_zone, "--by date")
+                    .map_err(Failure::usage)?;
+            }
+        }
         let all = TransferQuery::default();
         let mut query = match self.kind.map(TransferKind::of) {
             None => all,

@@ -12,7 +12,7 @@ use crate::cli::arguments::checked_id;
 use crate::cli::format::{Format, decode, footer, print_body, table};
 use crate::cli::list::print_spreadsheet;
 use crate::cli::output::{Result, note, print};
-use crate::cli::past::{By, Past, ZoneOption};
+use crate::cli::past::{Past, Period};
 use crate::cli::unit::Unit;
 
 /// The commands that add up accounts.
@@ -23,9 +23,9 @@ pub enum Sum {
         name = "sum",
         after_help = "Examples:
   quorate account sum usd sellers:
-  quorate account sum usd --depth 2 --at 2026-02-01 --by date
+  quorate account sum usd --depth 2 --at 2026-02-01
 
-The balance is credits minus debits."
+The balance is debits minus credits if all its accounts have the debit side, and otherwise credits minus debits."
     )]
     Balances {
         #[command(flatten)]
@@ -35,24 +35,15 @@ The balance is credits minus debits."
     },
     /// Add up the debits and credits of a period, by prefix and by code.
     #[command(after_help = "Examples:
-  quorate account turnover usd fees: --from 2026-01-01 --to 2026-02-01 --time-zone Pacific/Auckland
-  quorate account turnover usd sellers: --depth 1 --from 2026-01-01 --by date -o spreadsheet
+  quorate account turnover usd fees: --from 2026-01-01 --to 2026-02-01
+  quorate account turnover usd sellers: --depth 1 --from 2026-01-01 -o spreadsheet
 
-The balance is credits minus debits.")]
+The balance is debits minus credits if all its accounts have the debit side, and otherwise credits minus debits.")]
     Turnover {
         #[command(flatten)]
         tree: Tree,
-        /// Time or date of the beginning [default: the beginning of the ledger].
-        #[arg(long, value_name = "TIME")]
-        from: Option<String>,
-        /// Time or date of the end, which is excluded.
-        #[arg(long, value_name = "TIME")]
-        to: Option<String>,
-        /// Compare --from and --to with another time than that of posting.
-        #[arg(long, value_enum)]
-        by: Option<By>,
         #[command(flatten)]
-        zone: ZoneOption,
+        period: Period,
         /// Only transfers with this code.
         #[arg(long)]
         code: Option<u32>,
@@ -89,19 +80,9 @@ impl Sum {
                 let ask = past.of(tree.ask(global, "/sums"));
                 report(global, &ask, |sums| print_tables(sums, &[])).await
             }
-            Sum::Turnover {
-                tree,
-                from,
-                to,
-                by,
-                zone,
-                code,
-            } => {
-                let ask = zone
-                    .of(tree.ask(global, "/turnover"))
-                    .param("from", from.as_deref())
-                    .param("to", to.as_deref())
-                    .param("by", by.map(|By::Date| "date"))
+            Sum::Turnover { tree, period, code } => {
+                let ask = period
+                    .of(tree.ask(global, "/turnover"))?
                     .param("code", code.map(|code| code.to_string()).as_deref());
                 report(global, &ask, |turnover: &Turnover| {
                     print_tables(&turnover.sums, &turnover.codes)

@@ -43,7 +43,7 @@ pub enum Transfer {
   quorate transfer list --account users:alice --newest-first --limit 10
   quorate transfer list --metadata order=77 --inherit
   quorate transfer list --prefix users:ann: --author billing
-  quorate transfer list --ledger usd --from 2026-01-31 --to 2026-02-01 -o spreadsheet >january-31.csv")]
+  quorate transfer list --ledger usd --by date --from 2026-01-31 --to 2026-02-01 -o spreadsheet >january-31.csv")]
     List(Search),
     /// List the hold, captures, void, refunds and fees of a payment.
     #[command(after_help = "Example:\n  quorate transfer steps order-77 -o spreadsheet")]

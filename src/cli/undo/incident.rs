@@ -2,6 +2,7 @@
 
 use clap::Args;
 use quorate_client::api::transfers::TransferBody;
+use quorate_machine::bound::parse_moment;
 use quorate_machine::calendar::parse_time;
 
 use crate::cli::output::{Failure, Result};
@@ -21,16 +22,12 @@ pub struct Incident {
     /// The name of the token. It can be revoked.
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub author: String,
-    /// The beginning of the period: a time, or a date in UTC.
-    #[arg(long = "from", value_name = "TIME", value_parser = time)]
+    /// The beginning of the period: a time of posting, such as 2026-03-02T14:03:00Z.
+    #[arg(long = "from", value_name = "TIME", value_parser = parse_moment)]
     pub from_ns: u64,
     /// The end of the period, which is excluded.
-    #[arg(long = "to", value_name = "TIME", value_parser = time)]
+    #[arg(long = "to", value_name = "TIME", value_parser = parse_moment)]
     pub to_ns: u64,
-}
-
-fn time(text: &str) -> Result<u64, &'static str> {
-    parse_time(text).ok_or("write a time such as 2026-03-02T14:03:00Z, or a date")
 }
 
 impl Incident {

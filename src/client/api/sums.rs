@@ -1,8 +1,9 @@
 //! Types of the sums over the accounts whose ids share a prefix, and of closes.
 
-use quorate_machine::{Balance, decimal};
+use quorate_machine::{Balance, NormalSide, decimal};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use utoipa::openapi::Object;
 
 use super::ledgers::TrialBalance;
 use super::{schema, text};
@@ -47,7 +48,11 @@ pub struct Group {
     #[serde(with = "text")]
     #[schema(schema_with = schema::minor_units)]
     pub credits_posted: u128,
-    /// The credits minus the debits, in minor units. It can exceed the range of an `i128`.
+    /// The side that increases the balance. It is debit if all accounts have that normal side.
+    #[serde(default = "credit")]
+    #[schema(schema_with = side, required = true)]
+    pub normal_side: NormalSide,
+    /// The balance on that side, in minor units. It can exceed the range of an `i128`.
     #[schema(schema_with = schema::signed_minor_units)]
     pub balance: String,
     /// The balance as a decimal number, such as `12.50`.
@@ -103,7 +108,11 @@ pub struct CodeSums {
     #[serde(with = "text")]
     #[schema(schema_with = schema::minor_units)]
     pub credits_posted: u128,
-    /// The credits minus the debits, in minor units.
+    /// The side that increases the balance, which is that of the total.
+    #[serde(default = "credit")]
+    #[schema(schema_with = side, required = true)]
+    pub normal_side: NormalSide,
+    /// The balance on that side, in minor units.
     #[schema(schema_with = schema::signed_minor_units)]
     pub balance: String,
     /// The same as a decimal number, such as `12.50`.
@@ -112,21 +121,43 @@ pub struct CodeSums {
 }
 
 impl CodeSums {
-    pub fn new(code: u32, sums: Balance, scale: u8) -> CodeSums {
+    pub fn new(code: u32, side: NormalSide, sums: Balance, scale: u8) -> CodeSums {
         CodeSums {
             code,
             debits_posted: sums.debits,
             credits_posted: sums.credits,
-            balance: net_credit(sums, 0),
-            display: net_credit(sums, scale),
+            normal_side: side,
+            balance: net(side, sums, 0),
+            display: net(side, sums, scale),
         }
     }
 }
 
-/// Formats the credits minus the debits with `scale` decimal places.
-pub fn net_credit(Balance { debits, credits }: Balance, scale: u8) -> String {
-    let sign = if credits < debits { "-" } else { "" };
-    format!("{sign}{}", decimal::format(credits.abs_diff(debits), scale))
+/// Formats the balance on `side` with `scale` decimal places.
+pub fn net(side: NormalSide, sums: Balance, scale: u8) -> String {
+    let (sign, size) = signed(side, sums);
+    format!("{sign}{}", decimal::format(size, scale))
+}
+
+/// Returns the sign and the absolute value of a balance on `side`. That value does not always fit into an `i128`.
+pub fn signed(side: NormalSide, sums: Balance) -> (&'static str, u128) {
+    let (plus, minus) = match side {
+        NormalSide::Debit => (sums.debits, sums.credits),
+        NormalSide::Credit => (sums.credits, sums.debits),
+    };
+    (if plus < minus { "-" } else { "" }, plus.abs_diff(minus))
+}
+
+/// A node of 0.1.7 names no side, and always counts on this one.
+fn credit() -> NormalSide {
+    NormalSide::Credit
+}
+
+fn side() -> Object {
+    let mut side = schema::one_of(&NormalSide::ALL.map(NormalSide::name));
+    let about = "The side that increases the balance. It is `debit` if all accounts in the sum have that normal side.";
+    side.description = Some(about.to_owned());
+    side
 }
 
 /// The last close of a ledger.

@@ -15,8 +15,6 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use quorate_interchange::metadata_json;
-use quorate_machine::calendar::parse_time;
-use quorate_machine::day::Day;
 use quorate_machine::metadata::SEARCHED_LEN_MAX;
 use quorate_machine::zone::Zone;
 use quorate_machine::{METADATA_KEY_LEN_MAX, ModIndex, id, units};
@@ -474,36 +472,7 @@ impl<'a> Params<'a> {
         parsed
     }
 
-    /// Returns the value of the parameter `name`, if given. It must be a time or a date. The result is in nanoseconds since 1970.
-    pub fn time(&mut self, name: &str) -> Option<u64> {
-        let text = self.get(name)?;
-        if let Some((zone, day)) = self
-            .get(TIME_ZONE)
-            .and_then(|name| Zone::parse(&name))
-            .zip(Day::parse(&text))
-        {
-            return Some(zone.start_ns(day));
-        }
-        let parsed = parse_time(&text);
-        if parsed.is_none() {
-            let detail = match parse_time(&text.replace(' ', "+")) {
-                // The client sent a plus sign, which means a space in a query.
-                Some(_) => {
-                    format!(
-                        "{text:?} has a space, because a + in a query means a space: write %2B instead of +"
-                    )
-                }
-                None => {
-                    format!("{text:?} is neither a time such as 2026-01-31T09:08:07Z nor a date")
-                }
-            };
-            self.wrong(name, detail);
-        }
-        parsed
-    }
-
-    /// Returns the value of the parameter [`TIME_ZONE`], if given. An endpoint that allows the parameter
-    /// must call this, because [`Params::time`] does not report a wrong name.
+    /// Returns the value of the parameter [`TIME_ZONE`], if given.
     pub fn zone(&mut self) -> Option<Zone> {
         let name = self.get(TIME_ZONE)?;
         let zone = Zone::parse(&name);

@@ -107,15 +107,6 @@ impl Response {
         self
     }
 
-    /// Adds a `warning` for the user, which must be printable ASCII.
-    #[inline]
-    pub fn warn(self, warning: Option<String>) -> Response {
-        match warning.and_then(|text| HeaderValue::try_from(text).ok()) {
-            Some(text) => self.header(HeaderName::from_static("quorate-warning"), text),
-            None => self,
-        }
-    }
-
     /// Sets the header with the log index of the write, or of the state that was read.
     pub fn index(mut self, index: u64) -> Response {
         self.index = Some(index);

@@ -549,16 +549,16 @@ impl<'v, 'a> Fields<'v, 'a> {
 
     /// Takes optional metadata, which is an object with only strings as values. Returns the metadata as JSON with sorted keys and
     /// no spaces. Returns an empty string if the field is absent or the object is empty.
-    pub fn metadata(&mut self, name: &str) -> Cow<'a, str> {
-        self.metadata_with(name, false)
+    pub fn metadata(&mut self, name: &str, check: PairCheck) -> Cow<'a, str> {
+        self.metadata_with(name, false, check)
     }
 
     /// Takes changes of metadata as [`Fields::metadata`] does. A value can also be `null`, which stands for a pair to remove.
-    pub fn metadata_changes(&mut self, name: &str) -> Cow<'a, str> {
-        self.metadata_with(name, true)
+    pub fn metadata_changes(&mut self, name: &str, check: PairCheck) -> Cow<'a, str> {
+        self.metadata_with(name, true, check)
     }
 
-    fn metadata_with(&mut self, name: &str, can_remove: bool) -> Cow<'a, str> {
+    fn metadata_with(&mut self, name: &str, can_remove: bool, check: PairCheck) -> Cow<'a, str> {
         let schema = || metadata_schema(can_remove);
         let pairs = self.convert(name, false, schema, |value| match value {
             Value::Object(pairs) => Ok(pairs),
@@ -598,6 +598,8 @@ impl<'v, 'a> Fields<'v, 'a> {
                 let detail =
                     format!("the value of {key:?} has {have} bytes, but at most {max} are allowed");
                 self.wrong(name, detail);
+            } else if let Some(Err(detail)) = text.as_ref().map(|text| check(&key, text)) {
+                self.wrong(name, detail);
             }
             if sorted.insert(key.clone(), text).is_some() {
                 self.wrong(name, format!("{name:?} has the key {key:?} twice"));
@@ -611,6 +613,9 @@ impl<'v, 'a> Fields<'v, 'a> {
         Cow::Owned(text)
     }
 }
+
+/// Checks the name and the value of a pair of metadata.
+pub type PairCheck = fn(&str, &str) -> Result<(), String>;
 
 /// A name begins with a letter, so it never looks like the number of a posting.
 fn is_name(text: &str) -> bool {

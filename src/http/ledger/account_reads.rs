@@ -19,7 +19,6 @@ use crate::core::{
     ClientRequest, Code, Cost, METADATA, Params, READ_PARAMS, Range, Response, Result, Rules,
     list_params,
 };
-use crate::ledger::backdated::{self, Subject};
 use crate::ledger::ledgers::{ACCOUNTS, account_body, check_ledger};
 use crate::ledger::past::{CUTOFF, Cutoff, Past};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
@@ -154,27 +153,22 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         standing,
     };
     let (permit, mut report) = Report::begin(app, call, terms, query, cutoff, page).await?;
-    let (mut closed, mut warning) = (None, None);
+    let mut closed = None;
     if let Some(id) = report.query.ledger.clone() {
-        // The warning would tell a token with a prefix when a foreign ledger was created.
-        let sees_all = call.caller.prefixes(Scope::Ledger, Access::Read).is_none();
-        let time_ns = cutoff.first_time().filter(|_| sees_all);
         // A ledger that is newer than the moment has an empty list, so it is looked up in the present.
         let present = permit
             .preliminary()
             .ledger(Cost::Long, move |reading, shown| {
                 check_ledger(reading, Some(&id), shown)?;
-                let warning = backdated::warning(reading, Subject::Ledger(&id), time_ns)?;
-                Ok((cutoff.closed_state(reading, &id)?, warning))
+                Ok(cutoff.closed_state(reading, &id)?)
             });
-        ((closed, warning), _) = present.await?;
+        (closed, _) = present.await?;
     }
     // A list that began before the close stays at its log index.
     closed.take_if(|closed| page.is_some_and(|page| page != closed.index));
     let permit = report.use_close(permit, closed);
     if is_spreadsheet {
-        let answer = sheet::answer(permit, report, call.needs_length).await?;
-        return Ok(answer.warn(warning));
+        return sheet::answer(permit, report, call.needs_length).await;
     }
     let read = permit.ledger(Cost::Long, move |reading, shown| {
         let page = report.page(reading, range.after.clone(), range.limit)?;
@@ -185,7 +179,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         Ok(range.page_to(shown.index(), page.rows, more))
     });
     let (page, shown) = read.await?;
-    Ok(Response::page(call, &page).read(&shown).warn(warning))
+    Ok(Response::page(call, &page).read(&shown))
 }
 
 /// Returns the ids in the parameter `ids`, if given.
@@ -228,25 +222,17 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         let Some(account) = reading.account(&wanted)? else {
             return Ok(None);
         };
-        let warning = backdated::warning(reading, Subject::Account(&wanted), cutoff.first_time())?;
-        Ok(Some((
-            cutoff.closed_state(reading, &account.row.ledger)?,
-            warning,
-        )))
+        Ok(Some(cutoff.closed_state(reading, &account.row.ledger)?))
     });
-    let (closed, warning) = Box::pin(present).await?.0.unzip();
+    let (closed, _) = Box::pin(present).await?;
+    let exists_now = closed.is_some();
     let permit = report.use_close(permit, closed.flatten());
     let read = permit.ledger(Cost::Long, move |reading, _| report.page(reading, None, 1));
     let (mut page, shown) = Box::pin(read).await?;
-    let answer = Response::found(page.rows.pop(), Code::AccountNotFound, &id, &shown);
-    match (answer, warning) {
-        (Err(absent), Some(warning)) => {
-            let absent = absent.explained(format!("{id:?} did not exist yet at that moment"));
-            Err(match warning {
-                Some(_) => absent.hint("Its older books need by=date (--by date)"),
-                None => absent,
-            })
+    match Response::found(page.rows.pop(), Code::AccountNotFound, &id, &shown) {
+        Err(absent) if exists_now => {
+            Err(absent.explained(format!("{id:?} did not exist yet at that moment")))
         }
-        (answer, _) => answer,
+        answer => answer,
     }
 }

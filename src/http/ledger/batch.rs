@@ -30,7 +30,7 @@ use crate::ledger::draft::Draft;
 use crate::ledger::draft::groups::{drop_skipped, place_in_request};
 use crate::ledger::draft::permission::write_postings;
 use crate::ledger::draft::reasons::find_units;
-use crate::ledger::draft::warnings::{skipped_in, warning};
+use crate::ledger::draft::skipped::skipped_in;
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
 use crate::ledger::spreadsheet::CSV;
@@ -67,7 +67,6 @@ pub fn routes(limits: &Limits) -> Routes {
     let example = json!({ LIST: [linked, example("t3")] });
     let of_transfers = Operation::new("createTransfers", "transfers", "Post many transfers", about)
         .writes()
-        .sends(&["Quorate-Warning"])
         .takes(body(limits.batch_transfers_max), example)
         .takes_also(&[CSV, NDJSON], &schema::text());
     let max = limits.batch_transfers_max;
@@ -84,7 +83,6 @@ pub fn routes(limits: &Limits) -> Routes {
         about,
     )
     .writes()
-    .sends(&["Quorate-Warning"])
     .takes(
         fields::describe(|fields| describe_transactions(fields, max)),
         example,
@@ -164,7 +162,6 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
         results,
         (0..drafts.len()).map(|place| place..place + 1),
     );
-    let warning = warning(&drafts);
     let mut results = explain(app, call, written.index, &mut drafts, results).await?;
     for (place, postings) in skipped {
         results.results[place].skipped = postings;
@@ -172,7 +169,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     for (place, amount) in moved {
         results.results[place].amount = Some(amount);
     }
-    Ok(conclude(&results, on_refusal, &written)?.warn(warning))
+    conclude(&results, on_refusal, &written)
 }
 
 /// Returns the place among `spans` of each transaction whose steps have left out postings, and these postings.
@@ -348,7 +345,6 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             place_in_request(chain, place - span.start),
         )
     }));
-    let warning = warning(&drafts);
     // The places ascend, so no swap moves a later one of these postings.
     for (which, place) in places.iter().enumerate() {
         drafts.swap(which, *place);
@@ -375,7 +371,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     for (which, postings) in skipped {
         explained.results[which].skipped = postings;
     }
-    Ok(conclude(&explained, on_refusal, &written)?.warn(warning))
+    conclude(&explained, on_refusal, &written)
 }
 
 /// Describes the `results` that `drafts` got in the log entry at `index`, with the units and the earlier refusals from the state.

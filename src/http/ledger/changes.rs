@@ -22,10 +22,10 @@ use crate::idempotency::{Terms, write};
 use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::dates;
 use crate::ledger::ledgers::{
     ACCOUNTS, NEEDS_ONE_LIMIT, account_after, account_body, limits, resolve_credit_limit,
 };
+use crate::ledger::metadata::{read_account_changes, read_changes};
 use crate::ledger::references::{RowDetail, postings, read_named};
 use crate::ledger::scales;
 use crate::ledger::transactions::{TRANSACTIONS, transaction_body};
@@ -70,9 +70,8 @@ pub fn routes() -> Routes {
                 ),
             )
             .writes()
-            .sends(&["Quorate-Warning"])
             .path("id", "The transfer.", schema::transfer_id())
-            .takes(describe(of_transfer), example.clone())
+            .takes(describe(read_changes), example.clone())
             .answers::<TransferBody>(200, "The transfer, or the first posting, at `index`."),
         )
         .route(
@@ -86,17 +85,10 @@ pub fn routes() -> Routes {
                 format!("Changes all postings or none. The client must be able to write to all their accounts. {repeat}"),
             )
             .writes()
-            .sends(&["Quorate-Warning"])
             .path("id", "The transaction.", schema::id())
-            .takes(describe(of_transfer), example)
+            .takes(describe(read_changes), example)
             .answers::<TransactionBody>(200, "The transaction at `index`."),
         )
-}
-
-fn of_transfer<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {
-    fields
-        .about("The pairs to set. Null removes a pair, and all others stay.")
-        .metadata_changes("metadata")
 }
 
 /// The change of an account that a request body describes.
@@ -108,7 +100,7 @@ pub struct AccountChange<'a> {
 }
 
 pub fn of_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountChange<'a> {
-    let metadata = of_transfer(fields);
+    let metadata = read_account_changes(fields);
     let closed = fields
         .about(
             "True closes the account for new transfers, holds and refunds. False opens it again.",
@@ -170,7 +162,7 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?;
     call.expect_json()?;
     let terms = call.terms("PATCH /v1/transfers/{id}")?;
-    let metadata = read_object(&call.body, of_transfer)?;
+    let metadata = read_object(&call.body, read_changes)?;
     let found = find_writable(app, call, &terms, &id).await?;
     let (at, first) = (found[0].position, found[0].id.clone());
     let written = change_postings(app, call, &terms, found, &metadata).await?;
@@ -183,16 +175,14 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
         index: Some(index),
         ..value.remove(0)
     };
-    Ok(Response::json(&transfer)
-        .written(&written)
-        .warn(dates::warning([(&*id, &*metadata)])))
+    Ok(Response::json(&transfer).written(&written))
 }
 
 async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(TRANSACTIONS)?.into_owned();
     call.expect_json()?;
     let terms = call.terms("PATCH /v1/transactions/{id}")?;
-    let metadata = read_object(&call.body, of_transfer)?;
+    let metadata = read_object(&call.body, read_changes)?;
     let found = find_writable(app, call, &terms, &id).await?;
     if matches!(&found[..], [only] if only.linked && only.refusal == 0) {
         let detail = format!(
@@ -202,7 +192,6 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     }
     let is_large = found.len() > SHORT_MAX;
     let written = change_postings(app, call, &terms, found, &metadata).await?;
-    let warning = dates::warning([(&*id, &*metadata)]);
     let answer = async move {
         let reader = app.state.reader();
         let read = reader.ledger_after(&written, Cost::Short, move |reading| {
@@ -210,7 +199,7 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
         });
         let At { index, value } = read.await?;
         let transaction = transaction_body(value, index);
-        Ok(Response::json(&transaction).written(&written).warn(warning))
+        Ok(Response::json(&transaction).written(&written))
     };
     app.budget.run_if(is_large, answer).await
 }

@@ -8,7 +8,7 @@ pub mod permission;
 pub mod printed;
 pub mod reasons;
 mod referred;
-pub mod warnings;
+pub mod skipped;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

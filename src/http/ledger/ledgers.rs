@@ -4,12 +4,13 @@ use std::borrow::Cow;
 
 use quorate_client::api::answer::{Created, Indexed, Page};
 use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody};
+use quorate_client::api::sums::{net, signed};
 use quorate_client::api::{ledgers, schema};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::zone::Zone;
 use quorate_machine::{
     ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, NormalSide, Rejection,
-    Reply, SCALE_MAX, decimal, reply,
+    Reply, SCALE_MAX, reply,
 };
 use quorate_raft::Written;
 use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, Reading, View};
@@ -25,7 +26,7 @@ use crate::idempotency::write;
 use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::metadata::{metadata_pairs, original_metadata, read_metadata, shown};
+use crate::ledger::metadata::{metadata_pairs, original_metadata, read_account_metadata, shown};
 use crate::ledger::{dates, describe_differences, scales};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -259,20 +260,9 @@ async fn show_ledger(app: &Shared, call: &ClientRequest) -> Result {
 
 pub const ACCOUNTS: &str = "/v1/accounts/";
 
-/// Returns the sign and the absolute value of a balance. `side` is the side of the account that increases its balance. The
-/// absolute value can be up to 2^128 - 1, which does not fit into an `i128`.
-fn signed(side: NormalSide, sums: Balance) -> (&'static str, u128) {
-    let (plus, minus) = match side {
-        NormalSide::Debit => (sums.debits, sums.credits),
-        NormalSide::Credit => (sums.credits, sums.debits),
-    };
-    (if plus < minus { "-" } else { "" }, plus.abs_diff(minus))
-}
-
 /// Returns `balance` on the normal side of the account `row`, as a decimal number.
 pub fn balance_text(row: &AccountRow, balance: Balance) -> String {
-    let (sign, size) = signed(row.limits.normal_side(), balance);
-    format!("{sign}{}", decimal::format(size, row.scale))
+    net(row.limits.normal_side(), balance, row.scale)
 }
 
 /// Returns an account as responses show it.
@@ -507,7 +497,7 @@ pub fn new_account<'a>(fields: &mut Fields<'_, 'a>) -> AccountDraft<'a> {
                  `debits_must_not_exceed_credits`, or the other limit if the normal side is `debit`.",
             )
             .amount("credit_limit"),
-        metadata: read_metadata(fields),
+        metadata: read_account_metadata(fields),
     };
     const SIDES: [&str; 2] = [NormalSide::Debit.name(), NormalSide::Credit.name()];
     let side = fields

@@ -3,15 +3,38 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use quorate_machine::day::check_date;
 use quorate_machine::reply::fields::METADATA;
 
 use crate::input::fields::Fields;
 
-/// Reads the metadata of a new object.
+const OF_CHANGE: &str = "The pairs to set. Null removes a pair, and all others stay.";
+
+/// Reads the metadata of a new transfer or transaction.
 pub fn read_metadata<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {
+    let about = "Strings of your choice, at most 16 KiB as JSON. `date` must be a day such as `2026-01-31`, on which the transfer counts.";
+    fields.about(about).metadata("metadata", check_date)
+}
+
+/// Reads the metadata of a new account.
+pub fn read_account_metadata<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {
     fields
         .about("Strings of your choice, at most 16 KiB as JSON.")
-        .metadata("metadata")
+        .metadata("metadata", |_, _| Ok(()))
+}
+
+/// Reads a change of the metadata of a transfer or a transaction.
+pub fn read_changes<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {
+    fields
+        .about(OF_CHANGE)
+        .metadata_changes("metadata", check_date)
+}
+
+/// Reads a change of the metadata of an account.
+pub fn read_account_changes<'a>(fields: &mut Fields<'_, 'a>) -> Cow<'a, str> {
+    fields
+        .about(OF_CHANGE)
+        .metadata_changes("metadata", |_, _| Ok(()))
 }
 
 /// Returns metadata for an error message. If there is none, returns an empty JSON object.

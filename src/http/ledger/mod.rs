@@ -33,12 +33,10 @@
 //! | [`refusals`] | the errors for refused transfers |
 //! | [`metadata`] | metadata in requests and responses |
 //! | [`past`] | finds the state at a past moment |
-//! | [`dates`] | the date of a transfer |
-//! | [`backdated`] | warns of a report that ignores the dates of imported books |
+//! | [`dates`] | the days and times that bound a report or a list |
 //! | [`spreadsheet`] | the CSV layout for people |
 
 pub mod account_reads;
-pub mod backdated;
 pub mod batch;
 pub mod changes;
 pub mod closes;

@@ -12,7 +12,7 @@ use crate::app::Shared;
 use crate::core::{
     ClientRequest, Cost, EarlierState, Params, Permitted, ReadTerms, Result, TIME_ZONE,
 };
-use crate::ledger::dates::{self, BY};
+use crate::ledger::dates::{self, BY, Bounds, IN_REPORT};
 use crate::openapi::Operation;
 
 /// A moment in the past, as a request names it.
@@ -35,25 +35,15 @@ pub struct Past {
 
 /// Describes the parameters `at` and `at_index`.
 fn describe(operation: Operation) -> Operation {
-    let at = "Shows the balances right before this log time. A date means midnight, so `2026-02-01` includes all of January. \
-        Accounts that did not exist yet are left out. The field `final` is false if a later transfer could still \
-        get an earlier log time.";
+    let at = format!(
+        "Shows the balances right before this day or time, so `2026-02-01` includes all of January. {IN_REPORT} At a time, accounts \
+         that did not exist yet are left out. The field `final` is false if a later transfer could still count."
+    );
     let at_index = "Shows the balances after the log entry at this index, such as the `Quorate-Index` of an earlier answer.";
     operation
-        .query("at", at, schema::moment())
+        .query("at", &at, schema::moment())
         .query("at_index", at_index, schema::digits())
         .sends(&["Quorate-Metadata-Index"])
-}
-
-/// Reads the parameters `at` and `at_index`, and the time zone of the first.
-fn moment(params: &mut Params<'_>) -> Option<Moment> {
-    params.zone();
-    let at = params.time("at").map(Moment::Before);
-    let at_index = params.index("at_index").map(Moment::After);
-    if at.is_some() && at_index.is_some() {
-        params.wrong("at_index", "\"at\" and \"at_index\" exclude each other");
-    }
-    at.or(at_index)
 }
 
 /// Waits until this node can serve a read that meets `terms`, and finds the past state at `moment`, if the request names one. `page`
@@ -127,44 +117,33 @@ pub struct Cutoff {
 impl Cutoff {
     /// Describes the parameters in [`CUTOFF`].
     pub fn describe(operation: Operation) -> Operation {
-        dates::describe(describe(operation), "`at`").sends(&["Quorate-Warning"])
+        dates::describe(describe(operation))
     }
 
     /// Reads the parameters in [`CUTOFF`].
     pub fn read(params: &mut Params<'_>) -> Cutoff {
-        if !dates::is_asked(params) {
-            let moment = moment(params);
-            return Cutoff {
-                moment,
-                span: None,
-                code: None,
-            };
+        let (zone, at_index) = (params.zone(), params.index("at_index"));
+        if params.get("at").is_some() && at_index.is_some() {
+            params.wrong("at_index", "\"at\" and \"at_index\" exclude each other");
         }
-        let day = dates::day(params, "at");
-        if params.get("at").is_none() || params.get("at_index").is_some() {
-            params.wrong(
-                BY,
-                "by=date needs a day in \"at\", and excludes \"at_index\"",
-            );
-        }
-        // A transfer of any log time can have an earlier date, so only a close makes the result final.
-        let moment = Some(Moment::Before(u64::MAX));
-        let zone = params.zone();
+        let (moment, span) = match Bounds::of_report(params, ["at"]) {
+            Bounds::Times([at]) => (at.map(Moment::Before).or(at_index.map(Moment::After)), None),
+            Bounds::Days([day]) => {
+                if params.get("at").is_none() {
+                    params.wrong(
+                        BY,
+                        "by=date needs a day in \"at\", and excludes \"at_index\"",
+                    );
+                }
+                // A transfer of any log time can have an earlier date, so only a close makes the result final.
+                let span = day.map(|to| Span::Before { to, zone });
+                (Some(Moment::Before(u64::MAX)), span)
+            }
+        };
         Cutoff {
             moment,
-            span: day.map(|to| Span::Before { to, zone }),
+            span,
             code: None,
-        }
-    }
-
-    /// Returns the earliest log time that the request names.
-    pub fn first_time(&self) -> Option<u64> {
-        match (self.span, self.moment) {
-            (Some(Span::Since(from_ns @ 1..)), _) => Some(from_ns),
-            (None | Some(Span::Since(_)), Some(Moment::Before(to_ns))) => {
-                (to_ns < u64::MAX).then_some(to_ns)
-            }
-            _ => None,
         }
     }
 

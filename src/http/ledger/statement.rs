@@ -16,7 +16,7 @@ use self::period::{Frame, StatementPeriod};
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{ClientRequest, Cost, JSON, Response, Result, Rules, Shown, TIME_ZONE};
-use crate::ledger::dates::{self, BY};
+use crate::ledger::dates::{self, BY, IN_REPORT};
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::spreadsheet::{self, CSV, MetadataColumns};
@@ -29,35 +29,31 @@ use crate::routes::Routes;
 pub fn routes() -> Routes {
     let description = "Begins with the balance at `from`, continues with the transfers and the balance after each, and ends with the \
         balance at `to`. Amounts are decimal numbers. All pages show the same log index, and `limit` counts only the transfers. As CSV or \
-        NDJSON, the answer is the whole statement, and `limit` and `cursor` are not allowed. With `by=date`, the transfers are sorted by \
+        NDJSON, the answer is the whole statement, and `limit` and `cursor` are not allowed. Between days, the transfers are sorted by \
         date, and the statement of closed days shows the state of their close.";
-    let time = "The format is RFC 3339, or a date, which means midnight.";
     Routes::default().route(
         "GET /v1/accounts/{id}/statement",
         Rules::read(READ_LEDGER),
         show,
-        spreadsheet::describe(dates::describe(
-            Operation::new(
-                "getStatement",
-                "accounts",
-                "Get the statement of an account",
-                description,
-            ),
-            "`from` and `to`",
-        ))
+        spreadsheet::describe(dates::describe(Operation::new(
+            "getStatement",
+            "accounts",
+            "Get the statement of an account",
+            description,
+        )))
         .reads()
         .pages()
         .makes(MADE)
-        .sends(&["Quorate-Metadata-Index", "Quorate-Warning"])
+        .sends(&["Quorate-Metadata-Index"])
         .path("id", "The account.", schema::id())
         .query(
             "from",
-            &format!("The beginning, by default that of the ledger. {time}"),
+            &format!("The beginning, by default that of the ledger. {IN_REPORT}"),
             schema::moment(),
         )
         .query(
             "to",
-            &format!("The end, which is excluded, by default now. {time}"),
+            "The end, which is excluded. By default there is none. It is a day if `from` is one.",
             schema::moment(),
         )
         .answers_also::<Page<StatementLine>>(
@@ -82,7 +78,6 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Ledger, Access::Read, &id)?;
     let (permit, frame) = Frame::find(app, call, &asked, id).await?;
     let (account, end) = (frame.account.clone(), frame.end);
-    let warning = frame.warning.clone();
     let [opening, closing] = [("opening", 0), ("closing", 1)].map(|(kind, side)| {
         let (time_ns, day) = asked.filter.limits()[side];
         line(&account, kind, time_ns, day, frame.balances[side])
@@ -97,7 +92,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         let list = List::begin(permit, scan).await?;
         let columns = list.clone().survey().await?.metadata;
         let layout = spreadsheet_layout(account, columns, opening, closing);
-        return Ok(list.answer(layout, call.needs_length).await?.warn(warning));
+        return list.answer(layout, call.needs_length).await;
     }
     if asked.media != JSON {
         let media = asked.media;
@@ -114,7 +109,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
             end: text(&closing, media),
         };
         let list = List::begin(permit, scan).await?;
-        return Ok(list.answer(layout, call.needs_length).await?.warn(warning));
+        return list.answer(layout, call.needs_length).await;
     }
     let limit = asked.range.limit;
     let read = permit.ledger(Cost::Long, move |reading, shown| {
@@ -145,7 +140,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         .into_iter()
         .chain(lines);
     let page = asked.range.page_to(shown.index(), lines.collect(), next);
-    Ok(Response::page(call, &page).read(&shown).warn(warning))
+    Ok(Response::page(call, &page).read(&shown))
 }
 
 /// Returns a line with a balance of `account`.

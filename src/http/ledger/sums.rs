@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use quorate_client::api::answer::Indexed;
 use quorate_client::api::schema;
-use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody, net_credit};
+use quorate_client::api::sums::{Group, PrefixSums, TrialBalanceBody, net};
 use quorate_interchange::record;
-use quorate_machine::{Balance, decimal, id};
+use quorate_machine::{Balance, NormalSide, decimal, id};
 use quorate_storage::state::{AccountQuery, LedgerRow, Reading, TrialBalance};
 
 use crate::access::{Access, READ_ALL_LEDGERS, READ_LEDGER, Scope};
@@ -15,7 +15,6 @@ use crate::core::{
     ApiError, ClientRequest, Code, Cost, EarlierState, Params, Place, READ_PARAMS, ReadTerms,
     Response, Result, Rules, Shown,
 };
-use crate::ledger::backdated::{self, Subject};
 use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::{self, CUTOFF, Cutoff};
 use crate::ledger::spreadsheet::{self, CSV, CSV_WITH_HEADER, JSON_OR_CSV, LAYOUT};
@@ -53,7 +52,7 @@ pub fn routes() -> Routes {
                 "getSums",
                 "Add up the accounts with a prefix",
                 "All balances are those of one log index. The work grows with the number of \
-                 accounts that have the prefix, and with `by=date` with their transfers since the last close.",
+                 accounts that have the prefix.",
             ))
             .answers_also::<Indexed<PrefixSums>>(200, "The sums.", &[(CSV, schema::text())]),
         )
@@ -90,7 +89,7 @@ async fn sums(app: &Shared, call: &ClientRequest) -> Result {
     } else {
         Response::at(shown.index(), summed.sums)
     };
-    Ok(answer.read(&shown).warn(summed.warning))
+    Ok(answer.read(&shown))
 }
 
 async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
@@ -127,7 +126,7 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
         accounts: total.accounts,
     };
     let answer = Response::at(shown.index(), body(trial, summed.sums.is_final));
-    Ok(answer.read(&shown).warn(summed.warning))
+    Ok(answer.read(&shown))
 }
 
 /// The result of [`add_up`].
@@ -136,7 +135,6 @@ pub struct Summed {
     pub sums: PrefixSums,
     /// The sums of a period by the codes of its transfers.
     pub codes: BTreeMap<u32, Balance>,
-    pub warning: Option<String>,
 }
 
 /// Adds the accounts of the ledger `id` that have the prefix of `tree` to it.
@@ -164,17 +162,18 @@ pub async fn add_up(
             Ok((
                 reading.ledger(&id)?.ok_or_else(absent)?,
                 cutoff.closed_state(reading, &id)?.or(past),
-                backdated::warning(reading, Subject::Ledger(&id), cutoff.first_time())?,
             ))
         });
-    let ((ledger, past, warning), _) = present.await?;
+    let ((ledger, past), _) = present.await?;
     if let Some(past) = past {
         permit = permit.of(EarlierState::Report(past.index));
     }
     let read = permit.ledger(Cost::Long, move |reading, shown| {
         let mut balances = cutoff.select(reading.balances(shown.index())?);
         let (prefix, mut tree) = (tree.prefix(), Tree::new(tree.prefix(), tree.depth));
-        balances.for_each(reading, &ledger.id, prefix, |id, own| tree.add(id, own))?;
+        balances.for_each(reading, &ledger.id, prefix, |id, limits, own| {
+            tree.add(id, limits.normal_side(), own)
+        })?;
         Ok(Summed {
             sums: PrefixSums {
                 ledger: ledger.id.clone(),
@@ -185,7 +184,6 @@ pub async fn add_up(
             },
             ledger: ledger.clone(),
             codes: balances.into_codes(),
-            warning: warning.clone(),
         })
     });
     read.await
@@ -243,9 +241,9 @@ impl Tree {
     }
 
     /// Adds an account. The ids must come in order, so that only the last group can match.
-    fn add(&mut self, id: &str, balance: Balance) -> Result<()> {
+    fn add(&mut self, id: &str, side: NormalSide, balance: Balance) -> Result<()> {
         let mut branch = &mut self.root;
-        branch.add(balance);
+        branch.add(side, balance);
         let start = branch.prefix.len();
         for (colon, _) in id[start..].match_indices(':').take(self.depth) {
             let (prefix, groups) = (&id[..=start + colon], &mut branch.groups);
@@ -254,7 +252,7 @@ impl Tree {
                 self.groups += 1;
             }
             branch = groups.last_mut().expect("it was found or added");
-            branch.add(balance);
+            branch.add(side, balance);
         }
         if self.groups > GROUPS_MAX {
             let detail = format!(
@@ -270,6 +268,8 @@ impl Tree {
 struct Branch {
     prefix: String,
     accounts: u64,
+    /// Number of these accounts whose normal side is debit.
+    with_debit_side: u64,
     balance: Balance,
     groups: Vec<Branch>,
 }
@@ -282,32 +282,46 @@ impl Branch {
         }
     }
 
-    fn add(&mut self, balance: Balance) {
+    fn add(&mut self, side: NormalSide, balance: Balance) {
         // The sums cannot overflow, because they are at most the totals of the ledger.
         self.balance.debits = self.balance.debits.saturating_add(balance.debits);
         self.balance.credits = self.balance.credits.saturating_add(balance.credits);
         self.accounts += 1;
+        self.with_debit_side += u64::from(side == NormalSide::Debit);
     }
 
     fn into_group(self, scale: u8) -> Group {
         let Balance { debits, credits } = self.balance;
-
+        let side = if self.accounts > 0 && self.with_debit_side == self.accounts {
+            NormalSide::Debit
+        } else {
+            NormalSide::Credit
+        };
         let groups = self.groups.into_iter();
         Group {
             prefix: self.prefix,
             accounts: self.accounts,
             debits_posted: debits,
             credits_posted: credits,
-            balance: net_credit(self.balance, 0),
-            display: net_credit(self.balance, scale),
+            normal_side: side,
+            balance: net(side, self.balance, 0),
+            display: net(side, self.balance, scale),
             groups: groups.map(|branch| branch.into_group(scale)).collect(),
         }
     }
 }
 
 /// The columns of the spreadsheet.
-const COLUMNS: [&str; 8] = [
-    "prefix", "depth", "accounts", "debits", "credits", "balance", "asset", "final",
+const COLUMNS: [&str; 9] = [
+    "prefix",
+    "depth",
+    "accounts",
+    "debits",
+    "credits",
+    "balance",
+    "asset",
+    "final",
+    "normal_side",
 ];
 
 /// Returns the response with `sums` in the layout for people.
@@ -330,6 +344,7 @@ fn write_rows(sums: &PrefixSums, group: &Group, depth: usize, text: &mut String)
         &sums
             .is_final
             .map_or_else(String::new, |is_final| is_final.to_string()),
+        group.normal_side.name(),
     ];
     text.push_str(&record(cells));
     for inner in &group.groups {
@@ -344,10 +359,11 @@ mod tests {
     #[test]
     fn the_groups_of_all_depths_count_against_the_limit() {
         let (mut tree, balance) = (Tree::new("s:", 2), Balance::default());
+        let mut add = |id: &str| tree.add(id, NormalSide::Credit, balance);
         for number in 0..GROUPS_MAX / 2 {
-            assert!(tree.add(&format!("s:{number:05}:a:b:c"), balance).is_ok());
+            assert!(add(&format!("s:{number:05}:a:b:c")).is_ok());
         }
-        assert!(tree.add("s:x", balance).is_ok());
-        assert!(tree.add("s:x:", balance).is_err());
+        assert!(add("s:x").is_ok());
+        assert!(add("s:x:").is_err());
     }
 }

@@ -28,7 +28,7 @@ use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::draft::groups::{drop_skipped, link, place_in_request};
 use crate::ledger::draft::permission::write_postings;
-use crate::ledger::draft::warnings::{skipped_in, warning};
+use crate::ledger::draft::skipped::skipped_in;
 use crate::ledger::draft::{Draft, repeated, show_as_made};
 use crate::ledger::metadata::read_metadata;
 use crate::ledger::prepare::{Chains, prepare};
@@ -63,7 +63,7 @@ pub fn routes() -> Routes {
             .takes(describe(read), example("o77"))
             .answers::<TransactionBody>(201, "The transaction was posted.")
             .answers::<TransactionBody>(200, "The transaction was posted earlier, with the same fields.")
-            .sends(&["Location", "Quorate-Warning"]),
+            .sends(&["Location"]),
         )
         .route(
             "GET /v1/transactions/{id}",
@@ -258,12 +258,8 @@ async fn posted(
         .map(|(row, note)| transfer_body(row, note));
     let mut transaction = transaction_body(postings.collect(), index);
     let (status, result) = created_status(existence);
-    let warning = warning(chain);
     (transaction.result, transaction.skipped) = (Some(result), skipped);
-    Ok(Response::json(&transaction)
-        .status(status)
-        .written(written)
-        .warn(warning))
+    Ok(Response::json(&transaction).status(status).written(written))
 }
 
 /// Adds to the error for a transaction which posting was refused. `field` is the part of the request that describes the postings, and

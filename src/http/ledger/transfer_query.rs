@@ -6,7 +6,7 @@ use quorate_machine::kinds::{Dispute, Kind, Status};
 use quorate_storage::state::{Dates, Listed, Order, Recorded, Side, TransferQuery};
 
 use crate::core::{Code, METADATA, Params, TIME_ZONE};
-use crate::ledger::dates::{self, BY};
+use crate::ledger::dates::{self, BY, Bounds, IN_LIST};
 use crate::ledger::spreadsheet::{CSV, LAYOUT};
 use crate::openapi::Operation;
 
@@ -50,8 +50,7 @@ pub fn describe_filters(list: Operation) -> Operation {
              holds behind the pending sums. A node that has forgotten this state answers 410 `state_forgotten`.",
             schema::digits(),
         );
-    let time = "The format is RFC 3339, or a date, which means midnight.";
-    dates::describe(list, "`from` and `to`")
+    dates::describe_list(list)
         .query(
             "sort",
             "The order: `created_at` starts with the oldest transfer, `-created_at` with the newest.",
@@ -71,12 +70,12 @@ pub fn describe_filters(list: Operation) -> Operation {
         )
         .query(
             "from",
-            &format!("Only transfers at or after this log time. {time}"),
+            &format!("Only transfers from here on. {IN_LIST}"),
             schema::moment(),
         )
         .query(
             "to",
-            &format!("Only transfers before this log time. {time}"),
+            &format!("Only transfers before this end. {IN_LIST}"),
             schema::moment(),
         )
 }
@@ -104,16 +103,19 @@ pub fn read(
         SIDES,
         [Side::Debit, Side::Credit, Side::Any],
     );
-    // With `by`, the limits are days and do not restrict the log time.
-    let is_by_time = params.get(BY).is_none();
+    let zone = params.zone();
+    let ([from_ns, to_ns], dates) = match Bounds::of_list(params, zone) {
+        Bounds::Times(times) => (times, None),
+        Bounds::Days([from, to]) => ([None; 2], Some(Dates { from, to })),
+    };
     let mut query = TransferQuery {
         listed,
         order: order.unwrap_or_default(),
         side: side.unwrap_or_default(),
         account: account.or_else(|| params.id("account").map(Into::into)),
         code: params.number("code"),
-        from_ns: is_by_time.then(|| params.time("from")).flatten(),
-        to_ns: is_by_time.then(|| params.time("to")).flatten(),
+        from_ns,
+        to_ns,
         inherits: flag(params, INHERIT).unwrap_or(listed == Listed::Transactions),
         status: params.choice("status", invalid, Status::NAMES, Status::ALL),
         kind: params.choice("kind", invalid, Kind::NAMES, Kind::ALL),
@@ -133,11 +135,8 @@ pub fn read(
         ),
         ledger: params.id("ledger").map(Into::into),
         metadata: params.metadata(),
-        dates: dates::is_asked(params).then(|| Dates {
-            from: dates::day(params, "from"),
-            to: dates::day(params, "to"),
-        }),
-        zone: params.zone(),
+        dates,
+        zone,
     };
     check(params, &query, media);
     if flag(params, STEPS) == Some(true) {

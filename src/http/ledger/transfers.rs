@@ -20,7 +20,7 @@ use crate::idempotency::Terms;
 use crate::input::fields::describe;
 use crate::input::json::read_object;
 use crate::ledger::draft::permission::write_postings;
-use crate::ledger::draft::warnings::{skipped_in, warning};
+use crate::ledger::draft::skipped::skipped_in;
 use crate::ledger::draft::{Draft, show_as_made};
 use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::refused;
@@ -51,7 +51,7 @@ pub fn routes() -> Routes {
             .takes(describe(Draft::read_alone), example("t1"))
             .answers::<PostedBody>(201, "The transfer was posted.")
             .answers::<PostedBody>(200, "The transfer was posted earlier, with the same fields.")
-            .sends(&["Location", "Quorate-Warning"]),
+            .sends(&["Location"]),
         )
         .route(
             "GET /v1/transfers/{id}",
@@ -147,10 +147,7 @@ async fn post(
     transfer.result = Some(result);
     transfer.index = Some(index);
     transfer.skipped = skipped_in(slice::from_ref(&draft), &[outcome]);
-    let answer = Response::json(&transfer)
-        .status(status)
-        .written(&written)
-        .warn(warning(slice::from_ref(&draft)));
+    let answer = Response::json(&transfer).status(status).written(&written);
     Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
 }
 

@@ -12,7 +12,7 @@ use crate::app::Shared;
 use crate::core::{
     ApiError, ClientRequest, Params, Place, READ_PARAMS, Response, Result, Rules, TIME_ZONE,
 };
-use crate::ledger::dates::{self, BY};
+use crate::ledger::dates::{self, BY, Bounds, IN_REPORT};
 use crate::ledger::ledgers::LEDGERS;
 use crate::ledger::past::{Cutoff, Moment};
 use crate::ledger::spreadsheet::{self, CSV, LAYOUT};
@@ -22,7 +22,7 @@ use crate::routes::Routes;
 
 pub fn routes() -> Routes {
     let description = "Adds up the debits and credits of a period for the accounts with a prefix. The work grows with these accounts and \
-        their transfers in the period. With `by=date`, it grows with their transfers since the last close instead.";
+        their transfers in the period. Closed days need no transfers.";
     let operation = Operation::new(
         "getTurnover",
         "ledgers",
@@ -30,16 +30,15 @@ pub fn routes() -> Routes {
         description,
     )
     .reads()
-    .sends(&["Quorate-Warning"])
     .path("id", "The ledger.", schema::id())
     .query(
         "from",
-        "The beginning as a day or a time, by default that of the ledger.",
+        &format!("The beginning, by default that of the ledger. {IN_REPORT}"),
         schema::moment(),
     )
     .query(
         "to",
-        "The end, which is excluded. By default there is none.",
+        "The end, which is excluded. By default there is none. It is a day if `from` is one.",
         schema::moment(),
     )
     .query("code", "Only transfers with this code.", schema::small());
@@ -47,31 +46,23 @@ pub fn routes() -> Routes {
         "GET /v1/ledgers/{id}/turnover",
         Rules::read(READ_LEDGER),
         turnover,
-        describe_tree(dates::describe(operation, "`from` and `to`"))
-            .answers_also::<Indexed<Turnover>>(
-                200,
-                "The sums of the period.",
-                &[(CSV, schema::text())],
-            ),
+        describe_tree(dates::describe(operation)).answers_also::<Indexed<Turnover>>(
+            200,
+            "The sums of the period.",
+            &[(CSV, schema::text())],
+        ),
     )
 }
 
 fn read_period(params: &mut Params<'_>) -> Cutoff {
     let (zone, code) = (params.zone(), params.number("code"));
-    let (span, end_ns, is_reversed) = if dates::is_asked(params) {
-        let from = dates::day(params, "from").unwrap_or(Day::FIRST);
-        let to = dates::day(params, "to").unwrap_or(Day::LAST);
-        (Span::Dates { from, to, zone }, u64::MAX, from > to)
-    } else {
-        let (from, to) = (
-            params.time("from").unwrap_or(0),
-            params.time("to").unwrap_or(u64::MAX),
-        );
-        (Span::Since(from), to, from > to)
+    let (span, end_ns) = match Bounds::of_period(params) {
+        Bounds::Days([from, to]) => {
+            let (from, to) = (from.unwrap_or(Day::FIRST), to.unwrap_or(Day::LAST));
+            (Span::Dates { from, to, zone }, u64::MAX)
+        }
+        Bounds::Times([from, to]) => (Span::Since(from.unwrap_or(0)), to.unwrap_or(u64::MAX)),
     };
-    if is_reversed {
-        params.wrong("to", "\"to\" is earlier than \"from\"");
-    }
     Cutoff {
         moment: Some(Moment::Before(end_ns)),
         span: Some(span),
@@ -99,11 +90,12 @@ async fn turnover(app: &Shared, call: &ClientRequest) -> Result {
         );
         return Err(ApiError::invalid(Place::parameter("code"), detail));
     } else {
+        let side = summed.sums.total.normal_side;
         let codes = summed
             .codes
             .into_iter()
-            .map(|(code, sums)| CodeSums::new(code, sums, summed.ledger.scale));
+            .map(|(code, sums)| CodeSums::new(code, side, sums, summed.ledger.scale));
         Response::at(shown.index(), Turnover::new(summed.sums, codes.collect()))
     };
-    Ok(answer.read(&shown).warn(summed.warning))
+    Ok(answer.read(&shown))
 }

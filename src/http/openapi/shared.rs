@@ -126,10 +126,6 @@ const HEADERS: &[(&str, &str)] = &[
          from before cluster version 6 or in a missing period file. Absent otherwise.",
     ),
     (
-        "Quorate-Warning",
-        "A sentence for the user, if the request has probably not done what was meant. Absent otherwise.",
-    ),
-    (
         "X-Accel-Buffering",
         "`no` in a stream of events, so that nginx passes each event on at once.",
     ),

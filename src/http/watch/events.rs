@@ -15,6 +15,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPrevious};
 use quorate_client::api::schema;
+use quorate_machine::bound;
 use quorate_machine::calendar::{parse_time, rfc3339};
 use quorate_machine::position::{end_of, parse_event_id};
 use quorate_machine::{KeyRange, KeyRow, Position, leading_text};
@@ -52,7 +53,7 @@ pub fn routes() -> Routes {
     let keys = "Events `put` have the record of the key, and events `delete` its `key`.";
     let ledger = "The events are `ledger`, `account`, `transfer`, `hold`, `capture`, `void`, `refund`, `expired`, `account_changed` and \
         `transfer_changed`. Each has `time`, `author` and `changes`, which never change, and in `data` its object as it is when the \
-        node reads the event. `since` may also be a time.";
+        node reads the event. `since` may also be a time, but not a day.";
     Routes::default()
         .route(
             "GET /v1/kv-watch",
@@ -198,6 +199,10 @@ fn read_since(call: &ClientRequest, params: &mut Params<'_>, topic: &Topic) -> S
         (None, Some(text)) => (text, Place::parameter("since")),
         (None, None) => return Since::Now,
     };
+    if let (Topic::Ledger(_), Err(detail)) = (topic, bound::check_moment(&text)) {
+        params.problems.add(place, Code::InvalidValue, detail);
+        return Since::Now;
+    }
     // The archived part of the journal has no times for changes of keys, so a gap could go unnoticed.
     let time = parse_time(&text).filter(|_| matches!(topic, Topic::Ledger(_)));
     let since = parse_event_id(&text)

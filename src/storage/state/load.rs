@@ -22,7 +22,9 @@ use super::db::meta::{
     AnswersRow, AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing,
     MembershipRow, Origin, StepLists,
 };
+use super::db::old_data::own_days;
 use super::db::old_data::partial_indexes::Searchable;
+use super::db::own_days::OwnDays;
 use super::db::table_checksum::Seed;
 use super::db::{Db, Range, Table, meta, table_check};
 use super::memory::accounts::slot;
@@ -103,6 +105,8 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.step_lists = stamps.step_lists;
     live.class_lists = stamps.class_lists;
     live.anchored_after = stamps.anchored_after;
+    let applied = stamps.applied.log_id.map_or(0, |id| id.index);
+    *live.own_days.get_mut() = OwnDays::load(db, own_days::coverage(db, applied)?)?;
     live.holds = load_holds(db, tuning)?;
     live.holds.paged = stamps.paged_holds;
     let counter = db.get(Table::KeyedCommand, &auxiliary_row_key(COUNTER_KEY))?;
@@ -132,7 +136,7 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     };
     roll_forward(db, &stamps, &mut loaded, &mut flush_state)?;
     load_marks(db, &mut loaded.live)?;
-    loaded.live.index = stamps.applied.log_id.map_or(0, |id| id.index);
+    loaded.live.index = applied;
     loaded.live.old = OldValues::new(loaded.live.index, tuning.old_values_bytes);
     loaded.live.access = load_access(db)?;
     check(db, &loaded.live)?;

@@ -72,8 +72,8 @@ fn days_begin_in_the_named_time_zone_or_in_that_of_the_close() {
             "account statement bank --to",
             "account statement bank --by date --to",
             "trial-balance usd --by date --at",
-            "transfer list --ledger usd --to",
-            "transaction list --to",
+            "transfer list --ledger usd --by date --to",
+            "transaction list --by date --to",
             "journal export --to",
         ] {
             for (zone, is_earlier) in [(EAST, false), (WEST, true)] {

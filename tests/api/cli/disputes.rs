@@ -202,17 +202,11 @@ fn an_amount_has_the_unit_of_the_posting_that_the_node_selects_or_is_refused() {
 }
 
 #[test]
-fn the_date_and_the_warnings_of_the_node_are_shown() {
+fn the_date_is_shown() {
     run(async {
         let (nodes, url) = prepared().await;
         let ok = async |line: &str| expect(&url, 0, line).await;
-        for line in [
-            &format!("{SEND} --id t --amount 1.00 --metadata date=2020/01/31"),
-            "transfer set t date=31.1.2020 --log error",
-        ] {
-            let err = ok(line).await.err;
-            assert_eq!(err.matches("warning: ").count(), 1, "{line}: {err}");
-        }
+        ok(&format!("{SEND} --id t --amount 1.00")).await;
         assert_eq!(ok("transfer set t date=2020-01-31").await.err, "");
         ok("transfer show t").await.assert_shows("date 2020-01-31");
         for list in ["transfer", "transaction"] {

@@ -1,7 +1,5 @@
 //! The Rust client against a node: parts of payments, chargebacks, freezes and the month.
 
-use std::sync::OnceLock;
-
 use quorate_client::accounts::{AccountQuery, AccountStatus, AccountTerms, Freeze};
 use quorate_client::books::TurnoverQuery;
 use quorate_client::events::EventKind;
@@ -127,11 +125,9 @@ fn a_split_payment_is_closed_and_charged_back_from_a_frozen_account() {
 
 #[test]
 fn a_batch_names_the_postings_that_a_step_leaves_out() {
-    static WARNING: OnceLock<String> = OnceLock::new();
     run(async {
         let (nodes, url) = prepared().await;
         let q = Client::new(&[url], patient()).unwrap();
-        let q = q.on_warning(|warning| drop(WARNING.set(warning.to_owned())));
         let hold = NewPosting::hold("bank", "users:alice", Amount::minor_units(1000));
         let cart = TransactionTerms::new("cart", hold.clone()).and(hold);
         q.post(&cart).await.unwrap();
@@ -141,18 +137,15 @@ fn a_batch_names_the_postings_that_a_step_leaves_out() {
         let capture = TransactionTerms::new("paid", NewPosting::capture("cart"));
         let posted = q.post_all(&[capture]).await.unwrap();
         assert_eq!(posted.results[0].skipped[0].id, "cart/2");
-        assert_eq!(WARNING.get(), None);
         nodes.end().await;
     });
 }
 
 #[test]
 fn empty_credit_is_skipped_a_dispute_is_won_and_the_month_has_a_statement() {
-    static WARNING: OnceLock<String> = OnceLock::new();
     run(async {
         let (nodes, url) = prepared().await;
         let q = Client::new(&[url], patient()).unwrap();
-        let q = q.on_warning(|warning| drop(WARNING.set(warning.to_owned())));
         let credit = NewPosting::transfer("users:alice", "bank", Quantity::Available).optional();
         let alone = q
             .post(&TransactionTerms::new("alone", credit.clone()))
@@ -169,13 +162,10 @@ fn empty_credit_is_skipped_a_dispute_is_won_and_the_month_has_a_statement() {
         ))
         .await
         .unwrap();
-        assert_eq!(WARNING.get(), None);
 
-        let won =
-            TransactionTerms::new("won", NewPosting::win_dispute("taken")).metadata("date", "soon");
+        let won = TransactionTerms::new("won", NewPosting::win_dispute("taken"));
         let won = &q.post(&won).await.unwrap().postings[0];
         assert_eq!((won.reversal, won.forced, won.code), (true, true, 7));
-        assert!(WARNING.get().unwrap().contains("date"));
         let found = q
             .find_transfers(&TransferQuery::default().chargebacks())
             .collect()

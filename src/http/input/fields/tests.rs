@@ -107,7 +107,7 @@ fn null_stands_for_an_absent_field_and_for_no_other() {
             fields.node("to"),
         );
         let limits = fields.object("limits", |limits| limits.flag("a"));
-        let metadata = fields.metadata("metadata");
+        let metadata = fields.metadata("metadata", |_, _| Ok(()));
         (read, limits, metadata.into_owned())
     });
     assert_eq!(read.unwrap(), ((0, false, None), false, String::new()));
@@ -177,7 +177,10 @@ fn trailing_data_bad_syntax_and_bad_utf8_are_malformed() {
 #[test]
 fn metadata_becomes_canonical() {
     let read = |body: &str| {
-        read_object(body.as_bytes(), |f| f.metadata("m").into_owned()).map_err(|_| "refused")
+        read_object(body.as_bytes(), |f| {
+            f.metadata("m", |_, _| Ok(())).into_owned()
+        })
+        .map_err(|_| "refused")
     };
     assert_eq!(
         read(r#"{"m":{"b":"2", "a":"\u0031"}}"#),
@@ -204,7 +207,9 @@ fn metadata_becomes_canonical() {
         assert_eq!(read(&bad), Err("refused"), "{bad}");
     }
     let change = |body: &str| {
-        let read = read_object(body.as_bytes(), |f| f.metadata_changes("m").into_owned());
+        let read = read_object(body.as_bytes(), |f| {
+            f.metadata_changes("m", |_, _| Ok(())).into_owned()
+        });
         read.map_err(|_| "refused")
     };
     let removal = r#"{"m":{"b":null,"a":"1"}}"#;

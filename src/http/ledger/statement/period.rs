@@ -12,8 +12,7 @@ use crate::app::Shared;
 use crate::core::{
     ApiError, ClientRequest, Code, Cost, EarlierState, JSON, Params, Permitted, Place, Result,
 };
-use crate::ledger::backdated::{self, Subject};
-use crate::ledger::dates;
+use crate::ledger::dates::Bounds;
 use crate::ledger::past::{self, Moment, Past, closed_state};
 use crate::ledger::transfer_list::{self, Asked};
 
@@ -21,35 +20,15 @@ use crate::ledger::transfer_list::{self, Asked};
 const SORTED_AT_ONCE: usize = 100_000;
 
 #[derive(Clone, Copy, Debug)]
-enum Bounds {
-    /// Log times in nanoseconds since 1970.
-    Times {
-        from: Option<u64>,
-        to: Option<u64>,
-    },
-    Days(Dates),
-}
-
-#[derive(Clone, Copy, Debug)]
 pub struct StatementPeriod {
-    bounds: Bounds,
+    bounds: Bounds<2>,
     zone: Option<Zone>,
 }
 
 impl StatementPeriod {
     pub fn read(params: &mut Params<'_>) -> StatementPeriod {
-        let (bounds, is_reversed) = if dates::is_asked(params) {
-            let (from, to) = (dates::day(params, "from"), dates::day(params, "to"));
-            (Bounds::Days(Dates { from, to }), to.is_some() && from > to)
-        } else {
-            let (from, to) = (params.time("from"), params.time("to"));
-            (Bounds::Times { from, to }, to.is_some() && from > to)
-        };
-        if is_reversed {
-            params.wrong("to", "\"to\" is earlier than \"from\"");
-        }
         StatementPeriod {
-            bounds,
+            bounds: Bounds::of_period(params),
             zone: params.zone(),
         }
     }
@@ -58,8 +37,8 @@ impl StatementPeriod {
     /// not change.
     pub fn fingerprint(self) -> String {
         match self.bounds {
-            Bounds::Times { from, to } => format!("Period {{ from: {from:?}, to: {to:?} }}"),
-            Bounds::Days(Dates { from, to }) => format!(
+            Bounds::Times([from, to]) => format!("Period {{ from: {from:?}, to: {to:?} }}"),
+            Bounds::Days([from, to]) => format!(
                 " {} {} {}",
                 from.unwrap_or(Day::FIRST),
                 to.unwrap_or(Day::LAST),
@@ -71,8 +50,8 @@ impl StatementPeriod {
     /// Returns the time and the day for the opening line and for the closing line.
     pub fn limits(self) -> [(Option<u64>, Option<Day>); 2] {
         match self.bounds {
-            Bounds::Times { from, to } => [(from, None), (to, None)],
-            Bounds::Days(Dates { from, to }) => [(None, from), (None, to)],
+            Bounds::Times([from, to]) => [(from, None), (to, None)],
+            Bounds::Days([from, to]) => [(None, from), (None, to)],
         }
     }
 }
@@ -91,7 +70,6 @@ pub struct Frame {
     pub end: Past,
     /// The opening balance and the closing one. For a page by date, both are the balance before that page.
     pub balances: [Balance; 2],
-    pub warning: Option<String>,
     start: Start,
     request: Request,
 }
@@ -126,7 +104,7 @@ impl Frame {
             limit: (asked.media == JSON).then_some(asked.range.limit),
         };
         let end_ns = match asked.filter.bounds {
-            Bounds::Times { to, .. } => to.unwrap_or(u64::MAX),
+            Bounds::Times([_, to]) => to.unwrap_or(u64::MAX),
             Bounds::Days(_) if after.is_some() && request.date_place.is_none() => {
                 return Err(ApiError::invalid(
                     Place::parameter("cursor"),
@@ -167,7 +145,7 @@ impl Frame {
             ..
         } = request;
         let (start, balances) = match bounds {
-            Bounds::Times { from, .. } => {
+            Bounds::Times([from, _]) => {
                 let first = reading.entry_since(from.unwrap_or(0))?;
                 let start = first.map_or(end.index, |first| end.index.min(first - 1));
                 let balance = |index| {
@@ -180,7 +158,8 @@ impl Frame {
                     [balance(start)?, balance(end.index)?],
                 )
             }
-            Bounds::Days(dates) => {
+            Bounds::Days([from, to]) => {
+                let dates = Dates { from, to };
                 let (from, to) = (
                     dates.from.unwrap_or(Day::FIRST),
                     dates.to.unwrap_or(Day::LAST),
@@ -212,9 +191,7 @@ impl Frame {
                 (Start::ByDate(dates, place), [place.balance, closing])
             }
         };
-        let [(from_ns, _), (to_ns, _)] = request.period.limits();
         Ok(Frame {
-            warning: backdated::warning(reading, Subject::Account(&account.id), from_ns.or(to_ns))?,
             account,
             end,
             balances,

@@ -30,6 +30,7 @@ pub mod journal;
 pub mod layout;
 pub mod meta;
 pub mod old_data;
+pub mod own_days;
 mod range;
 pub mod table_check;
 pub mod table_checksum;

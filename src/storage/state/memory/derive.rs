@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_machine::day::Day;
 use quorate_machine::id::AccountNumber;
 use quorate_machine::row_write::{RowBefore, RowWrite};
 use quorate_machine::store::{self, Side};
 use quorate_machine::{
-    ACCESS_KEY, Account, AccountRecord, Balance, Fault, ForgottenRecord, KeyRecord, Ledger,
-    LedgerRecord, OldReply, Position, Record, ReplyRecord, StepRecord, StoredReply, TransferRecord,
-    metadata,
+    ACCESS_KEY, Account, AccountRecord, Balance, Changed, Fault, ForgottenRecord, KeyRecord,
+    Ledger, LedgerRecord, OldReply, Position, Record, ReplyRecord, StepRecord, StoredReply,
+    TransferRecord, metadata,
 };
 
 use super::accounts::{ACCOUNTS_MAX, AccountState, Accounts, slot};
@@ -83,6 +84,12 @@ impl Live {
             }
             Record::Answered(reply) if reach.rows => self.add_reply(reply, at),
             Record::AnswerForgotten(old) if reach.rows => self.forget_reply(old),
+            Record::Changed(change) => {
+                if let Changed::Transfer { at: posted, .. } = change.of {
+                    let days = self.own_days.get_mut();
+                    days.change(at.index, posted.index, [change.old, change.new]);
+                }
+            }
             // All other records only change auxiliary rows.
             _ => {}
         }
@@ -300,8 +307,10 @@ impl Live {
             .searchable
             .is_some_and(|searchable| searchable.covers(at))
         {
-            let lists = metadata::pairs(metadata).map(|pair| self.seed.list(pair));
-            lists.for_each(|list| self.transfer_index.push_pair(list));
+            for pair in metadata::pairs(metadata) {
+                self.transfer_index.push_pair(self.seed.list(pair));
+                self.own_days.get_mut().extend(Day::in_pair(pair), at.index);
+            }
         }
     }
 

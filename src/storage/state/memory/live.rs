@@ -23,6 +23,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use quorate_machine::hold_state::{Hold, pending_row};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
@@ -50,6 +51,7 @@ use crate::state::db::layout::{
 };
 use crate::state::db::meta::{AnswersRow, Progress, StepLists};
 use crate::state::db::old_data::partial_indexes::Searchable;
+use crate::state::db::own_days::OwnDays;
 use crate::state::db::table_checksum::Seed;
 use crate::state::db::{Db, Table};
 
@@ -105,6 +107,8 @@ pub struct Live {
     pub step_lists: Option<StepLists>,
     /// The same for the lists of classes.
     pub class_lists: Option<ClassLists>,
+    /// The days in the metadata of transfers. Readers and the write of the overlay change it under a shared lock of this state.
+    pub own_days: Mutex<OwnDays>,
     /// The set of open holds, the recently changed holds, and pending sums.
     pub holds: Holds,
     /// The undo log for readers of earlier states.
@@ -152,6 +156,7 @@ impl Live {
             searchable: None,
             step_lists: None,
             class_lists: None,
+            own_days: Mutex::default(),
             holds: Holds::new(0),
             old: OldValues::new(0, 0),
             indexed: 0,

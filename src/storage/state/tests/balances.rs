@@ -72,7 +72,7 @@ fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, ReadFault
                 None,
             );
         }
-        reader.for_each::<ReadFault>(reading, LEDGER, "", |id, balance| {
+        reader.for_each::<ReadFault>(reading, LEDGER, "", |id, _, balance| {
             assert_eq!(found.insert(id.to_owned(), balance), None);
             Ok(())
         })?;

@@ -47,7 +47,7 @@ fn reports(state: &State) -> Vec<(Vec<Balance>, BTreeMap<u32, Balance>)> {
         let read = |reading: &Reading<'_>| {
             let (mut reader, mut sums) = (reading.balances(reading.index())?, Vec::new());
             reader.select(span, None);
-            reader.for_each::<ReadFault>(reading, LEDGER, "", |_, sum| {
+            reader.for_each::<ReadFault>(reading, LEDGER, "", |_, _, sum| {
                 sums.push(sum);
                 Ok(())
             })?;

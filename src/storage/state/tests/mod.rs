@@ -23,6 +23,7 @@ mod checkpoints;
 mod closes;
 mod crashes;
 mod damage;
+mod dates;
 mod history;
 mod hold_costs;
 mod holds;

@@ -314,6 +314,7 @@ impl Core {
             }
             let journal_bytes = put_journal(&mut batch, &live.overlay);
             put_anchors(&mut batch, &live);
+            live.own_days.lock().put(&mut batch, live.index);
             if !live.overlay.replies.in_order.is_empty() {
                 meta::put(&mut batch, &live.replies.row);
             }

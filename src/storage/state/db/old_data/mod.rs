@@ -4,5 +4,6 @@
 pub mod anchors;
 pub mod filters;
 pub mod id_keys;
+pub mod own_days;
 pub mod partial_indexes;
 pub mod table_files;

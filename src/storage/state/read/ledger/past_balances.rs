@@ -3,11 +3,13 @@
 use quorate_machine::id::AccountNumber;
 use quorate_machine::position::end_of;
 use quorate_machine::store::Side;
-use quorate_machine::{Balance, Position};
+use quorate_machine::{Account, Balance, Position};
 
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::Table;
+use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
+use crate::state::memory::accounts::slot;
 use crate::state::memory::live::Live;
 use crate::state::read::Order;
 use crate::state::read::reading::Reading;
@@ -25,6 +27,51 @@ impl Reading<'_> {
 }
 
 impl Core {
+    /// Returns accounts with their balances after the entry at `index`, which are zero for later accounts. All else is of the present,
+    /// and marks can be missing.
+    pub fn accounts_after(
+        &self,
+        index: u64,
+        numbers: &[AccountNumber],
+    ) -> Result<Vec<Account>, ReadFault> {
+        let db = &self.db;
+        let live = self.read()?;
+        let in_memory = numbers.iter().map(|&number| {
+            let cached = live.accounts.cached(number);
+            let account = cached.map(|state| state.account);
+            (number, account, may_have_changed(&live, number, index))
+        });
+        let in_memory: Vec<_> = in_memory.collect();
+        // The table has the present balance of each account that is not in memory.
+        let snapshot = db.snapshot();
+        drop(live);
+        // Reading the pages together and in order costs less than reading them one by one.
+        let uncached = in_memory.iter().filter(|(_, cached, _)| cached.is_none());
+        let mut slots = Vec::from_iter(uncached.map(|(number, ..)| slot(*number)));
+        slots.sort_unstable();
+        let keys = Vec::from_iter(slots.iter().map(|slot| page_key(slot / PAGE_ACCOUNTS)));
+        let keys = keys.iter().map(|key| &key[..]);
+        let in_table = db.map_sorted(Table::Balances, keys, Some(&snapshot), |place, page| {
+            parse_page_row(page?, slots[place] % PAGE_ACCOUNTS)
+        })?;
+        let stored = |number| {
+            let account = in_table[slots.partition_point(|other| *other < slot(number))];
+            db.intact(
+                Table::Balances,
+                format_args!("of account {number}"),
+                account,
+            )
+        };
+        let accounts = in_memory.into_iter().map(|(number, cached, is_doubtful)| {
+            let mut account = cached.map_or_else(|| stored(number), Ok)?;
+            if is_doubtful && let Some(earlier) = self.before_next_transfer(number, index)? {
+                account.balance = earlier;
+            }
+            Ok(account)
+        });
+        accounts.collect()
+    }
+
     /// Returns the balance of an account before its first transfer after the entry at `index`, if any.
     pub fn before_next_transfer(
         &self,

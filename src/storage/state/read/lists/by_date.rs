@@ -1,19 +1,27 @@
 //! Sorts the transfers of one account by date, for a statement.
 //!
-//! No index has this order. A search therefore reads the dates of the transfers since the last close, and keeps a limited number
-//! of the earliest. Within one day, the order is that of posting, so a search that finds enough there ends early.
+//! No index has this order. A search therefore reads the dates of the transfers in a few days at a time, and keeps a limited number
+//! of the earliest. Without a [`Window`] for these days, it reads all transfers since the last close.
+//! Within one day, the order is that of posting, so a search that finds enough there ends early.
 
 use std::cell::RefCell;
 use std::collections::BinaryHeap;
+use std::ops::Range;
+use std::slice;
 use std::sync::Arc;
 
+use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
+use quorate_machine::id::AccountNumber;
+use quorate_machine::position::end_of;
 use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Position};
 
-use crate::state::read::TransferRow;
+use crate::state::core::Core;
 use crate::state::read::reading::Reading;
-use crate::state::read::sums::movements::{Days, Movements, Proceed};
+use crate::state::read::sums::movements::{Days, Movement, Movements, Proceed, Unread};
+use crate::state::read::sums::strays::{Window, last_entry_before};
+use crate::state::read::{Order, TransferRow};
 use crate::state::read_fault::ReadFault;
 
 /// The place in a statement by date.
@@ -55,6 +63,74 @@ impl From<ReadFault> for Stop {
     }
 }
 
+/// The dates and positions of the earliest transfers so far.
+type Earliest = BinaryHeap<(Day, Position)>;
+
+/// The search in some days. All earlier days are done.
+struct Step<'a> {
+    dating: &'a Dating,
+    days: Range<Day>,
+    /// The transfers of the first day up to this position are done too.
+    after: Option<Position>,
+    wanted: usize,
+    earliest: RefCell<Earliest>,
+}
+
+impl Step<'_> {
+    /// Adds the transfers of the days to the earliest ones. `unread` has them all, the oldest first.
+    fn read(
+        self,
+        core: &Core,
+        movements: &mut Movements,
+        unread: Vec<Unread>,
+        proceed: Proceed<'_, ReadFault>,
+    ) -> Result<Earliest, ReadFault> {
+        let proceed = &|| proceed().and_then(|()| core.narrow_gap_of_days());
+        let unless_enough = || {
+            if self.has_enough() {
+                return Err(Stop::HasEnough);
+            }
+            proceed().map_err(Stop::Failed)
+        };
+        // The rest of the first day lies after the place.
+        let mut later = unread.clone();
+        for part in &mut later {
+            part.carried.retain(|at| Some(*at) > self.after);
+            part.after = part.after.max(self.after);
+        }
+        let read = movements.for_each(core, later, &unless_enough, |movement| self.keep(&movement));
+        if let Err(Stop::Failed(error)) = read {
+            return Err(error);
+        }
+        // A transfer of a later day can also lie before it.
+        if self.after.is_some() && self.days.start.next() < self.days.end && !self.has_enough() {
+            movements.for_each(core, unread, proceed, |movement| {
+                if Some(movement.at) <= self.after {
+                    self.keep(&movement);
+                }
+            })?;
+        }
+        Ok(self.earliest.into_inner())
+    }
+
+    fn keep(&self, movement: &Movement) {
+        let (date, mut earliest) = (movement.date(self.dating), self.earliest.borrow_mut());
+        if (date, Some(movement.at)) > (self.days.start, self.after) && date < self.days.end {
+            earliest.push((date, movement.at));
+        }
+        if earliest.len() > self.wanted {
+            earliest.pop();
+        }
+    }
+
+    /// Returns whether no transfer that is posted later can be among the earliest.
+    fn has_enough(&self) -> bool {
+        let earliest = self.earliest.borrow();
+        let latest = earliest.peek().map(|(day, _)| *day);
+        earliest.len() == self.wanted && latest == Some(self.days.start)
+    }
+}
+
 impl ByDate {
     /// Finds the transfers that follow the place.
     pub fn search(
@@ -84,54 +160,51 @@ impl ByDate {
             },
         );
 
-        let earliest = RefCell::new(BinaryHeap::new());
-        let keep = |date: Day, at: Position| {
-            let mut earliest = earliest.borrow_mut();
-            if (date, Some(at)) > (day, after) && date < self.to {
-                earliest.push((date, at));
-            }
-            if earliest.len() > self.at_once + 1 {
-                earliest.pop();
-            }
-        };
-        let has_enough = || {
-            let earliest = earliest.borrow();
-            earliest.len() > self.at_once
-                && earliest.peek().is_some_and(|(latest, _)| *latest == day)
-        };
-        let unless_enough = || {
-            if has_enough() {
-                Err(Stop::HasEnough)
-            } else {
-                proceed().map_err(Stop::Failed)
-            }
-        };
+        let all = core.unread(account, opening)?;
 
-        // The rest of the day lies after the place.
-        let mut later = core.unread(account, opening)?;
-        later.carried.retain(|at| Some(*at) > after);
-        later.after = later.after.max(after);
-        let read = movements.for_each(core, vec![later], &unless_enough, |movement| {
-            keep(movement.date(&dating), movement.at)
-        });
-        if let Err(Stop::Failed(error)) = read {
-            return Err(error);
+        let (mut earliest, mut from) = (BinaryHeap::new(), day);
+        while from < self.to && earliest.len() <= self.at_once {
+            proceed()?;
+            let mut days = from..self.end_of_step(core, account, &dating, from)?;
+            let narrowed = match Window::of(core, &dating, days.clone(), self.last, is_closed)? {
+                Some(mut window) => window.narrow(core, slice::from_ref(&all), proceed)?,
+                None => None,
+            };
+            movements.expect(narrowed.as_ref().map_or(usize::MAX, |_| self.at_once + 1));
+            let unread = narrowed.unwrap_or_else(|| {
+                days.end = self.to;
+                vec![all.clone()]
+            });
+            let step = Step {
+                dating: &dating,
+                days: days.clone(),
+                after: after.filter(|_| from == day),
+                wanted: self.at_once + 1,
+                earliest: RefCell::new(earliest),
+            };
+            (earliest, from) = (step.read(core, &mut movements, unread, proceed)?, days.end);
         }
-        // A transfer of a later day can also lie before it.
-        if after.is_some() && !has_enough() {
-            movements.for_each(
-                core,
-                vec![core.unread(account, opening)?],
-                proceed,
-                |movement| {
-                    if Some(movement.at) <= after {
-                        keep(movement.date(&dating), movement.at);
-                    }
-                },
-            )?;
-        }
-        self.found = earliest.into_inner().into_sorted_vec().into();
+        self.found = earliest.into_sorted_vec().into();
         Ok(())
+    }
+
+    /// Returns the end of the days that are read together from the day `from` on. They are one day, or have fewer postings than a
+    /// search keeps.
+    fn end_of_step(
+        &self,
+        core: &Core,
+        account: AccountNumber,
+        dating: &Dating,
+        from: Day,
+    ) -> Result<Day, ReadFault> {
+        let start = end_of(last_entry_before(core, dating, from, self.last)?);
+        let posted = core.positions_of(account, Order::Ascending, Some(start), self.at_once + 1)?;
+        let further = match posted.get(self.at_once) {
+            Some(at) => core.next_entry(at.index, self.last)?,
+            None => None,
+        };
+        let end = further.map_or(self.to, |(_, time_ns)| dating.date(None, time_ns));
+        Ok(end.max(from.next()).min(self.to))
     }
 
     /// Adds up to `limit` further transfers to `rows`, and returns whether more follow. Each has the balance by date for the account.

@@ -3,3 +3,4 @@
 
 mod claims;
 mod closes;
+mod own_days;

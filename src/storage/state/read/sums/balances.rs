@@ -6,17 +6,12 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::id::AccountNumber;
-use quorate_machine::{Balance, Fault};
+use quorate_machine::{Account, Balance, Fault, Limits};
 
 use super::selection::{Selection, Span};
-use crate::state::core::Core;
-use crate::state::db::Table;
-use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
-use crate::state::memory::accounts::slot;
 use crate::state::read::AccountRow;
 use crate::state::read::indexes::account_ids::IdRange;
 use crate::state::read::ledger::accounts::ListedAccount;
-use crate::state::read::ledger::past_balances::may_have_changed;
 use crate::state::read::reading::Reading;
 use crate::state::read_fault::ReadFault;
 
@@ -64,13 +59,13 @@ impl BalanceReader {
             .unwrap_or_default()
     }
 
-    /// Calls `each` for the accounts of `ledger` whose ids start with `prefix`, sorted by id.
+    /// Calls `each` for the accounts of `ledger` whose ids start with `prefix`, sorted by id. Their limits tell their normal side.
     pub fn for_each<E: From<ReadFault> + From<Fault>>(
         &mut self,
         reading: &Reading<'_>,
         ledger: &str,
         prefix: &str,
-        mut each: impl FnMut(&str, Balance) -> Result<(), E>,
+        mut each: impl FnMut(&str, Limits, Balance) -> Result<(), E>,
     ) -> Result<(), E> {
         let Some(&ledger) = reading.core.read()?.ledger_numbers.get(ledger) else {
             return Ok(());
@@ -91,8 +86,8 @@ impl BalanceReader {
                 .map(|(id, number)| (id, *number))
                 .filter(|(_, number)| *number <= self.last_account)
                 .unzip();
-            for (id, balance) in ids.into_iter().zip(self.read(reading, &numbers)?) {
-                each(id, balance)?;
+            for (id, account) in ids.into_iter().zip(self.read(reading, &numbers)?) {
+                each(id, account.limits, account.balance)?;
             }
             after = listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1);
             if after.is_none() {
@@ -112,7 +107,7 @@ impl BalanceReader {
         let numbers = Vec::from_iter(accounts.iter().map(|account| account.number));
         let found = accounts.into_iter().zip(self.read(reading, &numbers)?);
         found
-            .map(|(account, balance)| account.at(self.index, balance))
+            .map(|(account, read)| account.at(self.index, read.balance))
             .collect()
     }
 
@@ -123,6 +118,7 @@ impl BalanceReader {
         Ok(self
             .read(reading, number.as_slice())?
             .pop()
+            .map(|account| account.balance)
             .unwrap_or_default())
     }
 
@@ -130,49 +126,18 @@ impl BalanceReader {
         &mut self,
         reading: &Reading<'_>,
         numbers: &[AccountNumber],
-    ) -> Result<Vec<Balance>, ReadFault> {
-        match &mut self.selection {
-            Some(selection) => selection.read(reading.view, numbers),
-            None => self.recorded(reading.core, numbers),
-        }
-    }
-
-    /// Returns the balances with all transfers up to the log index.
-    fn recorded(&self, core: &Core, numbers: &[AccountNumber]) -> Result<Vec<Balance>, ReadFault> {
-        let db = &core.db;
-        let live = core.read()?;
-        let in_memory = numbers.iter().map(|&number| {
-            let cached = live.accounts.cached(number);
-            let balance = cached.map(|state| state.account.balance);
-            (number, balance, may_have_changed(&live, number, self.index))
-        });
-        let in_memory: Vec<_> = in_memory.collect();
-        // The table has the present balance of each account that is not in memory.
-        let snapshot = db.snapshot();
-        drop(live);
-        // Reading the pages together and in order costs less than reading them one by one.
-        let uncached = in_memory.iter().filter(|(_, cached, _)| cached.is_none());
-        let mut slots = Vec::from_iter(uncached.map(|(number, ..)| slot(*number)));
-        slots.sort_unstable();
-        let keys = Vec::from_iter(slots.iter().map(|slot| page_key(slot / PAGE_ACCOUNTS)));
-        let keys = keys.iter().map(|key| &key[..]);
-        let in_table = db.map_sorted(Table::Balances, keys, Some(&snapshot), |place, page| {
-            Some(parse_page_row(page?, slots[place] % PAGE_ACCOUNTS)?.balance)
-        })?;
-        let stored = |number| {
-            let balance = in_table[slots.partition_point(|other| *other < slot(number))];
-            db.intact(
-                Table::Balances,
-                format_args!("of account {number}"),
-                balance,
-            )
+    ) -> Result<Vec<Account>, ReadFault> {
+        let Some(selection) = &mut self.selection else {
+            return reading.core.accounts_after(self.index, numbers);
         };
-        let balances = in_memory.into_iter().map(|(number, cached, is_doubtful)| {
-            if is_doubtful && let Some(earlier) = core.before_next_transfer(number, self.index)? {
-                return Ok(earlier);
-            }
-            Ok(cached.map_or_else(|| stored(number), Ok)?)
-        });
-        balances.collect()
+        let present = reading.core.accounts_after(u64::MAX, numbers)?;
+        let ledgers = present.iter().map(|account| account.ledger);
+        let wanted = Vec::from_iter(numbers.iter().copied().zip(ledgers));
+        let selected = present
+            .into_iter()
+            .zip(selection.read(reading.view, &wanted)?);
+        Ok(Vec::from_iter(
+            selected.map(|(account, balance)| Account { balance, ..account }),
+        ))
     }
 }

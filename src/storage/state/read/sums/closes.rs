@@ -341,6 +341,7 @@ impl Core {
             account,
             carried,
             after: opening.map(|opening| opening.last),
+            last: u64::MAX,
         })
     }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::id::AccountNumber;
+use quorate_machine::position::end_of;
 use quorate_machine::store::HAS_CHANGES;
 use quorate_machine::{Balance, Changed, Position, Record, metadata_key, parse_metadata};
 
@@ -24,12 +25,27 @@ const TRANSFERS_AT_ONCE: usize = if cfg!(test) { 5 } else { 4096 };
 pub type Proceed<'a, E> = &'a dyn Fn() -> Result<(), E>;
 
 /// The transfers of an account that must be read.
+#[derive(Clone)]
 pub struct Unread {
     pub account: AccountNumber,
     /// Single transfers before `after`, in order.
     pub carried: Vec<Position>,
     /// All transfers after this position follow.
     pub after: Option<Position>,
+    /// Log index of the last entry with these following transfers.
+    pub last: u64,
+}
+
+impl Unread {
+    /// Returns just these `transfers` of `account`.
+    pub fn only(account: AccountNumber, transfers: Vec<Position>) -> Unread {
+        Unread {
+            account,
+            carried: transfers,
+            after: Some(end_of(0)),
+            last: 0,
+        }
+    }
 }
 
 /// A debit or a credit.
@@ -71,6 +87,8 @@ pub enum Days {
 pub struct Movements {
     index: u64,
     days: Days,
+    /// Number of transfers that are read together.
+    at_once: usize,
     /// Log index up to which `changed` is complete.
     followed: u64,
     /// The days at `index` of the transfers whose metadata has changed since. Without them, a
@@ -83,9 +101,15 @@ impl Movements {
         Movements {
             index,
             days,
+            at_once: TRANSFERS_AT_ONCE,
             followed: index,
             changed: BTreeMap::new(),
         }
+    }
+
+    /// Reads no more than `count` transfers ahead, because the caller may stop after so many.
+    pub fn expect(&mut self, count: usize) {
+        self.at_once = count.clamp(1, TRANSFERS_AT_ONCE);
     }
 
     /// Calls `each` with the `unread` movements, for each account the oldest first.
@@ -101,17 +125,19 @@ impl Movements {
             account,
             carried,
             mut after,
+            last,
         } in unread
         {
             pending.extend(carried.into_iter().map(|at| (at, account)));
-            loop {
+            let last = last.min(self.index);
+            while after < Some(end_of(last)) {
                 let mut positions = core
-                    .positions_of(account, Order::Ascending, after, TRANSFERS_AT_ONCE)
+                    .positions_of(account, Order::Ascending, after, self.at_once)
                     .map_err(ReadFault::Store)?;
-                positions.retain(|at| at.index <= self.index);
-                after = positions.get(TRANSFERS_AT_ONCE - 1).copied();
+                positions.retain(|at| at.index <= last);
+                after = positions.get(self.at_once - 1).copied();
                 pending.extend(positions.into_iter().map(|at| (at, account)));
-                if pending.len() >= TRANSFERS_AT_ONCE {
+                if pending.len() >= self.at_once {
                     self.read(core, std::mem::take(&mut pending), proceed, &mut each)?;
                 }
                 if after.is_none() {
@@ -131,7 +157,7 @@ impl Movements {
         each: &mut impl FnMut(Movement),
     ) -> Result<(), E> {
         wanted.sort_unstable();
-        for part in wanted.chunks(TRANSFERS_AT_ONCE) {
+        for part in wanted.chunks(self.at_once) {
             proceed()?;
             let positions = Vec::from_iter(part.iter().map(|(at, _)| *at));
             let (mut movements, mut read_at) = (Vec::with_capacity(part.len()), 0);

@@ -1,12 +1,13 @@
 //! Sums over the transfers of a period. Closed days come from their stored sums, and all others from
-//! the transfers.
+//! the transfers, as far as a [`Window`] cannot spare them.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_machine::Balance;
-use quorate_machine::closes::{DaySum, sum_key};
+use quorate_machine::closes::{DaySum, Opening, sum_key};
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
@@ -15,6 +16,7 @@ use quorate_machine::store::parse_row;
 use quorate_machine::zone::Zone;
 
 use super::movements::{Days, Movements, Unread, add};
+use super::strays::Window;
 use crate::state::core::Core;
 use crate::state::read::View;
 use crate::state::read_fault::ReadFault;
@@ -62,6 +64,8 @@ pub struct Selection {
     index: u64,
     movements: Movements,
     calendars: BTreeMap<LedgerNumber, Calendar>,
+    /// The windows so far, by the log times of their bounds. Ledgers with the same days share one.
+    windows: BTreeMap<[u64; 2], Option<Window>>,
     pub sums: Sums,
 }
 
@@ -99,6 +103,7 @@ impl Selection {
             index,
             movements: Movements::new(index, days),
             calendars: BTreeMap::new(),
+            windows: BTreeMap::new(),
             sums: Sums {
                 code,
                 by_account: BTreeMap::new(),
@@ -107,25 +112,26 @@ impl Selection {
         }
     }
 
-    /// Returns the sum for each account in `numbers`.
+    /// Returns the sum for each of `accounts`, which come with their ledgers.
     pub fn read(
         &mut self,
         view: &View,
-        numbers: &[AccountNumber],
+        accounts: &[(AccountNumber, LedgerNumber)],
     ) -> Result<Vec<Balance>, ReadFault> {
         let core = &*view.core;
         match self.span {
-            Span::Before { to, zone } => self.add_days(view, numbers, Day::FIRST..to, zone)?,
-            Span::Dates { from, to, zone } => self.add_days(view, numbers, from..to, zone)?,
+            Span::Before { to, zone } => self.add_days(view, accounts, Day::FIRST..to, zone)?,
+            Span::Dates { from, to, zone } => self.add_days(view, accounts, from..to, zone)?,
             Span::Since(time_ns) => {
                 let index = view
                     .entry_since(time_ns)?
                     .value
                     .map_or(self.index, |first| first.saturating_sub(1));
-                let unread = numbers.iter().map(|&account| Unread {
+                let unread = accounts.iter().map(|&(account, _)| Unread {
                     account,
                     carried: Vec::new(),
                     after: Some(end_of(index)),
+                    last: u64::MAX,
                 });
                 self.movements.for_each(
                     core,
@@ -139,58 +145,111 @@ impl Selection {
             }
         }
         let sums = std::mem::take(&mut self.sums.by_account);
-        Ok(numbers
+        Ok(accounts
             .iter()
-            .map(|number| sums.get(number).copied().unwrap_or_default())
+            .map(|(number, _)| sums.get(number).copied().unwrap_or_default())
             .collect())
     }
 
     fn add_days(
         &mut self,
         view: &View,
-        numbers: &[AccountNumber],
-        days: std::ops::Range<Day>,
+        accounts: &[(AccountNumber, LedgerNumber)],
+        days: Range<Day>,
         zone: Option<Zone>,
     ) -> Result<(), ReadFault> {
-        let core = &*view.core;
-        let (mut unread, mut datings) = (Vec::new(), BTreeMap::new());
+        let mut of_ledgers = BTreeMap::<_, Vec<_>>::new();
+        for &(account, ledger) in accounts {
+            of_ledgers.entry(ledger).or_default().push(account);
+        }
+        for (ledger, numbers) in of_ledgers {
+            let calendar = self.calendar(&view.core, ledger, zone)?;
+            self.add_days_of_ledger(view, &calendar, &numbers, days.clone())?;
+        }
+        Ok(())
+    }
+
+    fn add_days_of_ledger(
+        &mut self,
+        view: &View,
+        Calendar { dating, open }: &Calendar,
+        numbers: &[AccountNumber],
+        days: Range<Day>,
+    ) -> Result<(), ReadFault> {
+        let (core, in_time) = (&*view.core, || view.check_deadline());
+        let (mut openings, mut unread) = (Vec::new(), Vec::new());
         for &account in numbers {
-            let Calendar { dating, open } = self.calendar(core, account, zone)?;
-            let opening = if open > Day::FIRST {
-                core.opening(account, open)?
+            let opening = if *open > Day::FIRST {
+                core.opening(account, *open)?
             } else {
                 None
             };
-            match (opening, self.span) {
-                (None, _) => {}
-                (Some(opening), Span::Before { .. }) if opening.before <= days.end => {
-                    self.sums.add(account, 0, opening.balance)
-                }
-                (Some(_), Span::Before { .. }) => {
-                    let last: Option<DaySum> = core.last_row(
-                        &sum_key(account, Day::FIRST, 0),
-                        &sum_key(account, days.end, 0),
-                    )?;
-                    self.sums.add(
-                        account,
-                        0,
-                        last.map(|last| last.running).unwrap_or_default(),
-                    );
-                }
-                (Some(_), _) => self.add_stored(view, account, days.start, days.end.min(open))?,
-            }
-            if open < days.end {
+            openings.extend(opening.map(|opening| (account, opening)));
+            if *open < days.end {
                 unread.push(core.unread(account, opening)?);
-                datings.insert(account, dating);
             }
         }
-        self.movements
-            .for_each(core, unread, &|| view.check_deadline(), |movement| {
-                if days.contains(&movement.date(&datings[&movement.account])) {
-                    self.sums
-                        .add(movement.account, movement.code, movement.amount);
+        if !unread.is_empty() && !days.is_empty() {
+            let is_balance = matches!(self.span, Span::Before { .. });
+            let bounds = [days.start, days.end].map(|day| dating.start_ns(day));
+            let window = match self.windows.entry(bounds) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) if is_balance => {
+                    new.insert(Window::before(core, dating, days.end, self.index)?)
                 }
-            })
+                Entry::Vacant(new) => {
+                    new.insert(Window::of(core, dating, days.clone(), self.index, false)?)
+                }
+            };
+            match window {
+                Some(window) if is_balance => {
+                    let end = (&**dating, days.end);
+                    let found =
+                        window.balances(core, end, &unread, &mut self.movements, &in_time)?;
+                    if let Some(balances) = found {
+                        for (&account, balance) in numbers.iter().zip(balances) {
+                            self.sums.add(account, 0, balance);
+                        }
+                        return Ok(());
+                    }
+                }
+                Some(window) => unread = window.narrow(core, &unread, &in_time)?.unwrap_or(unread),
+                None => {}
+            }
+            let proceed = || in_time().and_then(|()| core.narrow_gap_of_days());
+            self.movements
+                .for_each(core, unread, &proceed, |movement| {
+                    if days.contains(&movement.date(dating)) {
+                        self.sums
+                            .add(movement.account, movement.code, movement.amount);
+                    }
+                })?;
+        }
+        for (account, opening) in openings {
+            self.add_closed(view, account, opening, days.start..days.end.min(*open))?;
+        }
+        Ok(())
+    }
+
+    /// Adds the closed `days` of an account, whose last close has this `opening`.
+    fn add_closed(
+        &mut self,
+        view: &View,
+        account: AccountNumber,
+        opening: Opening,
+        days: Range<Day>,
+    ) -> Result<(), ReadFault> {
+        let balance = match self.span {
+            Span::Before { .. } if opening.before <= days.end => opening.balance,
+            Span::Before { .. } => {
+                let [from, to] = [Day::FIRST, days.end].map(|day| sum_key(account, day, 0));
+                let last: Option<DaySum> = view.core.last_row(&from, &to)?;
+                last.map(|last| last.running).unwrap_or_default()
+            }
+            _ => return self.add_stored(view, account, days.start, days.end),
+        };
+        self.sums.add(account, 0, balance);
+        Ok(())
     }
 
     /// Adds the stored sums of an account from the day `from` (inclusive) to `to` (exclusive).
@@ -220,25 +279,22 @@ impl Selection {
     fn calendar(
         &mut self,
         core: &Core,
-        account: AccountNumber,
+        ledger: LedgerNumber,
         zone: Option<Zone>,
     ) -> Result<Calendar, ReadFault> {
-        let found = core.read()?.accounts.get(&core.db, account)?;
-        Ok(
-            match self.calendars.entry(found.map_or(0, |found| found.ledger)) {
-                Entry::Occupied(known) => known.get().clone(),
-                Entry::Vacant(new) => {
-                    let closes = core.closes(*new.key())?.until(self.index);
-                    new.insert(Calendar {
-                        dating: closes.dating(zone),
-                        open: closes
-                            .usable(zone)
-                            .next_back()
-                            .map_or(Day::FIRST, |close| close.before),
-                    })
-                    .clone()
-                }
-            },
-        )
+        Ok(match self.calendars.entry(ledger) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(new) => {
+                let closes = core.closes(*new.key())?.until(self.index);
+                new.insert(Calendar {
+                    dating: closes.dating(zone),
+                    open: closes
+                        .usable(zone)
+                        .next_back()
+                        .map_or(Day::FIRST, |close| close.before),
+                })
+                .clone()
+            }
+        })
     }
 }

@@ -1,10 +1,9 @@
-//! What a response points out so that its success cannot mislead: the postings that a step has left out, and dates that are no days.
+//! The postings that a step has left out, which a response names so that its success cannot mislead.
 
 use quorate_client::api::transfers::SkippedPosting;
 use quorate_machine::TransferResult;
 
 use super::Draft;
-use crate::ledger::dates;
 
 /// Returns what the steps of one transaction have left out, unless it was refused. `results` are those of `chain`.
 pub fn skipped_in(chain: &[Draft<'_>], results: &[TransferResult]) -> Vec<SkippedPosting> {
@@ -22,9 +21,4 @@ pub fn skipped_in(chain: &[Draft<'_>], results: &[TransferResult]) -> Vec<Skippe
         }
     }
     skipped
-}
-
-/// Returns the warning for the response to a request with these `drafts`.
-pub fn warning(drafts: &[Draft<'_>]) -> Option<String> {
-    dates::warning(drafts.iter().map(|draft| (&*draft.id, &*draft.metadata)))
 }

@@ -1,0 +1,364 @@
+//! Reports by date without a close: their figures against a model, and their costs against reports by the time of posting.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use quorate_machine::day::Day;
+use quorate_machine::position::end_of;
+use quorate_machine::postings::{Posting, PostingTerms};
+use quorate_machine::testing::{account, ledger, transfer};
+use quorate_machine::zone::Zone;
+use quorate_machine::{
+    AccountRef, Balance, Change, ChangeOf, Command, Limits, NewTransfer, Step, entry,
+};
+use tempfile::TempDir;
+
+use super::workload::Workload;
+use super::{open, tuning, unsynced_dir};
+use crate::LogEntry;
+use crate::state::db::own_days::Coverage;
+use crate::state::db::{ROWS_READ, Table, meta};
+use crate::state::{DatePlace, Dates, ReadFault, Reading, Span, State, TransferQuery};
+use crate::testing::commands;
+
+const ACCOUNTS: [&str; 3] = ["ann", "bank", "shop"];
+const DAY_NS: u64 = 86_400_000_000_000;
+const PAGE: usize = 4;
+
+/// Returns the day with this number, counted from the first day of the log.
+fn day(number: u64) -> Day {
+    Zone::default().day(number * DAY_NS)
+}
+
+#[derive(Clone)]
+struct Payment {
+    id: String,
+    sides: [&'static str; 2],
+    amount: u128,
+    time_ns: u64,
+    first_metadata: String,
+    own: Option<Day>,
+}
+
+impl Payment {
+    fn change_of(&self, account: &str) -> Balance {
+        let [debits, credits] = self
+            .sides
+            .map(|side| self.amount * u128::from(side == account));
+        Balance { debits, credits }
+    }
+}
+
+fn metadata(own: Option<Day>) -> String {
+    own.map_or_else(String::new, |own| format!("{{{}}}", own.pair()))
+}
+
+/// Returns the payments of `account` in `days`, in the order of a statement.
+fn selected<'a>(
+    all: &'a [Payment],
+    account: &str,
+    days: Range<Day>,
+    zone: Zone,
+) -> Vec<&'a Payment> {
+    let date = |payment: &Payment| payment.own.unwrap_or(zone.day(payment.time_ns));
+    let counts =
+        |payment: &&Payment| payment.sides.contains(&account) && days.contains(&date(payment));
+    let mut found = Vec::from_iter(all.iter().filter(counts));
+    found.sort_by_key(|payment| date(payment));
+    found
+}
+
+fn sum(payments: &[&Payment], account: &str) -> Balance {
+    let changes = || payments.iter().map(|payment| payment.change_of(account));
+    Balance {
+        debits: changes().map(|change| change.debits).sum(),
+        credits: changes().map(|change| change.credits).sum(),
+    }
+}
+
+struct Books {
+    state: State,
+    payments: Vec<Payment>,
+    dir: TempDir,
+}
+
+impl Books {
+    fn new() -> Books {
+        let dir = unsynced_dir();
+        let state = open(&dir.path().join("state"), tuning(false), None);
+        let body = entry::switch(entry::CLUSTER_VERSION).into();
+        let switch = LogEntry {
+            body,
+            ..commands(1, &[])
+        };
+        state.apply(&[switch]).unwrap();
+        let books = Books {
+            state,
+            payments: Vec::new(),
+            dir,
+        };
+        books.apply(1, &[ledger("usd")]);
+        books.apply(1, &ACCOUNTS.map(|id| account(id, "usd", Limits::default())));
+        books
+    }
+
+    fn apply(&self, time_ns: u64, list: &[Command<'_>]) {
+        let entry = LogEntry {
+            body: entry::assemble(list, time_ns).into(),
+            ..commands(self.state.view().index() + 1, &[])
+        };
+        self.state.apply(&[entry]).unwrap();
+    }
+
+    fn post(&mut self, time_ns: u64, sides: [&'static str; 2], own: Option<Day>, step: Step) {
+        let index = self.state.view().index();
+        let payment = Payment {
+            id: format!("t{index}"),
+            sides,
+            amount: index.into(),
+            time_ns,
+            first_metadata: metadata(own),
+            own,
+        };
+        let [debit, credit] = sides.map(AccountRef::Id);
+        let transfer = NewTransfer {
+            step,
+            metadata: &payment.first_metadata,
+            ..transfer(&payment.id, debit, credit, payment.amount)
+        };
+        let terms = PostingTerms::default();
+        self.apply(
+            time_ns,
+            &[Command::Postings(vec![Posting { transfer, terms }])],
+        );
+        self.payments.extend(step.moves().then_some(payment));
+    }
+
+    fn redate(&mut self, time_ns: u64, place: usize, own: Option<Day>) {
+        self.payments[place].own = own;
+        let payment = &self.payments[place];
+        let of = ChangeOf::Transfer {
+            id: &payment.id,
+            original: &payment.first_metadata,
+        };
+        let metadata = &own.map_or_else(|| r#"{"date":null}"#.to_owned(), |_| metadata(own));
+        self.apply(time_ns, &[Command::Change(Change { of, metadata })]);
+    }
+
+    /// Restarts the node. Without `keeps_days`, the index is lost, as if a program without it had applied all entries.
+    fn restart(self, keeps_days: bool) -> Books {
+        let path = self.dir.path().join("state");
+        self.state.close().unwrap();
+        drop(self.state);
+        if !keeps_days {
+            let state = open(&path, tuning(false), None);
+            let core = state.core();
+            let mut batch = core.db.batch();
+            meta::delete::<Coverage>(&mut batch);
+            for number in 0..100 {
+                batch.delete(Table::Meta, format!("day:{}", day(number)).as_bytes());
+            }
+            core.db.write(batch).unwrap();
+            core.db.flush().unwrap();
+        }
+        Books {
+            state: open(&path, tuning(false), None),
+            ..self
+        }
+    }
+
+    fn has_all_days(&self) -> bool {
+        let core = self.state.core();
+        core.read().unwrap().own_days.lock().gap.is_none()
+    }
+
+    /// Returns the result of `read`, and the number of rows that it has read.
+    fn read<T>(&self, read: impl Fn(&Reading<'_>) -> Result<T, ReadFault>) -> (T, usize) {
+        let before = ROWS_READ.get();
+        let found = self.state.view().read(None, read).unwrap().value;
+        (found, ROWS_READ.get() - before)
+    }
+}
+
+fn sums(reading: &Reading<'_>, index: u64, span: Option<Span>) -> Result<Vec<Balance>, ReadFault> {
+    let (mut reader, mut found) = (reading.balances(index)?, Vec::new());
+    if let Some(span) = span {
+        reader.select(span, None);
+    }
+    reader.for_each::<ReadFault>(reading, "usd", "", |_, _, sum| {
+        found.push(sum);
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+/// Returns the ids in the first `pages` of a statement by date.
+fn statement(
+    reading: &Reading<'_>,
+    (index, account): (u64, &str),
+    (days, zone): (Range<Day>, Zone),
+    pages: usize,
+) -> Result<Vec<String>, ReadFault> {
+    let query = TransferQuery {
+        account: Some(account.to_owned()),
+        zone: Some(zone),
+        dates: Some(Dates {
+            from: Some(days.start),
+            to: Some(days.end),
+        }),
+        ..TransferQuery::default()
+    };
+    let mut place = DatePlace {
+        day: days.start,
+        after: None,
+        balance: Balance::default(),
+    };
+    let mut ids = Vec::new();
+    for _ in 0..pages {
+        let mut scan = reading.scan(query.clone(), index, Arc::new(|_| true))?;
+        scan.sort_by_date(reading, place, PAGE)?;
+        let page = scan.next(reading, PAGE)?;
+        ids.extend(page.rows.into_iter().map(|row| row.id));
+        match page.more.and(scan.date_place()) {
+            Some(next) => place = next,
+            None => break,
+        }
+    }
+    Ok(ids)
+}
+
+/// Compares the reports of some days in the state at `index` with its `payments`.
+fn check(books: &Books, random: &mut Workload, (index, payments): &(u64, Vec<Payment>)) {
+    let zone = match random.below(2) {
+        0 => Zone::parse("Pacific/Auckland").unwrap(),
+        _ => Zone::parse("America/Los_Angeles").unwrap(),
+    };
+    let first = random.below(14);
+    let (from, to) = (day(first), day(first + random.below(8)));
+    let wanted = |days: Range<Day>| {
+        let of = |id| sum(&selected(payments, id, days.clone(), zone), id);
+        Vec::from(ACCOUNTS.map(of))
+    };
+    let found = |span| books.read(|reading| sums(reading, *index, Some(span))).0;
+    let (named, context) = (Some(zone), format!("{from} to {to} at {index}"));
+    let before = Span::Before { to, zone: named };
+    assert_eq!(found(before), wanted(Day::FIRST..to), "{context}");
+    let between = Span::Dates {
+        from,
+        to,
+        zone: named,
+    };
+    assert_eq!(found(between), wanted(from..to), "{context}");
+    for id in ACCOUNTS {
+        let read =
+            |reading: &Reading<'_>| statement(reading, (*index, id), (from..to, zone), usize::MAX);
+        let wanted = selected(payments, id, from..to, zone).into_iter();
+        let wanted = Vec::from_iter(wanted.map(|payment| &*payment.id));
+        assert_eq!(books.read(read).0, wanted, "{id}, {context}");
+    }
+}
+
+#[test]
+fn every_transfer_counts_on_its_date_however_many_stray() {
+    for (seed, dated_percent) in [(1, 5), (2, 25), (3, 90)] {
+        let (mut books, mut random, mut states) = (Books::new(), Workload::new(seed), Vec::new());
+        for step in 1..=240 {
+            let time_ns = DAY_NS + step * DAY_NS / 20;
+            let own = (random.below(100) < dated_percent).then(|| day(random.below(18)));
+            let sides = match random.below(10) {
+                0 => ["shop", "ann"],
+                1..3 => ["shop", "bank"],
+                _ => ["bank", "shop"],
+            };
+            match random.below(12) {
+                0 => books.post(time_ns, sides, own, Step::Hold { lasts_ns: 0 }),
+                1 if !books.payments.is_empty() => {
+                    let place = random.below(books.payments.len() as u64);
+                    let own = (random.below(3) > 0).then(|| day(random.below(18)));
+                    books.redate(time_ns, place.try_into().unwrap(), own);
+                }
+                _ => books.post(time_ns, sides, own, Step::Transfer),
+            }
+            if step % 60 == 0 {
+                let keeps_days = step != 120;
+                books = books.restart(keeps_days);
+                assert_eq!(books.has_all_days(), keeps_days, "seed {seed}, step {step}");
+            }
+            if step % 4 == 0 {
+                states.push((books.state.view().index(), books.payments.clone()));
+                let earlier = usize::try_from(random.below(states.len() as u64)).unwrap();
+                check(&books, &mut random, &states[states.len() - 1]);
+                check(&books, &mut random, &states[earlier]);
+            }
+        }
+    }
+}
+
+/// Returns the rows that each report of the days 3 and 4 reads, by the time of posting and by date.
+fn costs(books: &Books) -> BTreeMap<&'static str, [usize; 2]> {
+    let (from, to, zone) = (day(3), day(5), None);
+    let last_before = |reading: &Reading<'_>, number| {
+        Ok::<_, ReadFault>(reading.entry_since(number * DAY_NS)?.unwrap() - 1)
+    };
+    let by_time = |span| books.read(|it| sums(it, last_before(it, 5)?, span)).1;
+    let by_date = |span| books.read(|it| sums(it, it.index(), Some(span))).1;
+    let page_by_time = books.read(|reading| {
+        let query = TransferQuery {
+            account: Some("shop".to_owned()),
+            ..TransferQuery::default()
+        };
+        let mut scan = reading.scan(query, last_before(reading, 5)?, Arc::new(|_| true))?;
+        scan.after = Some(end_of(last_before(reading, 3)?));
+        scan.next(reading, PAGE).map(drop)
+    });
+    let days = (from..to, Zone::default());
+    let page_by_date = books.read(|it| statement(it, (it.index(), "shop"), days.clone(), 1));
+    let turnover = [
+        by_time(Some(Span::Since(3 * DAY_NS))),
+        by_date(Span::Dates { from, to, zone }),
+    ];
+    BTreeMap::from([
+        (
+            "balances",
+            [by_time(None), by_date(Span::Before { to, zone })],
+        ),
+        ("turnover", turnover),
+        ("statement", [page_by_time.1, page_by_date.1]),
+    ])
+}
+
+#[test]
+fn a_report_by_date_reads_little_more_than_one_by_the_time_of_posting() {
+    const DAYS: u64 = 20;
+    const PER_DAY: u64 = 200;
+    let mut books = Books::new();
+    for number in 0..DAYS * PER_DAY {
+        let time_ns = 1 + number * DAY_NS / PER_DAY;
+        let own = match number % 1000 {
+            // These stray in both directions. An own day that is the day of posting must cost nothing.
+            500 => Some(day(3)),
+            501 => Some(day(DAYS)),
+            rest => (rest % 2 == 0).then(|| day(number / PER_DAY)),
+        };
+        books.post(time_ns, ["bank", "shop"], own, Step::Transfer);
+    }
+    let is_cheap = |[by_time, by_date]: [usize; 2]| by_date <= by_time + by_time / 4 + 200;
+
+    books = books.restart(false);
+    let span = Span::Before {
+        to: day(5),
+        zone: None,
+    };
+    let (_, first) = books.read(|reading| sums(reading, reading.index(), Some(span)));
+    println!("the first balances without the index: {first} rows");
+    assert!(books.has_all_days() && !is_cheap([costs(&books)["balances"][0], first]));
+    // The next write stores the index.
+    books.post(DAYS * DAY_NS, ["bank", "shop"], None, Step::Transfer);
+
+    books = books.restart(true);
+    for (report, rows) in costs(&books) {
+        println!("{report}: {rows:?} rows by time and by date");
+        assert!(is_cheap(rows), "{report}: {rows:?}");
+    }
+}
