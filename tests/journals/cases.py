@@ -91,7 +91,7 @@ def create(asset, *accounts):
 
 
 def transfer(name, debit, credit, metadata):
-    return {"id": name, "debit_account": debit, "credit_account": credit, "amount": "500", "metadata": metadata}
+    return {"id": name, "debit_account": debit, "credit_account": credit, "amount": "5.00", "metadata": metadata}
 
 
 def peak_mib(*arguments):

@@ -39,7 +39,7 @@ def ask(method, target, **body):
 
 def post(ledger="usd", **metadata):
     accounts = {"debit_account": f"{ledger}:a", "credit_account": f"{ledger}:b"}
-    return ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", amount="5", metadata=metadata, **accounts)["id"]
+    return ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", amount="0.05", metadata=metadata, **accounts)["id"]
 
 
 def log_index():
@@ -147,7 +147,7 @@ class Feed(unittest.TestCase):
         ask("POST", "/v1/accounts", id="usd:card", ledger="usd", credit_limit="100.00")
         for limit in ("77777.00", "100.00"):
             ask("PATCH", "/v1/accounts/usd:card", credit_limit=limit)
-        ask("POST", "/v1/transfers", id="room", kind="hold", debit_account="usd:card", credit_account="usd:b", amount="7")
+        ask("POST", "/v1/transfers", id="room", kind="hold", debit_account="usd:card", credit_account="usd:b", amount="0.07")
         ask("POST", "/v1/transfers", id="no-room", kind="void", of="room")
         query = """
             select event, author, before->>'credit_limit', after->>'credit_limit', before->>'remaining', after->>'status', unknown
@@ -169,8 +169,8 @@ class Feed(unittest.TestCase):
 
     def test_the_views_have_decimals_and_balances(self):
         paid = post()
-        ask("POST", "/v1/transfers", id="back", kind="refund", of=paid, amount="2")
-        ask("POST", "/v1/transfers", id="held", kind="hold", debit_account="usd:a", credit_account="usd:b", amount="7")
+        ask("POST", "/v1/transfers", id="back", kind="refund", of=paid, amount="0.02")
+        ask("POST", "/v1/transfers", id="held", kind="hold", debit_account="usd:a", credit_account="usd:b", amount="0.07")
         ask("POST", "/v1/accounts", id="usd:unused", ledger="usd")
         ask("POST", "/v1/accounts", id="usd:cash", ledger="usd", normal_side="debit")
         ask("POST", "/v1/transfers", id="cash", debit_account="usd:cash", credit_account="usd:b", amount="3.00")
@@ -189,7 +189,7 @@ class Feed(unittest.TestCase):
             self.assertEqual(copy.sql(f"{limits} where id = 'usd:cash'"), "debit|f|t")
 
     def test_each_refund_joins_its_posting(self):
-        postings = [{"debit_account": "usd:a", "credit_account": "usd:b", "amount": str(number)} for number in range(1, 12)]
+        postings = [{"debit_account": "usd:a", "credit_account": "usd:b", "amount_minor": str(number)} for number in range(1, 12)]
         ask("POST", "/v1/transactions", id="cart", postings=postings)
         for number in (1, 11):
             ask("POST", "/v1/transfers", id=f"return{number}", kind="refund", of=f"cart/{number}")
@@ -198,7 +198,7 @@ class Feed(unittest.TestCase):
         self.assertEqual(copy.sql(joined).splitlines(), ["cart", "cart/11"])
 
     def test_steps_have_their_labels_and_the_metadata_of_their_hold(self):
-        hold = {"name": "books", "kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "100"}
+        hold = {"name": "books", "kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "1.00"}
         capture = {"kind": "capture", "of": "order", "fee": {"account": "usd:a", "share": "10%"}}
         ask("POST", "/v1/transactions", id="order", postings=[hold], metadata={"note": "first"})
         ask("POST", "/v1/transactions", id="paid", postings=[capture])
@@ -217,7 +217,7 @@ class Feed(unittest.TestCase):
             self.assertCountEqual(steps, ["order|first", "paid|first", "paid/2|first", "charged|last", "charged/2|last"])
 
     def test_the_same_postings_inherit_as_in_the_api(self):
-        plain = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "9"}
+        plain = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "0.09"}
         hold = {**plain, "kind": "hold"}
         for order in ("78", "79"):
             ask("POST", "/v1/transfers", id=f"hold{order}", metadata={"order": order}, **hold)
@@ -232,12 +232,12 @@ class Feed(unittest.TestCase):
             self.assertEqual((copied, listed), (expected, expected))
 
     def test_holds_follow_their_steps(self):
-        hold = {"kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "100"}
-        part, void = {"kind": "capture", "amount": "30"}, {"kind": "void"}
+        hold = {"kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "1.00"}
+        part, void = {"kind": "capture", "amount": "0.30"}, {"kind": "void"}
         kept = {**part, "keep": True}
         cases = [
             ([kept], "held|0.70"), ([], "held|1.00"), ([kept, part], "captured|0.00"), ([kept, void], "voided|0.00"),
-            ([kept, {**kept, "amount": "70"}], "captured|0.00"),
+            ([kept, {**kept, "amount": "0.70"}], "captured|0.00"),
         ]
         ask("POST", "/v1/transactions", id="holds", postings=[hold] * len(cases))
         early = new_copy()
@@ -257,7 +257,7 @@ class Feed(unittest.TestCase):
         self.assertEqual(early.sql(query).splitlines(), ["|", expected[1], "|", *expected[3:]])
 
     def test_refunds_and_disputes_agree_with_the_node(self):
-        payment = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "1000", "fee": {"account": "usd:a", "share": "10%"}}
+        payment = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "10.00", "fee": {"account": "usd:a", "share": "10%"}}
         ask("POST", "/v1/transactions", id="ride", postings=[payment])
         taken, won = {"chargeback": True, "amount": "1.00"}, {"dispute": "won"}
         forced = {"force": True, "chargeback": False}
@@ -339,7 +339,7 @@ class Feed(unittest.TestCase):
         for reference, day, cents in [*booked, ("B6", "01-31", 700), ("B7", "02-01", 100)]:
             debit, credit = ("bank", "usd:a") if cents > 0 else ("usd:a", "bank")
             metadata = {"reference": reference, "date": f"2026-{day}"}
-            posting = {"debit_account": debit, "credit_account": credit, "amount": str(abs(cents))}
+            posting = {"debit_account": debit, "credit_account": credit, "amount_minor": str(abs(cents))}
             ask("POST", "/v1/transfers", id=f"t{next(NUMBERS)}", metadata=metadata, **posting)
         copy = new_copy()
         self.assert_continues(copy)

@@ -170,7 +170,7 @@ class Business:
 
     def transfer(self) -> Row:
         debit, credit = self.dice.sample(USERS, 2)
-        return {"debit_account": debit, "credit_account": credit, "amount": str(self.dice.randint(500, 9999)), "code": self.dice.randint(1, 3)}
+        return {"debit_account": debit, "credit_account": credit, "amount_minor": str(self.dice.randint(500, 9999)), "code": self.dice.randint(1, 3)}
 
     def fee(self) -> Row:
         return {"account": "fees", "share": f"{self.dice.randint(2, 20)}%", "code": 20}
@@ -180,7 +180,7 @@ class Business:
 
     def step(self, kind: str, earlier: str, posting: Row) -> None:
         if self.ids[earlier]:
-            amount = self.dice.choice([{}, {"amount": str(self.dice.randint(100, 400))}])
+            amount = self.dice.choice([{}, {"amount_minor": str(self.dice.randint(100, 400))}])
             self.post(kind, {"of": self.dice.choice(self.ids[earlier]), **amount, **posting}, self.metadata())
 
     def pay(self) -> None:

@@ -38,7 +38,7 @@ def start(node, **ledger_fields):
 
 
 def step(kind, of, amount=None, **more):
-    return {"kind": kind, "of": of, "reversal": False, **({"amount": str(amount)} if amount else {}), **more}
+    return {"kind": kind, "of": of, "reversal": False, **({"amount_minor": str(amount)} if amount else {}), **more}
 
 
 def left(lines):
@@ -64,7 +64,7 @@ class Books(unittest.TestCase):
         return self.ask("POST", "/v1/tokens", name=name or f"token{next(NUMBERS)}", scopes=scope.split())["secret"]
 
     def pay(self, debit, credit, amount, **more):
-        return {"debit_account": self.prefix + debit, "credit_account": self.prefix + credit, "amount": str(amount), **more}
+        return {"debit_account": self.prefix + debit, "credit_account": self.prefix + credit, "amount_minor": str(amount), **more}
 
     def good(self, *postings, token=None, length=0, **metadata):
         name = f"t{next(NUMBERS)}".ljust(length, "x")
@@ -258,7 +258,7 @@ class OneNode(Books):
         hold = self.pay("bank", "shop", 100, kind="hold")
         self.good(hold)
         self.wrong(self.pay("bank", "ann", 50), self.pay("ann", "shop", 50, kind="hold"), length=128)
-        self.wrong(step("capture", self.wrong(hold), 30, keep=True, fee={"account": self.prefix + "fees", "amount": "3"}))
+        self.wrong(step("capture", self.wrong(hold), 30, keep=True, fee={"account": self.prefix + "fees", "amount": "0.03"}))
         self.wrong(step("void", self.wrong(hold)), self.pay("bank", "ann", 7))
         self.wrong(step("capture", self.wrong(hold, hold)))
         self.assert_undoes({"held": 100}, token=self.bad)
