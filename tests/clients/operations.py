@@ -90,7 +90,7 @@ class Operations:
         self.assertEqual(self.q.change_account(till, credits_must_not_exceed_debits=True, credit_limit="5.00")["spendable"], "35.00")
         with self.fails("Refused", "exceeds_debits"):
             self.q.transfer(f"{self.tid}x", self.wallet, till, "35.01")
-        [added] = self.q.account_history(till, newest_first=True, limit=1)
+        _, added, _ = self.q.account_history(till)
         self.assertEqual([added["changes"][0][when]["limits"]["credits_must_not_exceed_debits"] for when in ("before", "after")], [False, True])
 
     def test_the_open_holds_at_the_index_of_an_account_are_those_of_its_state(self):
