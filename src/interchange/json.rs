@@ -88,7 +88,9 @@ fn text_of(field: &Field, raw: &str) -> Result<Option<String>, String> {
     // JavaScript writes 12.00 as 12, and rounds large numbers.
     if matches!(
         field,
-        Field::Named("amount" | "amount_minor" | "decimal_amount" | "credit_limit")
+        Field::Named(
+            "amount" | "amount_minor" | "decimal_amount" | "credit_limit" | "credit_limit_minor"
+        )
     ) {
         return Err(format!(
             "must be a string, such as \"12.50\", not {}",

@@ -94,7 +94,7 @@ fn an_event_of_an_older_cluster_version_says_what_is_unknown_before_and_after_ar
             [
                 changed(
                     json!({}),
-                    json!({ "credit_limit": "1.00" }),
+                    json!({ "credit_limit": "100" }),
                     unknown("credit_limit")
                 ),
                 changed(json!({}), json!({ "frozen": "credits" }), unknown("frozen")),
@@ -109,7 +109,7 @@ fn an_event_of_an_older_cluster_version_says_what_is_unknown_before_and_after_ar
         assert_eq!(outline(&market.get(&feed).await["events"]), old);
         set_limit(&market, "2.00").await;
         let page = market.get("accounts/s:books/history?sort=-time").await;
-        let newest = limit_change("admin", &json!({ "credit_limit": "1.00" }), "200");
+        let newest = limit_change("admin", &json!({ "credit_limit": "100" }), "200");
         assert_eq!(outline(&page["data"])[..2], [newest, old[2].clone()]);
         let times = [1, 0].map(|place| page["data"][place]["time"].as_str());
         let complete_from = page["complete_from"].as_str();

@@ -27,7 +27,7 @@ fn rows_and_their_lines_are_the_same_wherever_a_piece_ends() {
         let csv = ids.clone().map(|id| format!("{id},1.00,\"{quoted}\"\r\n"));
         let csv = format!("id,amount,metadata.note{pad}\r\n{}", String::from_iter(csv));
         let json = ids.clone().map(|id| {
-            format!("{{\"id\":\"{id}\",\"amount\":1,\r\n\"metadata.note\":{escaped}}}\r\n")
+            format!("{{\"id\":\"{id}\",\"amount\":\"1\",\r\n\"metadata.note\":{escaped}}}\r\n")
         });
         let json = format!("{pad}\n{}", String::from_iter(json));
         let utf16 = format!("\u{feff}{csv}");

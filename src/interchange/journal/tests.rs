@@ -253,11 +253,11 @@ fn a_contradiction_names_its_line() {
             "line 3: the accounts \"a b\" and \"a_b\" would both have the id a_b@EUR",
         ),
         (
-            [(1, "a", "5.005", "EUR"), (1, "b", "-5", "EUR")],
+            [(1, "a", "5.005", "EUR"), (1, "b", "-5.005", "EUR")],
             "line 2: \"5.005\" has 3 decimal places, the ledger has 2",
         ),
         (
-            [(1, "a", "1,234", "EUR"), (1, "b", "-5", "EUR")],
+            [(1, "a", "1,234", "EUR"), (1, "b", "-1,234", "EUR")],
             "line 2: \"1,234\" has 3 decimal places, the ledger has 2",
         ),
     ] {
