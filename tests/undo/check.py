@@ -163,6 +163,11 @@ class OneNode(Books):
         self.wrong(step("refund", paid))
         self.assert_undoes(before, token=self.bad)
 
+    def test_a_kept_fee_of_a_wrong_payment_returns_too(self) -> None:
+        before = self.balances()
+        self.good(step("refund", self.wrong(self.with_fee()), 50, keep_fee=True))
+        self.assert_undoes(before)
+
     def test_a_payment_is_refundable_again_and_keeps_its_codes(self):
         paid = self.good(self.with_fee())
         self.wrong(step("refund", paid, 50))
