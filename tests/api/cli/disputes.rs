@@ -39,7 +39,7 @@ fn a_won_dispute_leaves_a_payment_that_is_refunded_under_its_codes() {
                 .assert_shows("Z won");
         }
         let csv = ok("transfer list --dispute won -o csv").await.out;
-        assert!(!csv.contains("date") && !csv.contains("dispute"), "{csv}");
+        assert!(csv.contains(",true,won,"), "{csv}");
 
         ok("transfer refund paid --id wrong").await;
         expect(&url, 2, "transfer refund wrong").await;

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use quorate_machine::entry::CLUSTER_VERSION_MIN;
 use quorate_test_support::cents;
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::http::{Connection, Response, request};
@@ -315,8 +316,10 @@ fn check_payments_on_credit(cluster: &Cluster, cluster_version: u8) {
         let steps = response(cluster, &format!("/v1/transfers/{}/steps", id("hold")));
         let steps = steps["body"]["data"].as_array().expect("steps");
         assert_eq!(steps.len(), 5, "hold, capture, fee, refund and the rest");
-        // A sixth was refunded without the fee of 47. In cluster version 4, that fee is a payment of its own.
-        let fee = if cluster_version == 4 { "47" } else { "40" };
+        // A sixth was refunded without the fee of 47. In cluster version 4, that fee is a payment of its own. The previous release
+        // keeps its rules until its upgrade is finished.
+        let returns_all = cluster_version == 4 || cluster_version == CLUSTER_VERSION_MIN;
+        let fee = if returns_all { "47" } else { "40" };
         let refund = json!({ "kind": "refund", "of": id("capture") });
         assert_eq!(
             amounts(&post_step(cluster, &id("back"), &refund)),
