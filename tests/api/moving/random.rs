@@ -231,6 +231,7 @@ impl Author<'_> {
                     json!({ "code": 9 }),
                     json!({ "force": true, "chargeback": false }),
                     json!({ "chargeback": true }),
+                    json!({ "chargeback": true, "code": 8 }),
                     json!({ "chargeback": true, "bank_fee": { "account": format!("{ledger}:bank"), "amount_minor": "15" } }),
                 ];
                 let refund = with(
