@@ -19,7 +19,8 @@ await q.transaction("cart", [
   { name: "books", kind: "hold", debitAccount: "buyers:ann", creditAccount: "sellers:bob", amount: "30.00" },
   { name: "bikes", kind: "hold", debitAccount: "buyers:ann", creditAccount: "sellers:eve", amount: "70.00" },
 ]);
-await q.capture("cart-paid", "cart", { fee, metadata: january });
+const captures = ["books", "bikes"].map((name) => ({ kind: "capture" as const, of: `cart/${name}`, fee }));
+await q.transaction("cart-paid", captures, { metadata: january });
 
 // Ann returns half of the bikes, so Eve gets half of her fee back.
 for (const part of await q.refund("cart-return", "cart-paid/bikes", { amount: "35.00", metadata: january })) {

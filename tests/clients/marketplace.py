@@ -22,7 +22,8 @@ q.transaction("cart", [
     quorate.Posting("buyers:ann", "sellers:bob", "30.00", kind="hold", name="books"),
     quorate.Posting("buyers:ann", "sellers:eve", "70.00", kind="hold", name="bikes"),
 ])
-q.capture("cart-paid", "cart", fee=fee, metadata=january)
+captures = [quorate.Posting(kind="capture", of=f"cart/{name}", fee=fee) for name in ["books", "bikes"]]
+q.transaction("cart-paid", captures, metadata=january)
 
 # Ann returns half of the bikes, so Eve gets half of her fee back.
 for part in q.refund("cart-return", "cart-paid/bikes", amount="35.00", metadata=january):
