@@ -541,7 +541,7 @@ def test_keyboard_and_phone(browser):
     views = {
         "ledger": "#accounts .group",
         f"ledger?account={account['id']}": "#transfers",
-        f"ledger?account={account['id']}&by=date": "#transfers .badge.warn",
+        f"ledger?account={account['id']}&from=2020-01-01": "#transfers .badge.warn",
         f"ledger?transfer={'0' * 100}": "#timeline",
         "ledger?tab=payments": "#payment-list",
         f"ledger?find=0={'0' * 64}": ".empty",

@@ -78,8 +78,9 @@ class Amounts:
         self.assertEqual(bodies[2]["metadata"], {"note_minor": "7"})
         # A follower reads a request before its leader does. If their versions differ, each of them refuses one spelling.
         follower = self.proxy(lambda request: unknown_name if b"_minor" in request.body else forward(request))
-        self.assertEqual(self.pay(self.connect(follower, CLUSTER.urls[0]), new("MinorUnits", count=12))["amount"], "0.12")
-        self.assertEqual(len(follower.picked), 2)
+        # A batch reads no account first, whose answer could lead the client to the leader.
+        self.writes(self.connect(follower, CLUSTER.urls[0]), new("MinorUnits", count=12))["transfers"]()
+        self.assertEqual((len(follower.picked), self.balance()), (2, "99.76"))
 
     def test_a_payroll_in_whole_yen_reads_one_account(self) -> None:
         self.q.create_ledger(self.tid, "JPY", 0)
