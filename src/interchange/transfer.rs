@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_machine::day::check_date;
+
 use super::amount::Amount;
 use super::api::Transfer;
 use super::dated::Dated;
@@ -131,6 +133,9 @@ impl Row for Transfer {
     }
 
     fn add_metadata(draft: &mut Draft<'_, Transfer>, name: &str, value: &str) {
+        if let Err(why) = check_date(name, value) {
+            draft.refuse(why);
+        }
         draft.add_pair(|row| &mut row.metadata, name, value);
     }
 
