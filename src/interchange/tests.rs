@@ -93,7 +93,7 @@ fn forms_with_one_meaning_are_read() {
 fn json_lines_are_the_same_transfers() {
     let first = r#"{"id":"t1","debit_account":"bank","credit_account":"alice","amount":"1250","code":7,"linked":true,"metadata":{"note":"Coffee, large"}}"#;
     let second =
-        r#"{"id":"t2","debit_account":"bank","credit_account":"shop","amount":99,"code":null}"#;
+        r#"{"id":"t2","debit_account":"bank","credit_account":"shop","amount":"99","code":null}"#;
     for end in ["\n", "\r\n", "\r", "\n\n  \n"] {
         assert_same(end, format!("{first}{end}{second}{end}").as_bytes());
     }
@@ -145,8 +145,8 @@ fn a_problem_has_a_line_a_value_and_a_remedy() {
     }
     for (text, line, expected) in [
         ("t1,bank,alice,5", 1, "is no heading. The first row must"),
-        ("Date,HEAD", 1, "unknown column \"Date\". Valid columns"),
-        ("Date,HEAD,Fee", 1, "unknown columns \"Date\", \"Fee\""),
+        ("Day,HEAD", 1, "unknown column \"Day\". Valid columns"),
+        ("Day,HEAD,Fee", 1, "unknown columns \"Day\", \"Fee\""),
         ("HEAD,result.code\nt,a,b,1,2", 1, "column \"result.code\""),
         ("HEAD,Debit Account\nt,a,b,1,c", 1, "are the same field"),
         ("id,debit_account,amount\nt,a,1", 1, "no column credit_acc"),
@@ -159,7 +159,7 @@ fn a_problem_has_a_line_a_value_and_a_remedy() {
         ("\n{\"id\":\"t\",\"price\":1}", 2, "unknown field \"price\""),
         ("{\"id\":\"t\",\"id\":\"u\"}", 1, "\"id\" is given twice"),
         ("{\"id\":7}", 1, "id must be a string, not \"7\""),
-        ("{\"amount\":9007199254740993}", 1, "write it as a string"),
+        ("{\"amount\":12}", 1, "must be a string"),
         ("{\"id\":\"t\"},\n{}", 1, ""),
         ("[{\"id\":\"t\"}]", 1, "the file is one JSON array"),
     ] {

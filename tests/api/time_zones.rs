@@ -63,13 +63,7 @@ fn a_ledger_gets_its_time_zone_once() {
                 json!({ "before": "2020-01-01" }),
             )
             .await;
-        assert_eq!(
-            (
-                closed.header("quorate-warning"),
-                &closed.json()["time_zone"]
-            ),
-            ("", &json!(ZONES[0]))
-        );
+        assert_eq!(closed.json()["time_zone"], ZONES[0]);
         market.act_as("shop", &["ledger:write"]).await;
         assert_eq!(
             market

@@ -62,9 +62,29 @@ fn stated(body: &Value) -> Value {
     body
 }
 
+/// Gives each amount of a release that has no point the name of minor units.
+fn name_minor_units(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(name_minor_units),
+        Value::Object(fields) => {
+            for name in ["amount", "max_amount", "credit_limit"] {
+                let text = fields.get(name).and_then(Value::as_str);
+                if text.is_some_and(|text| text.parse::<u128>().is_ok()) {
+                    let digits = fields.remove(name).expect("it has text");
+                    fields.insert(format!("{name}_minor"), digits);
+                }
+            }
+            fields.values_mut().for_each(name_minor_units);
+        }
+        _ => {}
+    }
+}
+
 /// Sends a request that a release has executed, in its present spelling. The node must recognize it.
 pub(super) fn check_repeated(cluster: &Cluster, list: &str, body: &Value) {
-    let repeated = post(cluster, list, &stated(body));
+    let mut present = stated(body);
+    name_minor_units(&mut present);
+    let repeated = post(cluster, list, &present);
     assert_eq!(
         repeated.field("result"),
         "exists",
