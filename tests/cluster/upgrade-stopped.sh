@@ -62,7 +62,7 @@ start_stopped() {
   cp --archive "$WORK/stopped" "$DIR"
   for node in 1 2 3; do [[ " $* " == *" $node "* ]] || rm --recursive "$DIR/node$node"; done
   cluster "$BIN" up
-  expect "a write that needs the newest cluster version" "$BIN" account create till --ledger usd --normal-side debit --timeout "${PATIENCE}s"
+  expect "a write that the old release lacks" "$BIN" ledger create eur --asset EUR --scale 2 --time-zone Europe/Berlin --timeout "${PATIENCE}s"
   expect "old transfers are recognized" pay "$BIN" 2 exists
   expect "new transfers are posted" pay "$BIN" 3 created
   for node in "$@"; do expect "  node $node has all data" wait_until "$PATIENCE" has_data "$node" 3; done
