@@ -256,7 +256,7 @@ area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/l
 area shell 'scripts' '*.sh'
 area 'code for tests' 'fault-lints' '*/fuzzing* */sim/* */mutants*'
 # A record has the command of its step, so a change of this file selects only the steps that it changes.
-area 'the core alone' '' 'README.md LICENSE docs benches/apply benches/soak benches/README.md scripts/bench.sh src/fuzzing.rs
+area 'the core alone' '' 'README.md CHANGELOG.md LICENSE docs benches/apply benches/soak benches/README.md scripts/bench.sh src/fuzzing.rs
   scripts/test.sh tests/tidy tests/formats'
 
 # The files of the tests themselves.
@@ -291,7 +291,7 @@ area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consiste
   docs/bookkeeping.md docs/changes.md docs/console.md docs/journals.md docs/sizing.md'
 area 'kit for tests' 'kit' 'docs/application-tests.md docs/reference/deployment.md tests/install/kit.* scripts/package/Containerfile src/cli/dev*
   src/http/admin/clock.rs src/storage/clock* src/raft/write/ticks.rs'
-area site 'site' 'README.md docs benches/README.md src/client/README.md scripts/site scripts/site.sh tests/openapi.json'
+area site 'site' 'README.md CHANGELOG.md docs benches/README.md src/client/README.md scripts/site scripts/site.sh tests/openapi.json'
 
 # A first build is much faster without the files for incremental builds.
 export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
