@@ -219,7 +219,7 @@ fn spreadsheets_have_decimals_and_columns_for_metadata() {
         );
         let accounts = "/v1/accounts?by=date&at=2020-02-01";
         let (transfers, statement) = ("/v1/transfers?ledger=usd", "/v1/accounts/bank/statement?");
-        let names = ",metadata.date,metadata.note,other_metadata";
+        let names = ",metadata.date,metadata.due,metadata.note,other_metadata";
         for (target, row, start, end) in [
             (
                 accounts,

@@ -27,8 +27,8 @@ pub fn skip(reason: &str) {
 }
 
 /// Returns the text with which a request sends this number of cents. Any other `amount`, such as `12.50` or `available`, stays as it is.
-pub fn cents(amount: impl ToString) -> String {
-    let text = amount.to_string();
+pub fn cents(amount: impl std::fmt::Display) -> String {
+    let text = format!("{amount}");
     match text.parse::<u128>() {
         Ok(count) => format!("{}.{:02}", count / 100, count % 100),
         Err(_) => text,

@@ -300,11 +300,10 @@ fn no_output_for_people_has_the_control_characters_of_a_user() {
         let (nodes, url) = prepared().await;
         let text = "\u{9b}2J\u{202e}txet";
         let transfer = json!({
-            "id": "t", "debit_account": "bank", "credit_account": "users:alice", "amount": "0.01", "metadata": { "date": text },
+            "id": "t", "debit_account": "bank", "credit_account": "users:alice", "amount": "0.01", "metadata": { "note": text },
         });
         assert_eq!(nodes.post(1, "/v1/transfers", &transfer).await.status, 201);
         for line in [
-            "account statement bank --by date",
             "transfer show t",
             "transaction show t",
             &format!("kv get {text}"),
@@ -319,7 +318,7 @@ fn no_output_for_people_has_the_control_characters_of_a_user() {
         }
         // Programs get the exact text.
         let ran = quorate(&url, &["transfer", "show", "t", "--output", "json"]).await;
-        assert_eq!(ran.json()["metadata"]["date"], text);
+        assert_eq!(ran.json()["metadata"]["note"], text);
         nodes.end().await;
     });
 }

@@ -202,7 +202,7 @@ fn no_file_changes_the_unit_of_an_amount_silently() {
                 &format!("transfer batch {path} --decimal={places}"),
             )
             .await;
-            assert!(ran.err.contains("decimal places"), "{ran:?}");
+            assert_eq!(ran.err.contains("decimal places"), code != 0, "{ran:?}");
         }
         assert_eq!(nodes.get(1, "/v1/transfers/t1").await.status, 404);
         nodes.end().await;

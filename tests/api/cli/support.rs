@@ -51,7 +51,10 @@ fn a_cart_is_split_refunded_by_name_and_charged_back() {
                 ",id,ledger,linked,metadata,seq,status,kind,of,",
             ),
             ("transfer list --kind capture -o csv", ",capture,cart,"),
-            ("transfer list --kind refund -o csv", ",paid,0,posted"),
+            (
+                "transfer list --kind refund -o csv",
+                ",0,posted,refund,paid,",
+            ),
             (
                 "transaction list --forced -o csv",
                 ",taken,paid,books,,,true,",
@@ -121,7 +124,8 @@ fn a_frozen_account_is_shown_and_leaves_the_id_free() {
             .await
             .assert_shows("frozen (debits)");
         let (_dir, path) = file("accounts.jsonl", ok("account list -o jsonl").await.out);
-        ok(&format!("account batch {path}")).await;
+        let copy = expect(&url, 2, &format!("account batch {path}")).await;
+        assert!(copy.err.contains("is frozen"), "{copy:?}");
         let send = "transfer send --id t --debit bank --credit users:alice --amount 1.00";
         assert!(expect(&url, 5, send).await.err.contains("same id"));
         ok("account unfreeze bank").await;

@@ -391,6 +391,7 @@ fn item(item: &Item) -> Value {
     let more = json!({
         "linked": Some(true).filter(|_| item.linked), "kind": item.kind, "of": of,
         "keep": Some(true).filter(|_| item.keep), "expires_in": item.expires_in,
+        "reversal": (item.kind == Some(Kind::Refund)).then_some(false),
     });
     let more = more.as_object().cloned().unwrap_or_default();
     fields.extend(more.into_iter().filter(|(_, value)| !value.is_null()));
