@@ -46,7 +46,7 @@ impl Past {
 
 /// The period of a report.
 #[derive(Debug, Args)]
-pub struct Period {
+pub struct ReportPeriod {
     /// The first date, or the first time of posting [default: the beginning of the ledger].
     #[arg(long, value_name = "DAY|TIME")]
     from: Option<String>,
@@ -60,7 +60,7 @@ pub struct Period {
     zone: ZoneOption,
 }
 
-impl Period {
+impl ReportPeriod {
     /// Returns whether the transfers count by their dates.
     pub fn is_by_date(&self) -> bool {
         self.by.is_some() || bound::is_by_date(self.bounds().map(|(_, text)| text))

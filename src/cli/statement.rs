@@ -7,7 +7,7 @@ use super::Global;
 use super::format::{Cells, Column, WithJson, optional, seconds};
 use super::list::{Length, list_with};
 use super::output::Result;
-use super::past::Period;
+use super::past::ReportPeriod;
 
 /// The period and the order of a statement.
 #[derive(Debug, Args)]
@@ -15,7 +15,7 @@ use super::past::Period;
 #[group(skip)]
 pub struct Statement {
     #[command(flatten)]
-    period: Period,
+    period: ReportPeriod,
     #[command(flatten)]
     length: Length,
 }

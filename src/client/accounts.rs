@@ -301,6 +301,10 @@ impl Client {
 
     /// Lists the statement of an account, from the time `from` until right before the time `to`. Between
     /// days, it is sorted by date.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "the other methods take a time by value too"
+    )]
     pub fn statement_lines(
         &self,
         account: &str,

@@ -8,8 +8,8 @@ use super::dropped::Dropped;
 use super::object::Object;
 use super::problem::{Problem, Remedy, Unreadable};
 use super::row::{Draft, Field, Row, field, shown};
-use super::rows;
 use super::text::decode;
+use super::whole::rows;
 
 const BOOKS: &str = "`quorate books export` and `import` move whole books";
 

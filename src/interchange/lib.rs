@@ -13,7 +13,7 @@
 //! | the date of a transfer | `dated` |
 //! | the columns that an account leaves out | `dropped` |
 //! | values to the rows of whole books | `books` |
-//! | a file of any size, piece by piece | `stream` |
+//! | a file in memory; one of any size, piece by piece | `whole`; `stream` |
 //! | postings of a journal to transfers | `journal` |
 //! | amounts in minor or major units | `amount` |
 //! | what is wrong with a file | `problem` |
@@ -42,6 +42,7 @@ mod table;
 mod tests;
 mod text;
 mod transfer;
+mod whole;
 
 use std::collections::HashMap;
 
@@ -51,9 +52,8 @@ pub use api::{Account, Format, Options, Transfer, metadata_json};
 pub use dated::{Dated, keep_date};
 pub use dropped::Dropped;
 pub use problem::{Problem, Remedy, Unreadable};
-use row::{Found, Row};
 pub use text::decode;
-use text::format_of;
+use whole::rows;
 
 /// Reads all transfers of a file, and returns them in posting order. The column `amount` is in the unit of the asset.
 ///
@@ -141,21 +141,6 @@ pub fn read_postings(
 /// Returns true if a file has neither a row nor a heading.
 pub fn is_blank(bytes: &[u8], options: &Options<'_>) -> bool {
     decode(bytes, options.encoding).is_ok_and(|text| table::is_blank(&text))
-}
-
-fn rows<R: Row>(
-    bytes: &[u8],
-    options: &Options<'_>,
-    dropped: &mut Dropped,
-) -> Result<Vec<R>, Unreadable> {
-    let text = decode(bytes, options.encoding)?;
-    let mut found = Found::new(options.major_units);
-    match options.format.unwrap_or_else(|| format_of(&text)) {
-        Format::Csv => table::read_all(&text, &mut found),
-        Format::Jsonl => json::read_all(&text, &mut found),
-    }
-    *dropped = found.dropped;
-    found.wrong.unless(found.rows)
 }
 
 /// Sorts `transfers` into posting order, and checks that they do not contradict each other.

@@ -174,7 +174,10 @@ impl Run {
                 .map(|single| self.transaction(World::Together, &[&single.step], date)),
         );
         let batch = json!({ "transactions": bodies });
-        let results = self.node.must("POST", "transactions/batch", &batch)["results"].take();
+        let results = self
+            .node
+            .must("POST", "transactions/batch?on_refusal=result", &batch)["results"]
+            .take();
         for (single, result) in singles.iter().zip(results.as_array().unwrap()) {
             let apart = single.response.json();
             let count = |body: &Value| body["skipped"].as_array().map(Vec::len);

@@ -21,6 +21,11 @@ pub(crate) fn pay(debit: &str, credit: &str, amount: &str) -> Value {
     json!({ "debit_account": debit, "credit_account": credit, "amount": cents(amount) })
 }
 
+/// Returns a posting for a ledger of any scale.
+pub(crate) fn pay_minor_units(debit: &str, credit: &str, units: u64) -> Value {
+    json!({ "debit_account": debit, "credit_account": credit, "amount_minor": units.to_string() })
+}
+
 pub(crate) fn step(kind: &str, of: &str) -> Value {
     json!({ "kind": kind, "of": of })
 }

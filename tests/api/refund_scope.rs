@@ -7,7 +7,7 @@ use quorate_machine::kinds::Kind;
 use serde_json::{Value, json};
 
 use crate::etcd;
-use crate::market::{Market, pay, step, with};
+use crate::market::{Market, pay, pay_minor_units, step, with};
 use crate::nodes::{Answer, run};
 use crate::permissions::{ask, closed, create};
 
@@ -104,6 +104,21 @@ fn forbidden() -> Vec<(Value, &'static str)> {
     vec![
         (pay("ann", "bob", "1"), write),
         (plain(json!({})), write),
+        (pay_minor_units("ann", "bob", 1), write),
+        (
+            with(
+                pay_minor_units("ann", "bob", 1),
+                json!({ "decimal_amount": "0.01" }),
+            ),
+            write,
+        ),
+        (
+            with(
+                pay("bob", "ann", "available"),
+                json!({ "max_amount_minor": "1" }),
+            ),
+            write,
+        ),
         (plain(json!({ "kind": "hold", "expires_in": "1h" })), write),
         (plain(json!({ "force": true })), force),
         (

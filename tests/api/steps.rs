@@ -50,11 +50,6 @@ fn amounts(transfer: &Value) -> Value {
     json!([transfer["refunded"], transfer["refundable"]])
 }
 
-async fn with_details(nodes: &Nodes, target: &str) -> Value {
-    let prefer = [("prefer", "wait=5, refunds")];
-    nodes.ask(1, "GET", target, &prefer, "").await.json()
-}
-
 #[test]
 fn each_step_and_the_order_number_lead_to_the_whole_payment() {
     run(async {
@@ -137,12 +132,7 @@ fn every_read_shows_the_refunds_up_to_its_log_index() {
             ),
         ] {
             let target = format!("/v1/{target}");
-            let plain = nodes.get(1, &target).await.json();
-            assert_eq!(
-                amounts(plain.pointer(pointer).unwrap()),
-                json!([null, null])
-            );
-            let body = with_details(&nodes, &target).await;
+            let body = nodes.get(1, &target).await.json();
             assert_eq!(&amounts(body.pointer(pointer).unwrap()), wanted, "{target}");
         }
         let first = nodes.get(1, "/v1/transfers/h/steps?limit=1").await.json();
@@ -157,7 +147,7 @@ fn every_read_shows_the_refunds_up_to_its_log_index() {
             .json();
         assert_eq!(rest["data"].as_array().unwrap().len(), ORDER.len() - 1);
         assert_eq!(amounts(&rest["data"][0]), partly);
-        let now = with_details(&nodes, "/v1/transfers/c").await;
+        let now = nodes.get(1, "/v1/transfers/c").await.json();
         assert_eq!(amounts(&now), json!(["6000", "0"]));
         nodes.end().await;
     });
@@ -195,7 +185,8 @@ fn a_search_with_too_many_steps_is_refused_and_not_cut() {
         let nodes = ordered().await;
         for batch in 0..2 {
             let rows = (0..5000).map(|number| format!("t{batch}-{number},alice,shop,1,77\n"));
-            let mut file = "id,debit_account,credit_account,amount,metadata.order\n".to_owned();
+            let mut file =
+                "id,debit_account,credit_account,amount_minor,metadata.order\n".to_owned();
             file.extend(rows);
             let csv = [("content-type", "text/csv")];
             let answer = nodes

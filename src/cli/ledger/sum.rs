@@ -12,7 +12,7 @@ use crate::cli::arguments::checked_id;
 use crate::cli::format::{Format, decode, footer, print_body, table};
 use crate::cli::list::print_spreadsheet;
 use crate::cli::output::{Result, note, print};
-use crate::cli::past::{Past, Period};
+use crate::cli::past::{Past, ReportPeriod};
 use crate::cli::unit::Unit;
 
 /// The commands that add up accounts.
@@ -43,7 +43,7 @@ The balance is debits minus credits if all its accounts have the debit side, and
         #[command(flatten)]
         tree: Tree,
         #[command(flatten)]
-        period: Period,
+        period: ReportPeriod,
         /// Only transfers with this code.
         #[arg(long)]
         code: Option<u32>,

@@ -8,6 +8,7 @@ pub mod permission;
 pub mod printed;
 pub mod reasons;
 mod referred;
+mod row_origin;
 pub mod skipped;
 
 use std::borrow::Cow;
@@ -22,8 +23,8 @@ use quorate_machine::units::nanos;
 use quorate_machine::{AccountRef, Left, NO_MAXIMUM, NewTransfer, Position, Step, id, reply};
 use quorate_storage::state::{SimpleHold, TransferRow};
 
-use self::printed::Origin;
 use self::referred::Referred;
+use self::row_origin::RowOrigin;
 use crate::core::{ClientRequest, Result};
 use crate::input::amount::{SentAmount, TransferAmount};
 use crate::input::fields::Fields;
@@ -69,7 +70,7 @@ pub struct Draft<'a> {
     /// The transfer that `of` names, after [`Draft::refer_to`].
     referred: Option<Box<Referred>>,
     /// What a printed row names, until [`printed::follow_origins`] has checked it.
-    origin: Option<Box<Origin>>,
+    origin: Option<Box<RowOrigin>>,
 }
 
 /// The fields of a transfer that need the scale of its ledger.

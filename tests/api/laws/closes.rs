@@ -6,7 +6,7 @@ use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
 use super::node::{ASSETS, Node, World};
-use crate::market::{pay, step};
+use crate::market::{pay_minor_units, step};
 
 /// Returns a day of the year of the run.
 pub(super) fn day(month: usize, day: u64) -> String {
@@ -77,11 +77,7 @@ pub(super) fn check(node: &mut Node, month: usize) {
     // An export leaves out an imported transaction together with its reversal, which can have the same date or a later one.
     for later in [0, 1] {
         let id = format!("journal-{month}-{later}");
-        let sale = pay(
-            &format!("{ledger}:bank"),
-            &format!("{ledger}:shop"),
-            "10000",
-        );
+        let sale = pay_minor_units(&format!("{ledger}:bank"), &format!("{ledger}:shop"), 10000);
         for (id, month, posting) in [
             (id.clone(), month, sale),
             (format!("{id}.reversed"), month + later, step("refund", &id)),

@@ -2,12 +2,11 @@
 
 use std::collections::VecDeque;
 
-use quorate_test_support::cents;
 use quorate_test_support::random::Random;
 use serde_json::{Value, json};
 
 use super::node::{ACCOUNTS, ASSETS, World};
-use crate::market::{pay, with};
+use crate::market::{pay, pay_minor_units, with};
 
 /// Number of payments whose postings later steps can refer to.
 const THREADS_MAX: usize = 4;
@@ -173,7 +172,7 @@ impl Dealer {
             let asset = random.pick(&ASSETS).0;
             let [payer, payee] = [["ann", "bob"], ["shop", "bank"]]
                 .map(|names| format!("{asset}:{}", random.pick(&names)));
-            let payment = pay(&payer, &payee, &random.between(20, 2000).to_string());
+            let payment = pay_minor_units(&payer, &payee, random.between(20, 2000));
             match kind {
                 0..5 => with(payment, parts(asset, random)),
                 5..9 if random.percent(35) => {
@@ -195,11 +194,11 @@ impl Dealer {
         let [debit, credit] = [&ACCOUNTS[2..5], &ACCOUNTS[..2]]
             .map(|names| format!("{asset}:{}", random.pick(names)));
         match random.below(4) {
-            0 => pay(&debit, &credit, "500"),
+            0 => pay_minor_units(&debit, &credit, 500),
             1 => pay(&debit, &credit, "available"),
             2 => with(
                 pay(&debit, &credit, "owed"),
-                json!({ "max_amount": "7.00" }),
+                json!({ "max_amount_minor": "700" }),
             ),
             _ => with(
                 pay(&debit, &credit, "available"),
@@ -233,7 +232,7 @@ impl Dealer {
         };
         if is_one && random.percent(30) {
             let whole: u64 = first["amount"].as_str().unwrap().parse().unwrap();
-            fields["amount"] = json!(cents(random.between(1, whole / 2 + 2)));
+            fields["amount_minor"] = json!(random.between(1, whole / 2 + 2).to_string());
         }
         Step::Of(reference, fields)
     }
@@ -241,7 +240,7 @@ impl Dealer {
     fn refund(&self, payment: &Value, is_one: bool, random: &mut Random) -> Value {
         let refund = json!({ "kind": "refund", "keep_fee": payment["role"].is_null() && random.percent(50) });
         let bank_fee =
-            json!({ "account": format!("{}:loan", asset_of(payment)), "amount": "0.15" });
+            json!({ "account": format!("{}:loan", asset_of(payment)), "amount_minor": "15" });
         let more = match random.below(10) {
             0 if is_one => {
                 json!({ "chargeback": true, "bank_fee": bank_fee })

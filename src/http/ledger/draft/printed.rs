@@ -10,6 +10,7 @@ use quorate_raft::ReadLevel;
 use quorate_storage::clock;
 use quorate_storage::state::{ReadFault, Reading};
 
+use super::row_origin::RowOrigin;
 use super::{Draft, DraftCode};
 use crate::access::{Access, Scope};
 use crate::app::Shared;
@@ -29,19 +30,6 @@ const OF_ITS_BOOKS: [&str; 8] = [
     "refundable",
 ];
 
-/// The ledger and the date that a row names.
-#[derive(Clone, Debug)]
-pub struct Origin {
-    ledger: Option<String>,
-    dated: Option<Dated>,
-}
-
-impl Origin {
-    fn new(ledger: Option<String>, dated: Option<Dated>) -> Option<Box<Origin>> {
-        (ledger.is_some() || dated.is_some()).then(|| Box::new(Origin { ledger, dated }))
-    }
-}
-
 impl<'a> Draft<'a> {
     /// Converts a row of a file. `amount` is in minor units.
     pub fn of_row(row: quorate_interchange::Transfer, amount: u128) -> Draft<'a> {
@@ -53,7 +41,7 @@ impl<'a> Draft<'a> {
             amount,
             code: DraftCode::Named(row.code),
             linked: row.linked,
-            origin: Origin::new(row.ledger, row.dated),
+            origin: RowOrigin::new(row.ledger, row.dated),
             ..Draft::default()
         }
     }
@@ -75,19 +63,19 @@ impl<'a> Draft<'a> {
         let [ledger, date, created_at] = ["ledger", "date", "created_at"].map(&mut text);
         let metadata = metadata_pairs(&self.metadata);
         match Dated::read(date.as_deref(), created_at.as_deref(), &metadata) {
-            Ok(dated) => self.origin = Origin::new(ledger, dated),
+            Ok(dated) => self.origin = RowOrigin::new(ledger, dated),
             Err(why) => fields.wrong("date", why),
         }
     }
 }
 
-/// A row with an [`Origin`], as the thread of a read needs it.
+/// A row with an [`RowOrigin`], as the thread of a read needs it.
 struct Row {
     place: usize,
     id: String,
     accounts: [String; 2],
     metadata: String,
-    origin: Origin,
+    origin: RowOrigin,
 }
 
 /// Gives `drafts` the dates of their rows. Returns the place of each draft that names another ledger than its accounts have, and

@@ -3,7 +3,7 @@
 //! The transfer list of the pair `"date":"2026-01-31"` has the transfers of that day, but its number is a hash. Only this index tells
 //! a report which of these lists exist, and where in the log their transfers are. It may name too much, but never too little.
 //!
-//! The rows are in [`Table::Meta`]. They are no part of the digest. [`Coverage`] says for which entries they are complete.
+//! The rows are in [`Table::Meta`]. They are no part of the digest. [`DayCoverage`] says for which entries they are complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
@@ -24,14 +24,14 @@ const DAYS_MAX: usize = 40_000;
 
 /// The entries whose days are in the index. This row is written in the same batch as the journal records.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub struct Coverage {
+pub struct DayCoverage {
     /// Log index of the last entry.
     pub last: u64,
     /// The entries after the first of these log indexes and up to the second are left out.
     pub gap: Option<[u64; 2]>,
 }
 
-impl MetaRow for Coverage {
+impl MetaRow for DayCoverage {
     const KEY: &'static str = "days";
 }
 
@@ -44,7 +44,7 @@ pub struct OwnDays {
     days: BTreeMap<Day, Extent>,
     /// The days whose rows are outdated.
     unwritten: BTreeSet<Day>,
-    /// See [`Coverage::gap`].
+    /// See [`DayCoverage::gap`].
     pub gap: Option<[u64; 2]>,
     /// No entry after this log index has changed the day of a transfer.
     pub changed_until: u64,
@@ -52,7 +52,7 @@ pub struct OwnDays {
 
 impl OwnDays {
     /// Reads the rows of `db`, which have this `coverage`.
-    pub fn load(db: &Db, coverage: Coverage) -> Result<OwnDays, Fault> {
+    pub fn load(db: &Db, coverage: DayCoverage) -> Result<OwnDays, Fault> {
         let mut days = BTreeMap::new();
         let range = Range::from(PREFIX.as_bytes()).to(END.as_bytes());
         let mut rows = db.rows(Table::Meta, range, None);
@@ -105,6 +105,6 @@ impl OwnDays {
             batch.put(Table::Meta, format!("{PREFIX}{day}").as_bytes(), &value);
         }
         let gap = self.gap;
-        meta::put(batch, &Coverage { last, gap });
+        meta::put(batch, &DayCoverage { last, gap });
     }
 }

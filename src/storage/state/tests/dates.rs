@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use super::workload::Workload;
 use super::{open, tuning, unsynced_dir};
 use crate::LogEntry;
-use crate::state::db::own_days::Coverage;
+use crate::state::db::own_days::DayCoverage;
 use crate::state::db::{ROWS_READ, Table, meta};
 use crate::state::{DatePlace, Dates, ReadFault, Reading, Span, State, TransferQuery};
 use crate::testing::commands;
@@ -155,7 +155,7 @@ impl Books {
             let state = open(&path, tuning(false), None);
             let core = state.core();
             let mut batch = core.db.batch();
-            meta::delete::<Coverage>(&mut batch);
+            meta::delete::<DayCoverage>(&mut batch);
             for number in 0..100 {
                 batch.delete(Table::Meta, format!("day:{}", day(number)).as_bytes());
             }

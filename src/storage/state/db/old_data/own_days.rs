@@ -3,17 +3,17 @@
 
 use quorate_machine::Fault;
 
-use crate::state::db::own_days::Coverage;
+use crate::state::db::own_days::DayCoverage;
 use crate::state::db::{Db, meta};
 
 /// Returns the entries whose days `db` has. Its last entry is at `applied`.
-pub fn coverage(db: &Db, applied: u64) -> Result<Coverage, Fault> {
-    let stored: Coverage = meta::get(db)?.unwrap_or_default();
+pub fn coverage(db: &Db, applied: u64) -> Result<DayCoverage, Fault> {
+    let stored: DayCoverage = meta::get(db)?.unwrap_or_default();
     if stored.last == applied {
         return Ok(stored);
     }
     let start = stored.gap.map_or(stored.last, |[start, _]| start);
-    Ok(Coverage {
+    Ok(DayCoverage {
         last: applied,
         gap: Some([start.min(applied), applied]),
     })
