@@ -53,6 +53,7 @@ pub use dated::{Dated, keep_date};
 pub use dropped::Dropped;
 pub use problem::{Problem, Remedy, Unreadable};
 pub use text::decode;
+use text::format_of;
 use whole::rows;
 
 /// Reads all transfers of a file, and returns them in posting order. The column `amount` is in the unit of the asset.
