@@ -14,6 +14,7 @@ import unittest
 from decimal import Decimal
 
 import testbed
+from scales import advised_scales
 from testbed import BINARY as QUORATE
 
 FOLDER, BEANCOUNT = map(pathlib.Path, sys.argv[1:3])
@@ -60,7 +61,8 @@ def sums(table):
 
 
 def post(table, *options, code=0):
-    return run(QUORATE, "journal", "import", "-", "-o", "json", *options, text=table, code=code)
+    scales = advised_scales(table, options, ENVIRONMENT)
+    return run(QUORATE, "journal", "import", "-", "-o", "json", *options, *scales, text=table, code=code)
 
 
 def created(table, *options):
@@ -213,6 +215,11 @@ class Cases(unittest.TestCase):
         post(hledger(paid("1965-06-30", "cheque", "roof", "9 EUR")))
         self.assertIn("9.00", run(QUORATE, "trial-balance", "eur", "--at", "2020-01-01").stdout)
         self.assertIn("1965-06-30", run(QUORATE, "account", "statement", "roof@EUR", "--to", "2020-01-01").stdout)
+
+    def test_no_scale_is_guessed(self):
+        refused = run(QUORATE, "journal", "import", "-", text=hledger(paid("2025-06-02", "tea", "food", "500 JPY")), code=2)
+        self.assertIn("--scale JPY=0 is enough", refused.stderr)
+        self.assertEqual(balances(), {})
 
     def test_a_price_does_not_choose_the_scale(self):
         gas = paid("2025-06-02", "gas", "tank", "12.5 KG @ 1.333 EUR") + paid("2025-06-03", "gas", "tank", "0.5 KG @ 0.25 EUR")

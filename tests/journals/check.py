@@ -16,6 +16,7 @@ import sys
 import time
 
 import testbed
+from scales import advised_scales
 from testbed import BINARY as QUORATE
 
 FOLDER = pathlib.Path(sys.argv[1])
@@ -123,6 +124,7 @@ def check(name, journal, judges, options):
         for judge, found in judges.items():
             compare(f"{name} in {judge}", found, wanted)
         table = run("hledger", "-f", "-", "print", "-x", "-O", "csv", text=journal)
+        options = [*options, *advised_scales(table, options, ENVIRONMENT)]
         begun = time.monotonic()
         first = json.loads(quorate("import", "-", "-o", "json", *options, text=table))["summary"]
         took = time.monotonic() - begun

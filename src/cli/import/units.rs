@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use quorate_client::ledgers::Ledger;
-use quorate_interchange::journal::{Posting, Unit, by_transaction};
+use quorate_interchange::journal::{Posting, Unit};
 use quorate_machine::{ASSET_LEN_MAX, SCALE_MAX, id};
 
 use crate::cli::output::note;
 
-/// Common currencies with at most two decimal places. Their form does not tell them from shares or coins, which can have many.
-const CURRENCIES: &str = "AED ARS AUD BDT BGN BRL CAD CHF CLP CNY COP CZK DKK EGP EUR GBP HKD HUF IDR ILS INR ISK JPY KES KRW KZT MAD \
-    MXN MYR NGN NOK NZD PEN PHP PKR PLN QAR RON RSD RUB SAR SEK SGD THB TRY TWD UAH USD VND ZAR";
+/// Common currencies that have cents. Only a user knows the scale of any other asset: all amounts in the first file can be whole.
+const WITH_CENTS: &str = "AED ARS AUD BDT BGN BRL CAD CHF CNY COP CZK DKK EGP EUR GBP HKD HUF IDR ILS INR KES KZT MAD MXN MYR NGN NOK \
+    NZD PEN PHP PKR PLN QAR RON RSD RUB SAR SEK SGD THB TRY TWD UAH USD ZAR";
 
 /// The options for commodities.
 #[derive(Debug, Args)]
@@ -19,7 +19,7 @@ pub struct Units {
     /// Asset code of a commodity, such as '$=USD'. The option can be repeated.
     #[arg(long = "commodity", value_name = "NAME=CODE", value_parser = commodity)]
     commodities: Vec<(String, String)>,
-    /// Decimal places of a new ledger, such as EUR=2. They never change. The option can be repeated [default: as in the file].
+    /// Decimal places of a new ledger, such as EUR=2. They never change. The option can be repeated [default: 2 for common currencies with cents].
     #[arg(long = "scale", value_name = "CODE=PLACES", value_parser = scale)]
     scales: Vec<(String, u8)>,
     /// Round amounts that have more decimal places than their ledger.
@@ -66,14 +66,13 @@ impl Units {
         ledgers: &[Ledger],
     ) -> Result<BTreeMap<String, Unit>, String> {
         let mut units = self.assets(file, postings, ledgers)?;
-        let mut scales = guess_scales(postings, &units);
         let existing: BTreeMap<_, _> = ledgers
             .iter()
             .map(|ledger| (ledger.id.clone(), ledger.scale))
             .collect();
         let mut fixed = existing.clone();
         for (ledger, wanted) in &self.scales {
-            if !existing.contains_key(ledger) && !scales.contains_key(ledger) {
+            if !existing.contains_key(ledger) && units.values().all(|unit| unit.ledger != *ledger) {
                 return Err(format!(
                     "--scale: no commodity of {file} belongs to the ledger {ledger}"
                 ));
@@ -85,9 +84,16 @@ impl Units {
                 ));
             }
         }
-        scales.extend(fixed);
-        for unit in units.values_mut() {
-            unit.scale = scales[&unit.ledger];
+        let mut unknown = Vec::new();
+        for (commodity, unit) in &mut units {
+            let has_cents = WITH_CENTS.split(' ').any(|code| code == unit.asset);
+            match fixed.get(&unit.ledger).copied().or(has_cents.then_some(2)) {
+                Some(scale) => unit.scale = scale,
+                None => unknown.push(ask_for_scale(file, commodity, unit, postings)),
+            }
+        }
+        if !unknown.is_empty() {
+            return Err(unknown.join("\n"));
         }
         let is_too_precise = |posting: &&mut Posting| {
             posting.amount.needed_places() > units[&posting.commodity].scale
@@ -180,28 +186,18 @@ impl Units {
     }
 }
 
-/// Returns for each ledger the most decimal places of its `postings`.
-fn guess_scales(postings: &[Posting], units: &BTreeMap<String, Unit>) -> BTreeMap<String, u8> {
-    let mut scales = BTreeMap::new();
-    for postings in by_transaction(postings) {
-        let is_exchange = postings
-            .iter()
-            .any(|posting| posting.commodity != postings[0].commodity);
-        for posting in postings {
-            let Unit { ledger, asset, .. } = &units[&posting.commodity];
-            // All amounts in the first file can be whole, so what looks like a currency gets at least two places.
-            let has_cents =
-                asset.len() == 3 && asset.bytes().all(|byte| byte.is_ascii_alphabetic());
-            let scale = scales
-                .entry(ledger.clone())
-                .or_insert(if has_cents { 2 } else { 0 });
-            // A quantity times a price can have any number of places, and hledger pads other amounts of the currency with zeros.
-            if !has_cents || !CURRENCIES.contains(&asset.to_uppercase()) {
-                *scale = posting.amount.places().min(SCALE_MAX).max(*scale);
-            } else if !is_exchange {
-                *scale = posting.amount.needed_places().min(SCALE_MAX).max(*scale);
-            }
-        }
-    }
-    scales
+/// Says that the new ledger `unit` of `commodity` needs a scale, and which one its `postings` need.
+fn ask_for_scale(file: &str, commodity: &str, unit: &Unit, postings: &[Posting]) -> String {
+    let own = postings
+        .iter()
+        .filter(|posting| posting.commodity == commodity);
+    let places = own
+        .map(|posting| posting.amount.places())
+        .max()
+        .unwrap_or(0);
+    let Unit { ledger, asset, .. } = unit;
+    format!(
+        "{file}: the new ledger {ledger} needs its number of decimal places, which never changes. For this file, --scale {asset}={} is enough",
+        places.min(SCALE_MAX)
+    )
 }
