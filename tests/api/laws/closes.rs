@@ -63,7 +63,10 @@ fn reports(node: &mut Node, ledger: &str, month: usize) -> Vec<(String, Value)> 
         keep_figures(&mut report);
         reports.push((path, report));
     }
-    for command in ["journal export", "transfer list --by date -o spreadsheet"] {
+    for command in [
+        "journal export --credits-positive",
+        "transfer list --by date -o spreadsheet",
+    ] {
         let line = format!("{command} --ledger {ledger} --from {from} --to {to}");
         let output = node.command(&line);
         reports.push((line, output.into()));

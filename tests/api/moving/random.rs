@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use super::Cluster;
 use crate::cli::program;
-use crate::market::{step, with};
+use crate::market::{pay, step, with};
 use crate::nodes::run;
 
 const REQUESTS: u64 = 320;
@@ -93,6 +93,7 @@ impl Author<'_> {
                 self.amend().await;
             }
         }
+        self.write_disputes().await;
         // The old books then have overdrafts, holds beyond a limit, and accounts and days that accept nothing.
         let limited = json!({ "limits": { "debits_must_not_exceed_credits": true } });
         self.must("PATCH", "accounts/usd:bank", limited).await;
@@ -113,6 +114,41 @@ impl Author<'_> {
         self.cluster
             .run(0, "ledger close usd --before 2025-02-01")
             .await;
+    }
+
+    /// Posts a dispute in each state. Random steps reach some of them only with a few seeds.
+    async fn write_disputes(&self) {
+        let post = async |id: String, posting: Value| {
+            self.must(
+                "POST",
+                "transactions",
+                json!({ "id": id, "postings": [posting] }),
+            )
+            .await;
+        };
+        for state in ["open", "won", "lost", "withdrawn"] {
+            let (paid, taken) = (format!("paid-{state}"), format!("taken-{state}"));
+            post(paid.clone(), pay("usd:bank", "usd:fees", "1.00")).await;
+            post(
+                taken,
+                with(step("refund", &paid), json!({ "chargeback": true })),
+            )
+            .await;
+        }
+        let withdrawal = json!({ "reversal": true, "force": true, "chargeback": false });
+        for (state, fields) in [
+            ("won", json!({ "dispute": "won" })),
+            ("withdrawn", withdrawal),
+        ] {
+            let back = with(step("refund", &format!("taken-{state}")), fields);
+            post(format!("back-{state}"), back).await;
+        }
+        self.must(
+            "PUT",
+            "transfers/taken-lost/dispute",
+            json!({ "dispute": "lost" }),
+        )
+        .await;
     }
 
     fn date(&mut self) -> String {
