@@ -61,7 +61,7 @@ def sums(table):
 
 
 def post(table, *options, code=0):
-    scales = advised_scales(table, options, ENVIRONMENT)
+    scales = advised_scales(table, [option for option in options if option != "--dry-run"], ENVIRONMENT)
     return run(QUORATE, "journal", "import", "-", "-o", "json", *options, *scales, text=table, code=code)
 
 
@@ -190,7 +190,7 @@ class Cases(unittest.TestCase):
         self.assertIn('* a \\ "b",\n    ; shop: 7\n', export().stdout)
         for name in ["household.journal", "names.journal"]:
             journal = (JOURNALS / name).read_text()
-            post(hledger(journal))
+            post(hledger(journal), *(["--scale", "CNY=3"] if "CNY" in journal else []))
             self.assertEqual(created(ledger(journal)), 0)
 
     def test_beancount_2_and_3_are_read(self):

@@ -150,6 +150,7 @@ def main():
     for path in sorted(JOURNALS.glob("*.journal")) + sorted(JOURNALS.glob("*.ledger")):
         journal = path.read_text()
         options = ["--commodity", "$=USD"] if "$" in journal else []
+        options += ["--scale", "CNY=3"] if "CNY" in journal else []
         check(path.name, journal, {"ledger": of_ledger(journal)}, options)
     for path in sorted(JOURNALS.glob("*.beancount")):
         # A position that is sold has its cost and its price. Beancount balances the cost, and hledger accepts only one.

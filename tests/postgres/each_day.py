@@ -163,7 +163,7 @@ class Books:
         self.post("payment", {**self.payment(), "fee": {"account": fees, "share": "10%"}}, self.some_day())
         self.post("hold", {**self.payment(), "kind": "hold"}, self.some_day())
         firsts = [posting for posting in self.postings if "/" not in posting.id]
-        self.post("refund", {"kind": "refund", "of": self.dice.choice(firsts).id, "amount": "1.00"}, self.some_day())
+        self.post("refund", {"kind": "refund", "of": self.dice.choice(firsts).id, "amount": "1.00", "reversal": False}, self.some_day())
         changed, own_day = self.dice.choice(self.postings), self.some_day()
         name = changed.id.replace("/", "%2F") if "/" in changed.id else f"{changed.id}%2F1"
         if self.send("change", "PATCH", f"transfers/{name}", metadata={"date": own_day and str(own_day)}):

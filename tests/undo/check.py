@@ -16,7 +16,7 @@ import testbed
 from testbed import BINARY, PATIENCE, wait_for
 
 NUMBERS = itertools.count()
-ALWAYS = ("2000-01-01", "2500-01-01")
+ALWAYS = ("2000-01-01T00:00:00Z", "2500-01-01T00:00:00Z")
 # With one date for a payment and its refunds, midnight cannot change a result.
 DAY = "2021-06-01"
 USAGE, NOT_FOUND, UNKNOWN, FORBIDDEN, INCOMPLETE = 2, 3, 7, 8, 10
