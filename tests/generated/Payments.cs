@@ -43,7 +43,7 @@ var refunded = (await transfers.CreateTransferAsync(new("cs-refund", kind: "refu
 Expect(2, refunded.Postings!.Count);
 Expect("fee", (await transfers.GetTransferAsync("cs-capture/2", minIndex: captured.Index)).Ok()!.Role);
 
-var huge = new CreateTransferRequest("cs-huge", debitAccount: "cs:bank", creditAccount: "cs:vault", amountMinor: Huge);
+var huge = new CreateTransfersRequestTransfersInner("cs-huge", debitAccount: "cs:bank", creditAccount: "cs:vault", amountMinor: Huge);
 Expect("created", (await transfers.CreateTransfersAsync(new([huge]))).Ok()!.VarResults[0].Result);
 Expect(Huge, (await accounts.GetAccountAsync("cs:vault")).Ok()!.Balance.Balance);
 Expect(Huge, (await transfers.ListTransfersAsync(account: "cs:vault")).Ok()!.Data[0].Amount);

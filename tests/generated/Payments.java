@@ -44,7 +44,7 @@ public class Payments {
     expect(2, post(new CreateTransferRequest().id("java-refund").kind("refund").of("java-capture")).getPostings().size());
     expect("fee", transfer("java-capture/2").getRole());
 
-    var huge = new CreateTransferRequest().id("java-huge").debitAccount("java:bank").creditAccount("java:vault").amountMinor(HUGE);
+    var huge = new CreateTransfersRequestTransfersInner().id("java-huge").debitAccount("java:bank").creditAccount("java:vault").amountMinor(HUGE);
     var batch = TransfersApi.APICreateTransfersRequest.newBuilder().createTransfersRequest(new CreateTransfersRequest().addTransfersItem(huge));
     expect("created", transfers.createTransfers(batch.build()).getResults().get(0).getResult());
     expect(HUGE, balance("java:vault").getBalance());

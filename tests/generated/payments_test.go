@@ -78,10 +78,11 @@ func TestPayments(t *testing.T) {
 	expect(t, "2", len(must(post(*refund).Execute()).Postings))
 	expect(t, "fee", must(transfers.GetTransfer(ctx, "go-capture/2").MinIndex(captured.Index).Execute()).GetRole())
 
-	row := transfer("go-huge", "go:bank", "go:vault", "")
-	row.Amount = nil
+	row := quorate.NewCreateTransfersRequestTransfersInner("go-huge")
+	row.SetDebitAccount("go:bank")
+	row.SetCreditAccount("go:vault")
 	row.SetAmountMinor(huge)
-	batch := quorate.CreateTransfersRequest{Transfers: []quorate.CreateTransferRequest{row}}
+	batch := quorate.CreateTransfersRequest{Transfers: []quorate.CreateTransfersRequestTransfersInner{*row}}
 	expect(t, "created", must(transfers.CreateTransfers(ctx).CreateTransfersRequest(batch).Execute()).Results[0].Result)
 	expect(t, huge, must(accounts.GetAccount(ctx, "go:vault").Execute()).Balance.Balance)
 	expect(t, huge, must(transfers.ListTransfers(ctx).Account("go:vault").Execute()).Data[0].Amount)
