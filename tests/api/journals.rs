@@ -280,8 +280,8 @@ fn an_exported_transaction_is_not_posted_again() {
         };
         let fee = exported("fee-1", "bank", "users:alice", "5.00");
         let yen = exported("fee-2", "cash", "shop", "500").replace('$', "JPY");
-        for rows in [fee.clone(), yen] {
-            let ran = import(&url, &[rows], &[]).await;
+        for (rows, options) in [(fee.clone(), &[][..]), (yen, &["--scale", "JPY=0"])] {
+            let ran = import(&url, &[rows], options).await;
             assert_eq!(ran.json()["summary"], summary(0, 1), "{ran:?}");
         }
         for target in ["/v1/accounts/bank@USD", "/v1/ledgers/jpy"] {
