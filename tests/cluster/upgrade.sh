@@ -143,7 +143,8 @@ TAG=$("$OLD" kv put kept old "${PATIENT[@]}" --output json | field mod_index)
 OLD_CLUSTER_VERSION=$(finish_upgrade "$OLD")
 count &
 COUNTING=$!
-start_posting "$OLD" "$BIN"
+# The command line is upgraded first, because a new node refuses the bare digits of the old one.
+start_posting "$BIN" "$BIN"
 go_on
 "$OLD" backup save "$WORK/old.backup" >/dev/null
 for node in 1 2 3; do
