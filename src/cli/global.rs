@@ -55,6 +55,9 @@ pub struct Global {
     /// File with the token of this client, which is read again when it changes. The environment variable QUORATE_TOKEN can contain the token itself.
     #[arg(long, global = true, hide_short_help = true, env = "QUORATE_TOKEN_FILE", value_name = "FILE", value_parser = path)]
     token_file: Option<PathBuf>,
+    /// Send the token to other machines without encryption, because a VPN protects the network. It has no effect with --ca.
+    #[arg(long, global = true, hide_short_help = true, env = "QUORATE_INSECURE_PLAIN_TOKEN", value_parser = switch)]
+    pub insecure_plain_token: bool,
     /// Time for all attempts together [default: 10s, init and etcd 60s, node 5m, backup 10m].
     #[arg(long, global = true, hide_short_help = true, value_parser = duration)]
     timeout: Option<Duration>,
@@ -123,6 +126,15 @@ impl From<Consistency> for Level {
 fn path(text: &str) -> Result<PathBuf, String> {
     check_visible(text)?;
     Ok(PathBuf::from(text))
+}
+
+/// Parses the environment variable of a flag. An empty one counts as unset, and a typing error switches no protection off.
+fn switch(text: &str) -> Result<bool, String> {
+    match text {
+        "true" | "1" => Ok(true),
+        "false" | "0" | "" => Ok(false),
+        _ => Err("write true or false".to_owned()),
+    }
 }
 
 fn session_path(text: &str) -> Result<PathBuf, String> {
@@ -197,10 +209,18 @@ impl Global {
             Some(connector) => Client::encrypted(endpoints, options, connector),
             None => Client::new(endpoints, options),
         };
-        let client = client
-            .map_err(|why| Failure::usage(format!("--endpoint or QUORATE_ENDPOINTS: {why}")))?
-            .on_warning(warn_once);
+        let wrong_endpoint =
+            |why| Failure::usage(format!("--endpoint or QUORATE_ENDPOINTS: {why}"));
+        let mut client = client.map_err(wrong_endpoint)?.on_warning(warn_once);
+        if self.insecure_plain_token {
+            client = client.insecure_plain_token();
+        }
         if let Some(path) = self.token_file()? {
+            // The error of the client would seem to be one of the file.
+            for address in client.endpoints() {
+                let permitted = client.plain_token().check(address);
+                permitted.map_err(wrong_endpoint)?;
+            }
             let client = client.with_token_file(path);
             return client.map_err(|error| wrong_token_file(path, &error));
         }
@@ -375,11 +395,12 @@ fn write(client: &Client, mut session: Session, file: &Path) -> io::Result<()> {
     opened.set_len(text.len() as u64)
 }
 
-/// Reads the token in the first line of `file`.
+/// Reads the token in the first line of `file` that is not blank.
 fn read(mut file: &File) -> io::Result<Option<Session>> {
     let mut text = String::new();
     file.read_to_string(&mut text)?;
-    match text.lines().next().unwrap_or_default().trim() {
+    // Only a blank file is a new session. Any other file would be overwritten.
+    match text.trim_start().lines().next().unwrap_or_default().trim() {
         "" => Ok(None),
         token => match token.parse() {
             Ok(session) => Ok(Some(session)),

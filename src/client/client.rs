@@ -10,6 +10,7 @@ use quorate_net::tls::connector::CertificateFault;
 use tokio::sync::Semaphore;
 
 use super::balancer::{Balancer, Contact};
+use super::plain_token::PlainToken;
 use super::pool::{Pool, authority, refuse_password};
 use super::request::Level;
 use super::session::{self, Session};
@@ -129,25 +130,47 @@ impl Client {
     /// Returns a client like this one, which sends `token` with every request.
     ///
     /// # Errors
-    /// If the token has characters that no token has.
+    /// If the token has characters that no token has, or would travel in plain text: to another machine, or from a client that is
+    /// [encrypted](Client::encrypted).
     pub fn with_token(&self, token: &str) -> Result<Client, String> {
-        Ok(self.sending(TokenSource::fixed(token)?))
+        self.sending(TokenSource::fixed(token)?)
     }
 
     /// Returns a client like this one, which sends the token in the file `path` with every request. It reads the file
     /// again when the file changes, and when a node refuses the token.
     ///
     /// # Errors
-    /// If the file cannot be read, or contains no token.
+    /// If the file cannot be read, or contains no token. Also see [`Client::with_token`].
     pub fn with_token_file(&self, path: impl AsRef<Path>) -> io::Result<Client> {
-        Ok(self.sending(TokenSource::from_file(path.as_ref())?))
+        let token = TokenSource::from_file(path.as_ref())?;
+        self.sending(token).map_err(io::Error::other)
     }
 
-    fn sending(&self, token: TokenSource) -> Client {
-        Client {
+    fn sending(&self, token: TokenSource) -> Result<Client, String> {
+        // The pool checks each request too, but a wrong endpoint would then show only when the others have failed.
+        for address in self.endpoints() {
+            self.plain_token().check(address)?;
+        }
+        Ok(Client {
             pool: Arc::new(self.pool.with_token(token)),
             ..self.clone()
+        })
+    }
+
+    /// Returns a client like this one that has no token yet, and may send one to other machines without encryption. Use it only if
+    /// something else protects the network, such as a VPN. An [encrypted](Client::encrypted) client never does so.
+    #[must_use]
+    pub fn insecure_plain_token(&self) -> Client {
+        Client {
+            pool: Arc::new(self.pool.trusting_the_network()),
+            ..self.clone()
         }
+    }
+
+    /// Returns where this client sends a token without encryption.
+    #[doc(hidden)]
+    pub fn plain_token(&self) -> PlainToken {
+        self.pool.plain_token()
     }
 
     /// Returns a clone of this client with other options.

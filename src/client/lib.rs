@@ -92,6 +92,7 @@ pub mod lock;
 mod pages;
 mod parts;
 mod paths;
+mod plain_token;
 mod pool;
 pub mod request;
 pub mod save;
@@ -112,6 +113,8 @@ pub use amount::{Amount, Quantity};
 pub use answer::{Answer, Error, Page, Problem, Read, Rejection, Unavailable, Unknown, Written};
 pub use client::{Client, Options};
 pub use pages::Rows;
+#[doc(hidden)]
+pub use plain_token::PlainToken;
 #[doc(hidden)]
 pub use pool::open;
 pub use pool::{Content, Pool, SendError, authority, refuse_password, url};

@@ -25,6 +25,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{timeout, timeout_at};
 use tokio_util::either::Either;
 
+use super::plain_token::PlainToken;
 use super::token::TokenSource;
 
 /// Maximum time to establish a connection. An encrypted connection may take twice as long, because it needs two round trips.
@@ -116,6 +117,8 @@ pub struct Pool {
     connector: Option<Connector>,
     /// The token of all requests.
     token: Option<TokenSource>,
+    /// Applies to every request with a token, also if the caller has set the header or chosen the address.
+    plain_token: PlainToken,
     /// Set if the pool refuses addresses without encryption.
     needs_encryption: bool,
     /// Set if the connections go through the laboratory of `quorate dev`.
@@ -136,6 +139,7 @@ impl Pool {
     /// Creates a pool that encrypts connections with `connector`. Without one, it refuses addresses that require encryption.
     pub fn new(connector: Option<Connector>) -> Pool {
         Pool {
+            plain_token: PlainToken::of(connector.is_some(), false),
             connector,
             ..Pool::default()
         }
@@ -150,6 +154,8 @@ impl Pool {
         laboratory: Option<Laboratory>,
     ) -> Pool {
         Pool {
+            // The settings of the node decide.
+            plain_token: PlainToken::Anywhere,
             needs_encryption,
             laboratory,
             ..Pool::new(connector)
@@ -170,8 +176,21 @@ impl Pool {
     pub(super) fn with_token(&self, token: TokenSource) -> Pool {
         Pool {
             token: Some(token),
+            plain_token: self.plain_token,
             ..Pool::new(self.connector.clone())
         }
+    }
+
+    /// Returns a new pool with the same connector and without a token, for a network that the user trusts.
+    pub(super) fn trusting_the_network(&self) -> Pool {
+        Pool {
+            plain_token: PlainToken::of(self.connector.is_some(), true),
+            ..Pool::new(self.connector.clone())
+        }
+    }
+
+    pub(super) fn plain_token(&self) -> PlainToken {
+        self.plain_token
     }
 
     pub(super) fn token(&self) -> Option<&TokenSource> {
@@ -222,6 +241,10 @@ impl Pool {
         headers.insert(header::HOST, host_header(address)?);
         if let Some(token) = &self.token {
             headers.insert(header::AUTHORIZATION, token.present());
+        }
+        if headers.contains_key(header::AUTHORIZATION) {
+            let permitted = self.plain_token.check(address);
+            permitted.map_err(SendError::NotSent)?;
         }
         let no_answer = |why: &str| SendError::NoAnswer(broken(address, why));
         loop {

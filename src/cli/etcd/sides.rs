@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::{Connector, authority, refuse_password};
+use quorate_client::{Connector, PlainToken, authority, refuse_password};
 use quorate_etcd::AuthenticateRequest;
 use quorate_etcd::client::{EtcdClient, EtcdOptions, Login};
 
@@ -112,6 +112,13 @@ impl Side<'_> {
         let endpoints: Result<Vec<String>, String> = urls.map(authority).collect();
         let endpoints = endpoints.map_err(usage)?;
         let is_encrypted = endpoints.iter().any(|url| url.starts_with("https://"));
+        if !matches!(self.login, Login::Implicit) {
+            let encrypts = is_encrypted || self.ca.is_some();
+            let plain_token = PlainToken::of(encrypts, global.insecure_plain_token);
+            for address in &endpoints {
+                plain_token.check(address).map_err(usage)?;
+            }
+        }
         let connector = is_encrypted.then(|| Connector::for_http2(self.ca, self.cert, self.key));
         let options = EtcdOptions {
             endpoints,

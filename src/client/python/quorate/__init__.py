@@ -38,6 +38,7 @@ __all__ = [
 def connect(
     endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
     timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None, escaped_keys: bool = False,
+    insecure_plain_token: bool = False,
 ) -> Client:
     """Creates a client, which threads can share. It connects at the first request.
 
@@ -46,15 +47,17 @@ def connect(
     `timeout` is the time in seconds for all attempts of one request. `consistency` is the level of reads.
     `session` continues the session of another client. With `escaped_keys`, all keys and prefixes are in the form of `escape_key`,
     and lists have the keys that are not UTF-8 too.
+    A token leaves this machine only encrypted. Without `ca`, `insecure_plain_token` lifts that, for a network that a VPN protects.
     """
-    return Client(AsyncClient(Caller(BlockingIo, endpoints, token, token_file, ca, timeout, consistency, session, escaped_keys)))
+    return Client(AsyncClient(Caller(BlockingIo, endpoints, token, token_file, ca, timeout, consistency, session, escaped_keys, insecure_plain_token)))
 
 
 def connect_async(
     endpoints: str | Sequence[str], *, token: str | None = None, token_file: File | None = None, ca: File | None = None,
     timeout: float | timedelta = 10, consistency: Level = "leader", session: str | None = None, escaped_keys: bool = False,
+    insecure_plain_token: bool = False,
 ) -> AsyncClient:
     """Creates a client for one event loop of asyncio at a time. The arguments are those of `connect`."""
     from ._async_io import AsyncIo
 
-    return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session, escaped_keys))
+    return AsyncClient(Caller(AsyncIo, endpoints, token, token_file, ca, timeout, consistency, session, escaped_keys, insecure_plain_token))

@@ -24,7 +24,7 @@ from ._headers import Headers
 from ._http import Connection, Pool, encode
 from ._io import Io, NotSent, TimedOut
 from ._minor_units import drop_names, restore_names
-from ._token import File, Token
+from ._token import File, Token, plain_token_refusal
 from ._turns import CALLS_MAX
 
 Json = Dict[str, Any]
@@ -105,7 +105,7 @@ class Caller:
 
     def __init__(
         self, new_io: Callable[[], Io], endpoints: str | Sequence[str], token: str | None, token_file: File | None,
-        ca: File | None, timeout: float | timedelta, level: Level, session: str | None, escapes_keys: bool,
+        ca: File | None, timeout: float | timedelta, level: Level, session: str | None, escapes_keys: bool, is_network_trusted: bool,
     ) -> None:
         self._endpoints = Endpoints(endpoints)
         if isinstance(timeout, timedelta):
@@ -124,6 +124,9 @@ class Caller:
         self.session = session
         # Loading the authorities of the machine takes longer than many requests.
         needs_tls = ca is not None or any(endpoint.address.is_encrypted for endpoint in self._endpoints.all)
+        self._token_refusal = plain_token_refusal(self._endpoints.all, needs_tls, is_network_trusted)
+        if self._token_refusal and self._token.header():
+            raise ValueError(self._token_refusal)
         tls = ssl.create_default_context(cafile=ca) if needs_tls else None
         self._new_pool: Callable[[], Pool] = lambda: Pool(new_io(), tls)
         self._pool, self._process = self._new_pool(), os.getpid()
@@ -201,6 +204,8 @@ class Caller:
         for name, value in headers.items():
             if not re.fullmatch(r"[!-~]+( +[!-~]+)*" if is_raw else r"[!-~]+", value):
                 raise ValueError(f"{name} must consist of visible ASCII characters, not {value!r}")
+        if self._token_refusal and "authorization" in headers:
+            raise ValueError(self._token_refusal)
         is_read, is_stream = method == "GET", headers.get("accept") == "text/event-stream"
         sent = {"accept": "application/json", **headers}
         if is_read and not is_raw:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import re
 import stat
 from contextlib import suppress
-from typing import Union
+from typing import Sequence, Union
+
+from ._endpoints import Endpoint
 
 File = Union[str, "os.PathLike[str]"]
 
@@ -15,6 +18,27 @@ def to_header(token: str) -> str:
     if not re.fullmatch(r"[!-~]+", token.strip()):
         raise ValueError("the token is empty, or has characters that no token has")
     return f"Bearer {token.strip()}"
+
+
+def is_loopback(host: str) -> bool:
+    """Only the text counts, because a name server could change its answer before the connection is made."""
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+def plain_token_refusal(endpoints: Sequence[Endpoint], encrypts: bool, is_network_trusted: bool) -> str | None:
+    """Returns why no token may be sent. A client `encrypts` if it has a certificate authority or an endpoint with https://."""
+    for url, address, _ in endpoints:
+        if address.is_encrypted:
+            continue
+        leak = f"{url} would get the token in plain text"
+        if encrypts:
+            return f"{leak}: a client with a certificate authority or an encrypted endpoint needs https:// in every URL"
+        if not is_network_trusted and not is_loopback(address.host):
+            return f"{leak}: write https://, or set insecure_plain_token if a VPN protects the network"
+    return None
 
 
 def version_of(status: os.stat_result) -> tuple[int, int, int]:

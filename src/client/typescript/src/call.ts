@@ -4,7 +4,7 @@ import { Endpoints } from "./endpoints.js";
 import { EventParser } from "./events.js";
 import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
 import { dropNames, restoreNames } from "./minor-units.js";
-import type { Token } from "./token.js";
+import { type Token, plainTokenRefusal } from "./token.js";
 import { END_MARK, Limit, type Reply, TIMER_MAX, type Transport, withoutEndMark } from "./transport.js";
 import { Turns } from "./turns.js";
 
@@ -22,6 +22,8 @@ export interface Options {
   tokenFile?: string;
   /** The file with the certificate authority of the nodes. Only in Node.js. */
   ca?: string;
+  /** Sends the token to other machines without encryption, because a VPN protects the network. It has no effect with `ca`. */
+  insecurePlainToken?: boolean;
   /** Seconds for all attempts of one request. The default is 10. */
   timeout?: number;
   /** The level of reads. The default is `leader`. */
@@ -141,13 +143,16 @@ export class Caller {
   readonly #transport: Transport;
   readonly #endpoints: Endpoints;
   readonly #token: Token;
+  readonly #tokenRefusal: string | undefined;
   readonly #timeout: number;
   readonly #turns = new Turns();
 
-  constructor(transport: Transport, endpoints: string | readonly string[], token: Token, options: Omit<Options, "token" | "tokenFile" | "ca">) {
-    const { timeout = 10, consistency = "leader", session, escapedKeys = false, ...rest } = options;
+  constructor(transport: Transport, endpoints: string | readonly string[], token: Token, options: Omit<Options, "token" | "tokenFile">) {
+    const { timeout = 10, consistency = "leader", session, escapedKeys = false, ca, insecurePlainToken, ...rest } = options;
     only(rest);
     this.#endpoints = new Endpoints(endpoints);
+    this.#tokenRefusal = plainTokenRefusal(this.#endpoints.all, ca !== undefined, insecurePlainToken === true);
+    if (this.#tokenRefusal && token(false)) throw new TypeError(this.#tokenRefusal);
     if (!Number.isFinite(timeout) || timeout <= 0) throw new TypeError(`timeout must be a positive number of seconds, not ${timeout}`);
     if (!["leader", "lease", "follower"].includes(consistency)) {
       throw new TypeError(`consistency must be leader, lease or follower, not ${consistency}`);
@@ -240,6 +245,7 @@ export class Caller {
     for (const [name, value] of Object.entries(headers)) {
       if (!visible.test(value)) throw new TypeError(`${name} must consist of visible ASCII characters, not ${JSON.stringify(value)}`);
     }
+    if (this.#tokenRefusal && "authorization" in headers) throw new TypeError(this.#tokenRefusal);
     const isRead = method === "GET";
     const sent: Record<string, string> = { accept: "application/json", ...headers };
     if (this.escapesKeys && !isRaw && WITH_KEYS.test(`${method} ${path}`)) query = { escaped: true, ...query };

@@ -35,8 +35,8 @@ function fileToken(file: string): Token {
 }
 
 /** Creates a client; see `connect` in index.ts. */
-export function connect(endpoints: string | readonly string[], { token, tokenFile, ca, ...options }: Options = {}): Client {
+export function connect(endpoints: string | readonly string[], { token, tokenFile, ...options }: Options = {}): Client {
   if (token !== undefined && tokenFile !== undefined) throw new TypeError("give either a token or a token file, not both");
-  const authorities = ca === undefined ? undefined : readFileSync(ca);
+  const authorities = options.ca === undefined ? undefined : readFileSync(options.ca);
   return new Client(new Caller(transport(authorities), endpoints, tokenFile === undefined ? fixedToken(token) : fileToken(tokenFile), options));
 }

@@ -48,7 +48,9 @@ export const token = {
 export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false, warn } = {}) {
   const sent = { ...headers };
   if (method === 'GET' && /\/(transfers|transactions|kv-history)\b/.test(path)) sent.Prefer = 'refunds, authors, dates, disputes, steps';
-  if (token.get()) sent.Authorization = `Bearer ${token.get()}`;
+  // A member can have a URL without encryption. Browsers block it on an encrypted page, except on the user's own machine.
+  const isDowngrade = location.protocol === 'https:' && /^http:/i.test(url || '');
+  if (token.get() && !isDowngrade) sent.Authorization = `Bearer ${token.get()}`;
   const began = performance.now();
   let response, bytes;
   try {
