@@ -277,6 +277,7 @@ impl Node {
         )
         .await?;
         raft.set_profile(profile);
+        let backup_key_file = config.backup.key_file.clone();
         let backups =
             quorate_backup::Service::start(BackupSource::new(raft.clone()), config.backup)?;
 
@@ -309,6 +310,7 @@ impl Node {
             urls,
             etcd_url,
             tls,
+            backup_key_file,
             joining,
             laboratory,
         };

@@ -144,6 +144,16 @@ impl Encryption {
         Ok(result)
     }
 
+    /// Returns whether new objects are encrypted.
+    pub fn encrypts(&self) -> bool {
+        self.key.is_some()
+    }
+
+    /// Returns the size that [`Encryption::save`] gives a backup of `size` bytes.
+    pub fn saved_size(&self, size: u64) -> u64 {
+        stored_size(self.key, size)
+    }
+
     /// Stores the backup that `write` writes in `out`, encrypted if there is a key.
     ///
     /// # Errors

@@ -114,6 +114,10 @@ fn append_key(path: &Path) -> io::Result<BackupKeyId> {
     file.lock()?;
     let text = text_of(&file)?;
     let last = Keys::parse(&text)?.newest().map_or(0, BackupKeyId::number);
+    // The operator has chosen the readers of a file that has keys.
+    if last == 0 {
+        directory::make_private(&file)?;
+    }
     let key = Key256::generate();
     let id = last.checked_add(1).and_then(|number| id_of(number, &key));
     let id = id.ok_or_else(|| io::Error::other("it has the highest possible number"))?;

@@ -55,6 +55,7 @@ pub use key_use::{KeyUse, key_use};
 pub use keys::Keys;
 pub use location::Location;
 pub use objects::Point;
+pub use policy::download_encryption;
 pub use repository::Repository;
 pub use restore::{Rebuilt, Request, rebuild};
 pub use service::{BackupOptions, Service};

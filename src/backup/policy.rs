@@ -17,10 +17,6 @@ pub struct KeyChoice<'a> {
 }
 
 impl KeyChoice<'_> {
-    fn keys(&self) -> Result<Keys> {
-        self.file.map_or_else(|| Ok(Keys::default()), Keys::load)
-    }
-
     fn recorded(&self) -> Result<Option<BackupKeyId>> {
         Ok(self.source.policy()?.and_then(|policy| policy.key))
     }
@@ -29,14 +25,14 @@ impl KeyChoice<'_> {
     pub fn encryption(&self) -> Result<Encryption> {
         let key = self.recorded()?;
         self.source.update(|status| status.key = key);
-        let keys = self.keys()?;
+        let keys = keys_in(self.file)?;
         check_has(&keys, key)?;
         Ok(Encryption::with_key(key, keys))
     }
 
     /// On the leader, records the backups and the newest key in the policy, unless it has them.
     pub fn record(&self) -> Result {
-        let keys = self.keys()?;
+        let keys = keys_in(self.file)?;
         let policy = self.source.policy()?;
         let is_settled = policy.is_some_and(|policy| policy.key >= keys.newest());
         // A new leader may not have applied the last change of the policy yet.
@@ -55,6 +51,24 @@ impl KeyChoice<'_> {
     pub fn permits(&self, encryption: &Encryption) -> Result<bool> {
         Ok(encryption.key == self.recorded()? && encryption.key.is_some() == self.file.is_some())
     }
+}
+
+/// Returns the encryption of a backup that a node sends to a client. `recorded` is the key in the policy. Without one, the newest key
+/// in the node's `file` applies, because the policy exists only after the first upload.
+///
+/// # Errors
+/// If the file cannot be read, or lacks the recorded key.
+pub fn download_encryption(
+    recorded: Option<BackupKeyId>,
+    file: Option<&Path>,
+) -> Result<Encryption> {
+    let keys = keys_in(file)?;
+    check_has(&keys, recorded)?;
+    Ok(Encryption::with_key(recorded.or(keys.newest()), keys))
+}
+
+fn keys_in(file: Option<&Path>) -> Result<Keys> {
+    file.map_or_else(|| Ok(Keys::default()), Keys::load)
 }
 
 fn check_has(keys: &Keys, key: Option<BackupKeyId>) -> Result {

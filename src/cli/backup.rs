@@ -52,7 +52,8 @@ time until a node begins, and the longest pause afterwards. `quorate backup veri
 
 Only the owner of the file can read it, because it holds all data of the cluster. With - as FILE, the
 backup goes to standard output. It is then complete only if the command ends with 0. With
---backup-key-file, the command encrypts the backup with the newest key.")]
+--backup-key-file, the command encrypts the backup with the newest key. A cluster that encrypts its
+backups demands that option, with a file that has its key.")]
     Save {
         /// The new file, or - for standard output.
         #[arg(value_name = "FILE", value_parser = new_path())]
@@ -218,11 +219,10 @@ impl Backup {
             } => {
                 let ask = backup_ask(global.level()).param("periods", live.then_some("none"));
                 asking(async {
-                    save::save(global, &ask, key_file.encryption()?, &file, force).await?;
                     if !key_file.is_named() {
-                        keys::warn_if_cluster_encrypts(global).await?;
+                        keys::require_plain_cluster(global).await?;
                     }
-                    Ok(())
+                    save::save(global, &ask, key_file.encryption()?, &file, force).await
                 })
             }
             Backup::Now => asking(control::full_now(global)),

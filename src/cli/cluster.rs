@@ -1,9 +1,6 @@
 //! The commands that change a cluster: `quorate init`, `quorate leader`, `quorate upgrade`, `quorate node` and `quorate token`.
 
 use std::ffi::OsStr;
-use std::fs::File;
-use std::os::fd::AsFd as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -30,7 +27,7 @@ use super::format::{
     Column, Csv, Format, decode, optional, print_body, print_record, record_lines, seconds, show,
     tabulate,
 };
-use super::output::{Failure, Result, note, print};
+use super::output::{Failure, Result, make_output_private, note, print};
 use super::status::{View, best_view, wait_leader};
 
 /// Form a cluster of running nodes.
@@ -44,8 +41,8 @@ The first member forms the cluster, unless --endpoint names another one. The com
 repeated: it succeeds if the cluster was formed with the same members.
 
 If the nodes require tokens, the command also creates the first token, `admin`, and prints it. This needs the certificate of the user
-admin (--cert), unless the nodes listen only on this machine. To store the token in a file that only you can read:
-  (umask 077; quorate init --member ... >admin.token)")]
+admin (--cert), unless the nodes listen only on this machine. A file that gets the token becomes readable only for you:
+  quorate init --member ... >admin.token")]
 pub struct Init {
     /// A member: its id, peer address and client URL.
     #[arg(long = "member", required = true, value_name = "ID=PEER,URL", value_parser = MemberParser)]
@@ -517,7 +514,7 @@ pub enum Token {
     #[command(after_help = "Examples:
   quorate token create shop --scope ledger:write:shop: --scope keys:read --valid-for 720h
   quorate token create staff:4711 --scope ledger:refund --valid-for 90d
-  (umask 077; quorate token create prometheus --scope metrics >quorate.token)
+  quorate token create prometheus --scope metrics >quorate.token   only you can read the file
 
 Scopes:
   ledger:read, ledger:write     ledgers, accounts and transfers
@@ -548,9 +545,7 @@ write includes refund and read. Text after a second colon limits a ledger or key
     #[command(after_help = "Example:\n  quorate token whoami --token-file shop.token")]
     Whoami,
     /// Replace the secret of a token and print the new one.
-    #[command(
-        after_help = "Example:\n  (umask 077; quorate token rotate shop --overlap 24h >shop.token)"
-    )]
+    #[command(after_help = "Example:\n  quorate token rotate shop --overlap 24h >shop.token")]
     Rotate {
         /// Name of the token.
         name: String,
@@ -608,9 +603,9 @@ fn create_ask(name: &str, scopes: &[String], valid_for: Option<&str>) -> Ask {
 
 /// Sends a request whose response contains a secret. As a table, prints only the secret, so that the output can be stored in a file.
 async fn print_secret(global: &Global, ask: &Ask) -> Result {
+    make_output_private()?;
     let answer = global.ask(ask).await?;
     print_record(global.output, &answer, secret_line);
-    warn_if_public();
     Ok(())
 }
 
@@ -643,18 +638,6 @@ fn secret_line(token: &NewToken) -> String {
     format!("{}\n", token.secret)
 }
 
-/// Warns if standard output, which contains a secret, is a file that every user of the machine can read. The shell has created the
-/// file, and the user may have intended its permissions, so this program does not change them.
-fn warn_if_public() {
-    let stdout = std::io::stdout().as_fd().try_clone_to_owned();
-    let file = stdout.and_then(|stdout| File::from(stdout).metadata());
-    if file.is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o007 != 0) {
-        note(
-            "every user of this machine can read the file with this secret: run `chmod 600` on it, or `umask 077` before the next command",
-        );
-    }
-}
-
 async fn list_tokens(global: &Global) -> Result {
     let answer = global.ask(&Ask::read("/v1/tokens", Level::Leader)).await?;
     let tokens = || decode(&answer).map(|body: Tokens| body.tokens);
@@ -673,12 +656,12 @@ async fn list_tokens(global: &Global) -> Result {
 /// Creates the first token of a new cluster whose nodes require tokens, and prints it. If the cluster already has this token,
 /// prints only a note.
 async fn create_first(global: &Global, client: &Client) -> Result {
+    make_output_private()?;
     let ask = create_ask(FIRST, &["admin".to_owned()], None);
     match global.try_ask(client, &ask).await {
         Ok(answer) => {
             note("the first token, which permits everything and cannot be shown again:");
             print_record(Format::Table, &answer, secret_line);
-            warn_if_public();
             Ok(())
         }
         Err(Error::Rejection(refused)) if refused.problem.code == "token_exists" => {

@@ -434,6 +434,7 @@ impl Log {
     /// Runs the command.
     pub fn run(self, global: &Global) -> Result {
         let Log::Export { data_dir, until } = self;
+        super::output::make_output_private()?;
         let mut lines = Lines::new();
         let exported = with_replica(|replica| match &data_dir {
             Some(dir) => stopped(dir, replica, until, &mut lines),

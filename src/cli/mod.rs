@@ -26,6 +26,7 @@ mod ledger;
 mod list;
 mod lock;
 mod logging;
+mod new_file;
 mod output;
 mod past;
 mod program;

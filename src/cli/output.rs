@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal as _, Write};
+use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
@@ -11,6 +13,7 @@ use std::time::{Duration, Instant};
 use quorate_client::api::problem::RepeatedRefusal;
 use quorate_client::{Client, Contact, Error, Problem, url};
 use quorate_net::tls::connector::CertificateFault;
+use quorate_storage::directory::make_private;
 use serde::Deserialize as _;
 
 /// The exit code of a command, for scripts. [`EXIT_CODES`] explains all exit codes to users.
@@ -274,6 +277,18 @@ fn visible_lines(text: &str) -> String {
         shown += &line[content.len()..];
     }
     shown
+}
+
+/// Lets only its owner read standard output, if that is a file. A command that prints a token or all data of a cluster calls this
+/// before it asks for them, so that a failure loses no token.
+pub fn make_output_private() -> Result {
+    let stdout = io::stdout().as_fd().try_clone_to_owned();
+    let made = stdout.and_then(|stdout| make_private(&File::from(stdout)));
+    made.map_err(|error| {
+        Failure::refused(format!(
+            "other users can read the file for the output, and that cannot be changed ({error}): run `chmod 600` on it, or choose another file"
+        ))
+    })
 }
 
 /// Prints bytes to standard output.

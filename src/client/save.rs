@@ -31,7 +31,8 @@ pub struct Download {
 impl Client {
     /// Asks the endpoints in turn for a backup of their state, and returns as soon as one of them begins to send it.
     /// The timeout of this client limits the time until the backup begins to arrive, and also the pause between two
-    /// pieces. To back up a specific node, use a client whose only endpoint is that node.
+    /// pieces. To back up a specific node, use a client whose only endpoint is that node. A cluster that encrypts its
+    /// backups sends this one encrypted too.
     ///
     /// # Errors
     /// See [`Error`].

@@ -1,6 +1,7 @@
 //! State that all handlers share.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -47,6 +48,8 @@ pub struct App {
     pub etcd_url: Option<String>,
     /// Certificates of this node, if its connections are encrypted.
     pub tls: Option<NodeTls>,
+    /// The file with the keys that encrypt the backups of this node.
+    pub backup_key_file: Option<PathBuf>,
     /// Set while this node forms or joins a cluster by itself.
     pub joining: watch::Receiver<Option<Joining>>,
     /// The laboratory, if `quorate dev` runs this node.

@@ -1,12 +1,12 @@
 //! Directories on the disk: their durable creation, their free space, and who may read them.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::Mode;
-use rustix::process::umask;
+use rustix::process::{getegid, umask};
 
 /// Name of the log directory in a data directory.
 pub(super) const LOG: &str = "log";
@@ -144,6 +144,21 @@ pub fn keep_private(path: &Path) {
             "every user of this machine can read the data directory {path}: `chmod -R go= {path}` makes it private"
         );
     }
+}
+
+/// Does for an open file what [`keep_private`] does for new ones. Call it before a secret is written to a file that another program
+/// may have created, such as a shell. Pipes and terminals stay as they are.
+///
+/// # Errors
+/// If other users can use the file, and this process may not change that.
+pub fn make_private(file: &File) -> io::Result<()> {
+    let found = file.metadata()?;
+    // An operator has given the file to the group of a service, which must go on reading it after a rotation.
+    let is_shared = found.gid() != getegid().as_raw() && found.mode() & EVERYONE == 0;
+    if !found.is_file() || is_shared || found.mode() & OTHERS == 0 {
+        return Ok(());
+    }
+    file.set_permissions(Permissions::from_mode(found.mode() & !OTHERS))
 }
 
 #[cfg(test)]

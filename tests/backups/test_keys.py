@@ -128,7 +128,12 @@ class Policy(Case):
         self.keys.write_text(good)
         self.wait_backed_up()
         self.assertEqual(revealed(*self.target.folder.rglob("*")), [])
-        self.assertIn("this one is plain text", self.run_command(BINARY, "backup", "save", "plain").stderr)
+        self.assertIn("add --backup-key-file", self.run_command(BINARY, "backup", "save", "plain", status=2).stderr)
+        self.assertFalse((self.dir / "plain").exists())
+        # The cluster remembers its key, so a node without the file sends nothing.
+        self.restart()
+        refused = self.run_command(BINARY, "backup", "save", "saved", "--backup-key-file", self.keys, status=4)
+        self.assertIn("backup_key_missing", refused.stderr)
 
     def test_no_key_is_called_unneeded_while_a_backup_is_missing(self):
         self.new_key()

@@ -72,18 +72,22 @@ impl Trust {
     }
 }
 
-/// Warns that a saved backup is plain text, if the cluster encrypts its own.
-pub async fn warn_if_cluster_encrypts(global: &Global) -> Result {
+/// Fails if the cluster encrypts its backups. Without the key, a command could not check what a node sends, and a node of 0.1.7
+/// would send plain text.
+pub async fn require_plain_cluster(global: &Global) -> Result {
     let client = global.client()?;
-    // The backup is complete, so a failure of this request must not fail the command.
-    let Ok(answer) = client.ask_one(&client.endpoints()[0], &view_ask()).await else {
-        return Ok(());
-    };
-    let backup = decode(&answer).ok().and_then(|view: View| view.backup);
-    if backup.is_some_and(|backup| backup.key_id.is_some()) {
-        note(
-            "warning: the cluster encrypts its backups, but this one is plain text: add --backup-key-file",
-        );
+    // The request for the backup reports an endpoint that does not answer.
+    for address in client.endpoints() {
+        let answer = client.ask_one(address, &view_ask()).await;
+        let Some(view) = answer.ok().and_then(|answer| decode::<View>(&answer).ok()) else {
+            continue;
+        };
+        return match view.backup.and_then(|backup| backup.key_id) {
+            Some(id) => Err(Failure::usage(format!(
+                "the cluster encrypts its backups: add --backup-key-file with the key {id}"
+            ))),
+            None => Ok(()),
+        };
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! The command `quorate books export`, which writes the files that `quorate books import` reads.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::ops::Not;
 use std::path::{Path, PathBuf};
@@ -13,15 +14,16 @@ use quorate_client::{Ask, Level};
 use quorate_interchange::books::{DisputeState, Metadata};
 use quorate_machine::decimal;
 use quorate_machine::kinds::{Kind, Status};
+use quorate_storage::directory::keep_private;
 use serde::Serialize;
 use serde_json::json;
-use tempfile::NamedTempFile;
 
 use super::chart::{CREDIT, DEBIT};
 use super::files::{ACCOUNTS, LEDGERS, Meter, TRANSFERS};
 use crate::cli::Global;
 use crate::cli::format::{decode, record_lines, tell};
 use crate::cli::import::{Pages, whole_list};
+use crate::cli::new_file::NewFile;
 use crate::cli::output::{Exit, Failure, Result, at, note};
 use crate::cli::past::read_close;
 use crate::cli::unit::Unit;
@@ -35,22 +37,26 @@ use crate::cli::unit::Unit;
 The files are ledgers.jsonl, accounts.jsonl and transfers.jsonl, with amounts in the unit of the asset. Stop all writers first:
 the exit code is 10 if the books have changed during the export.")]
 pub struct ExportBooks {
-    /// The folder. It is created if necessary, and an earlier export in it is replaced.
+    /// The folder. It is created if necessary.
     folder: PathBuf,
+    /// Replace the files that the folder has, after the new ones are complete.
+    #[arg(long)]
+    force: bool,
 }
 
 /// A file that gets its name only once it is complete.
 struct Lines {
-    path: PathBuf,
-    out: BufWriter<NamedTempFile>,
+    file: NewFile,
+    out: BufWriter<File>,
     count: u64,
 }
 
 impl Lines {
-    fn create(folder: &Path, stem: &str) -> Result<Lines> {
+    fn create(folder: &Path, stem: &str, force: bool) -> Result<Lines> {
+        let (file, out) = NewFile::create(&folder.join(format!("{stem}.jsonl")), force)?;
         Ok(Lines {
-            path: folder.join(format!("{stem}.jsonl")),
-            out: BufWriter::new(NamedTempFile::new_in(folder).map_err(at(folder))?),
+            file,
+            out: BufWriter::new(out),
             count: 0,
         })
     }
@@ -58,19 +64,13 @@ impl Lines {
     fn write(&mut self, row: &impl Serialize) -> Result {
         self.count += 1;
         let line = serde_json::to_string(row).expect("our own types are JSON");
-        writeln!(self.out, "{line}").map_err(at(&self.path))
+        writeln!(self.out, "{line}").map_err(at(self.file.path()))
     }
 
-    fn finish(self) -> Result {
-        let failed = at(&self.path);
-        let file = self
-            .out
-            .into_inner()
-            .map_err(|error| failed(error.into_error()))?;
-        file.as_file().sync_all().map_err(&failed)?;
-        file.persist(&self.path)
-            .map(drop)
-            .map_err(|error| failed(error.error))
+    fn sync(&mut self) -> Result {
+        let flushed = self.out.flush();
+        let synced = flushed.and_then(|()| self.out.get_ref().sync_all());
+        synced.map_err(at(self.file.path()))
     }
 }
 
@@ -105,9 +105,10 @@ impl ExportBooks {
     pub async fn run(self, global: &Global) -> Result {
         let client = global.client()?;
         let (all, index) = whole_list::<Ledger>(global, &client, "/v1/ledgers").await?;
+        keep_private(&self.folder);
         std::fs::create_dir_all(&self.folder).map_err(at(&self.folder))?;
-        let [ledgers, accounts, transfers] =
-            [LEDGERS, ACCOUNTS, TRANSFERS].map(|stem| Lines::create(&self.folder, stem));
+        let [ledgers, accounts, transfers] = [LEDGERS, ACCOUNTS, TRANSFERS]
+            .map(|stem| Lines::create(&self.folder, stem, self.force));
         let (mut ledgers, mut accounts, mut transfers) = (ledgers?, accounts?, transfers?);
         let scales = BTreeMap::from_iter(all.iter().map(|ledger| (&*ledger.id, ledger.scale)));
         let mut totals = Totals::default();
@@ -144,9 +145,10 @@ impl ExportBooks {
             (TRANSFERS, transfers.count),
         ];
         let has_changed = has_changed(global, index).await?;
-        [ledgers, accounts, transfers]
-            .into_iter()
-            .try_for_each(Lines::finish)?;
+        // A full disk must not leave new files beside old ones.
+        let mut files = [ledgers, accounts, transfers];
+        files.iter_mut().try_for_each(Lines::sync)?;
+        files.into_iter().try_for_each(|lines| lines.file.keep())?;
         if refusals > 0 {
             note(&format!(
                 "{refusals} refused transactions are left out, so their ids are free in another cluster"

@@ -19,7 +19,7 @@ use crate::cli::format::decode;
 use crate::cli::import::{
     Gap, Posted, Selection, Sources, Transactions, each, set_date, whole_list,
 };
-use crate::cli::output::{Failure, Result, at, print};
+use crate::cli::output::{Failure, Result, at, make_output_private, print};
 use crate::cli::past::{Calendars, ZoneOption};
 use crate::cli::unit::Unit;
 
@@ -54,6 +54,7 @@ pub struct Export {
 impl Export {
     /// Prints the journal. Prints nothing if a request fails.
     pub async fn run(self, global: &Global) -> Result {
+        make_output_private()?;
         let (client, selection) = (global.client()?, &self.selection);
         let (ledgers, _) = whole_list::<Ledger>(global, &client, "/v1/ledgers").await?;
         let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));

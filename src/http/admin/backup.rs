@@ -10,15 +10,17 @@ use std::io::Write;
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
+use quorate_backup::{Encryption, download_encryption};
 use quorate_client::api::schema;
 use quorate_raft::{Backup, BackupError, ReadLevel};
-use quorate_storage::state::{At, PeriodFiles};
+use quorate_storage::state::{At, PeriodFiles, View};
 use tokio::sync::mpsc;
 
 use crate::access::BACKUP;
 use crate::app::Shared;
 use crate::core::{
-    ApiError, BYTES, ClientRequest, Code, Permitted, Problem, READ_PARAMS, Response, Result, Rules,
+    ApiError, BYTES, ClientRequest, Code, Cost, Permitted, Problem, READ_PARAMS, Response, Result,
+    Rules,
 };
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -72,15 +74,16 @@ pub fn routes() -> Routes {
                  verify` derives the state again and compares it, and `quorate restore` creates a new cluster from it. The backup \
                  always comes from the node that receives the request, whatever its role. A node makes one backup at a time. The \
                  deadline applies only until the log index is reached. Creating and sending the archive can take longer, as long as \
-                 the client keeps reading.",
+                 the client keeps reading. If the cluster encrypts its backups, or the node has a `backup_key_file`, the archive is \
+                 encrypted with that key.",
             )
             .query(
                 "periods",
                 "`all`, the default, includes every period file that the node can reach. `none` leaves them out.",
                 schema::one_of(PERIODS),
             )
-            .makes(&[TAR])
-            .answers_in(200, "The backup.", &[(TAR, schema::bytes())]),
+            .makes(&[TAR, BYTES])
+            .answers_in(200, "The backup. An encrypted one is no tar archive.", &[(TAR, schema::bytes()), (BYTES, schema::bytes())]),
         )
 }
 
@@ -98,19 +101,32 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         }) => app.permit(call, terms.here()).await?,
         permit => permit?,
     };
+    let encryption = encryption(app).await?;
     let backup = app
         .raft
         .backup(files.unwrap_or(PeriodFiles::Reachable))
         .await?;
-    let (index, len) = (backup.index(), backup.size());
+    let (index, len) = (backup.index(), encryption.saved_size(backup.size()));
     tracing::info!(index, bytes = len, "sending a backup");
-    let answer = Response::stream(TAR, body(backup)).of_length(len);
+    let media_type = if encryption.encrypts() { BYTES } else { TAR };
+    let answer = Response::stream(media_type, body(backup, encryption)).of_length(len);
     Ok(answer.read(&permit.up_to(index)))
+}
+
+/// Returns the encryption of a backup. The node applies it itself, so that no client can save plain text by omission.
+async fn encryption(app: &Shared) -> Result<Encryption> {
+    let file = app.backup_key_file.clone();
+    let choose = move |view: &View| {
+        let recorded = view.backup_policy()?.and_then(|policy| policy.key);
+        download_encryption(recorded, file.as_deref())
+            .map_err(|why| ApiError::new(Code::BackupKeyMissing, why.to_string()))
+    };
+    app.state.reader().read(Cost::Short, choose).await
 }
 
 /// Returns the body of the response. A separate thread produces the backup as fast as the client receives it. If an error occurs,
 /// the body ends before its announced length, so that the client notices the error.
-fn body(backup: Backup) -> Body {
+fn body(backup: Backup, encryption: Encryption) -> Body {
     let (sender, pieces) = mpsc::channel::<io::Result<Bytes>>(PIECES_MAX);
     tokio::task::spawn_blocking(move || {
         let index = backup.index();
@@ -118,7 +134,7 @@ fn body(backup: Backup) -> Body {
             sender,
             piece: BytesMut::with_capacity(PIECE_LEN),
         };
-        let written = backup.write(&mut out);
+        let written = encryption.save(&mut out, |out| backup.write(out));
         // The last piece is sent after the node has finished the backup. A client that has received the whole body can therefore
         // request the next backup immediately.
         let last = match written {

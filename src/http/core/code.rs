@@ -391,6 +391,10 @@ codes! {
         "This node is at a backup already"
         "A node makes one backup at a time, because each backup keeps old files on the disk."
         "Send the request again after the other backup has ended, or send it to another node.";
+    BackupKeyMissing "backup_key_missing" CONFLICT false
+        "This node cannot encrypt a backup"
+        "The cluster encrypts its backups, so no node sends a plain one. This node lacks the key, or cannot read its key file."
+        "Ask another node, or repair backup_key_file. If the key is lost, remove that setting and run `quorate backup forget`.";
     NoBackups "no_backups" CONFLICT false
         "The leader makes no continuous backups"
         "The leader has no backup target, or has not begun to use it."

@@ -182,7 +182,7 @@ fn an_export_arrives_whole_or_not_at_all() {
     run(async {
         let (source, target) = (Cluster::new().await, Cluster::new().await);
         let books = tempfile::tempdir().unwrap();
-        let export = format!("books export {}", books.path().display());
+        let export = format!("books export --force {}", books.path().display());
         for line in [
             "ledger create usd --asset USD --scale 2",
             "account create bank --ledger usd --normal-side debit",
