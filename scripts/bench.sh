@@ -166,6 +166,8 @@ source "$ROOT/benches/compare/holds.sh"
 # shellcheck source=benches/compare/bounds.sh
 source "$ROOT/benches/compare/bounds.sh"
 
+leave_own_cluster
+[[ $JSON == - || ! -s $JSON ]] || die "$JSON exists already: remove it, or name another file"
 if [[ -n $DIR ]]; then
   mkdir --parents "$DIR"
   DIR=$(realpath "$DIR")

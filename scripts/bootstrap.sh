@@ -155,6 +155,15 @@ copy_secret() {
   [[ ! -f $DIR/$2 ]] || on "$1" "cd /etc/quorate; umask 027; cat >$2.new; chgrp $3 $2.new; mv $2.new $2" <"$DIR/$2"
 }
 
+# check_backup_key HOST: fails if the copy would replace the only file with the newest key of the backups.
+check_backup_key() {
+  local newest
+  [[ -f $DIR/backup.key ]] || return 0
+  newest=$(on "$1" 'grep --no-messages --only-matching "^[0-9]*-[0-9a-f]*" /etc/quorate/backup.key | tail --lines 1')
+  [[ -z $newest ]] || grep --quiet "^$newest" "$DIR/backup.key" ||
+    die "$DIR/backup.key lacks the key $newest: copy its line from /etc/quorate/backup.key on $1"
+}
+
 start_node() {
   if [[ -z $START ]]; then
     on "$1" 'systemctl enable --now quorate'
@@ -172,6 +181,7 @@ prepare() {
   [[ -f $DIR/certs/node-$id.pem ]] || "$(binary)" certs --dir "$DIR/certs" "$id=$1" >/dev/null
   install_package "$1"
   copy_keys "$1" "$id"
+  check_backup_key "$1"
   copy_secret "$1" backup.key quorate
   copy_secret "$1" backup.env root
   copy_settings "$1"
@@ -386,7 +396,7 @@ fi
 [[ -f $PACKAGE ]] || die "there is no package $PACKAGE"
 (umask 077 && mkdir --parents "$DIR" && touch "$DIR/hosts")
 # The keys must not get into a repository.
-printf '*\n' >"$DIR/.gitignore"
+grep --quiet --no-messages --line-regexp --fixed-strings '*' "$DIR/.gitignore" || printf '\n*\n' >>"$DIR/.gitignore"
 "$ACTION" "$@"
 ask status
 say "To use the cluster: --ca $DIR/certs/ca.pem --cert $DIR/certs/user-admin.pem --endpoint $(url "$(all_hosts | head -1)")"

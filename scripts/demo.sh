@@ -13,6 +13,7 @@ set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 help_if_asked "$@"
+leave_own_cluster
 
 CLIENTS=${QUORATE_DEMO_CLIENTS:-4}
 STEP=${QUORATE_DEMO_STEP:-400}

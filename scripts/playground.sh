@@ -11,6 +11,7 @@ set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
 help_if_asked "$@"
+leave_own_cluster
 
 PORT=${QUORATE_PLAYGROUND_PORT:-7001}
 # Seconds after which a wait counts as hanging.
@@ -80,7 +81,7 @@ has_value() { [[ $(get "$1" "$2") == "$3" ]]; }
 
 # median WORKLOAD [OPTION...]: half of the requests of one client were faster than this, in milliseconds.
 median() {
-  "$BIN" bench "$@" --clients 1 --ops 100 --json | tr --delete ' \n' |
+  "$BIN" bench "$@" --force --clients 1 --ops 100 --json | tr --delete ' \n' |
     sed --regexp-extended 's/.*,"latency_us":\{[^}]*"p50":([0-9]+).*/\1/' | awk '{ printf "%.1f", $1 / 1000 }'
 }
 
@@ -221,7 +222,7 @@ expect "the near node answers a read at level 'follower' itself" grep --quiet --
 expect "a read at level 'leader' travels to another region" awk "BEGIN { exit !($strong >= 18) }"
 result "A write takes $write ms, a read at level 'leader' $strong ms, and a read at level 'follower' $weak ms."
 repeat "curl --request PUT --header '$JSON' $(url 1)/v1/faults --data '{\"preset\":\"three-regions\"}'" \
-  "quorate bench kv-get --clients 1 --ops 100 --endpoint $near --consistency follower"
+  "quorate bench kv-get --force --clients 1 --ops 100 --endpoint $near --consistency follower"
 heal 1
 
 topic "Quorum" "Two of three nodes are a majority. One is not."

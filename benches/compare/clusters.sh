@@ -61,7 +61,7 @@ grpc_endpoints() {
 
 # bench_command CLUSTER TO ARGUMENT...: sets BENCH to a call of `quorate bench` for the leader or all nodes, which prints JSON.
 bench_command() {
-  BENCH=(env "QUORATE_ENDPOINTS=$(endpoints_of "$1")" "$(binary)" bench "${@:3}" --accounts "$ACCOUNTS" --timeout "${PEER_SECONDS}s" --json)
+  BENCH=(env "QUORATE_ENDPOINTS=$(endpoints_of "$1")" "$(binary)" bench "${@:3}" --force --accounts "$ACCOUNTS" --timeout "${PEER_SECONDS}s" --json)
   [[ $1 != tls ]] || BENCH+=(--ca "$TLS_CA" --token-file "$TLS_TOKEN")
   [[ $2 == all ]] || BENCH+=(--leader-only)
   [[ $IDS == ascending ]] || BENCH+=(--random-ids)

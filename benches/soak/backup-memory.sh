@@ -44,7 +44,7 @@ for size in 1 10; do
   start
   # The journal then keeps each value beside the table of keys, so 5,000 values make a gigabyte.
   "$(binary)" history set --age forever >/dev/null
-  "$(binary)" bench kv-put --clients 8 --value-bytes 100000 --keys 10000000 --ops $((size * 5000)) >/dev/null
+  "$(binary)" bench kv-put --force --clients 8 --value-bytes 100000 --keys 10000000 --ops $((size * 5000)) >/dev/null
   wait_until 1800 is_backed_up || die "the log is not uploaded"
   cluster down
   PEAKS["restore from the log,$size"]=$(restore_peak)

@@ -54,7 +54,7 @@ def take_turn(process: subprocess.Popen[str], load: Load) -> Turn:
 def node_rate(endpoint: str) -> float:
     """Returns the rate that the cluster reaches with the load generator of the program."""
     options = "--clients", CROWD.callers, "--ops", 2000, "--accounts", 2, "-o", "json"
-    return float(json.loads(run(BINARY, "--endpoint", endpoint, "bench", "transfer", *options).stdout)["ops_per_s"])
+    return float(json.loads(run(BINARY, "--endpoint", endpoint, "bench", "transfer", "--force", *options).stdout)["ops_per_s"])
 
 
 def compare(name: str, load: str, present: list[Turn], earlier: list[Turn]) -> bool:

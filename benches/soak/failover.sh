@@ -111,7 +111,7 @@ elections() {
 }
 
 overload() {
-  "$BIN" bench transfer-batch --clients 256 --batch 500 --seconds "$LOAD_SECONDS" \
+  "$BIN" bench transfer-batch --force --clients 256 --batch 500 --seconds "$LOAD_SECONDS" \
     --endpoint "$(url 1)" --endpoint "$(url 2)" --endpoint "$(url 3)"
 }
 # busy_machine: runs four busy processes per processor.

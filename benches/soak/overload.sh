@@ -60,7 +60,7 @@ bench() {
   local seconds=$1
   shift
   # shellcheck disable=SC2046
-  "$(binary)" bench transfer-batch $(endpoints) --batch "$BATCH" --leader-only --json \
+  "$(binary)" bench transfer-batch --force $(endpoints) --batch "$BATCH" --leader-only --json \
     --seconds "$seconds" "$@"
 }
 

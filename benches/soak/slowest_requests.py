@@ -86,7 +86,7 @@ def read(number: int) -> tuple[str, str, bytes]:
 
 
 def batches(*flags: object) -> list[str]:
-    return [testbed.BINARY, "bench", "transfer-batch", "--json", *map(str, flags)]
+    return [testbed.BINARY, "bench", "transfer-batch", "--force", "--json", *map(str, flags)]
 
 
 def prepare(deployment: Deployment) -> None:
@@ -94,7 +94,7 @@ def prepare(deployment: Deployment) -> None:
     deployment.administer("ledger", "create", "usd", "--asset", "USD", "--scale", "2")
     for number in range(ACCOUNTS):
         deployment.ask("POST", "/v1/accounts", {"id": f"user-{number}", "ledger": "usd"})
-    deployment.administer("bench", "transfer-batch", "--leader-only", "--clients", "4", "--ops", str(FIRST_BATCHES))
+    deployment.administer("bench", "transfer-batch", "--force", "--leader-only", "--clients", "4", "--ops", str(FIRST_BATCHES))
 
 
 def finished_work(deployment: Deployment, began: float) -> list[Work]:

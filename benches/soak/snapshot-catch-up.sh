@@ -92,7 +92,7 @@ log_mib() { echo $(($(metric "$1" quorate_log_bytes) / MIB)); }
 peak_mib() { awk '/^VmHWM:/ { print int($2 / 1024) }' "/proc/$(cat "$WORK/cluster/node3.pid")/status"; }
 
 # Puts of the two nodes that stay; a report as JSON. In an array, so that one in the background is the program itself.
-WRITE=("$REAL" bench kv-put --endpoint "$(url 1)" --endpoint "$(url 2)" --leader-only --json --value-bytes "$VALUE" --clients 16)
+WRITE=("$REAL" bench kv-put --force --endpoint "$(url 1)" --endpoint "$(url 2)" --leader-only --json --value-bytes "$VALUE" --clients 16)
 
 # watch_logs: samples the logs of the two nodes that keep running, and stores the size of the largest one.
 watch_logs() {

@@ -173,7 +173,7 @@ cluster up 3 >/dev/null
 "$BIN" account create sink --ledger usd >/dev/null
 "$BIN" leader transfer --to 1 >/dev/null
 say "snapshot-memory: filling $STATE_GIB GiB"
-WRITE=("$BIN" bench kv-put --leader-only --keys "$KEYS" --value-bytes "$VALUE" --clients 8)
+WRITE=("$BIN" bench kv-put --force --leader-only --keys "$KEYS" --value-bytes "$VALUE" --clients 8)
 "${WRITE[@]}" --ops "$KEYS" >/dev/null
 
 END=$((MINUTES * 60))

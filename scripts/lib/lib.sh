@@ -43,6 +43,11 @@ help_if_asked() {
   esac
 }
 
+# leave_own_cluster: a demonstration must not get the credentials of the user's own cluster, nor write to its directory or its backups.
+leave_own_cluster() {
+  unset QUORATE_{TOKEN,TOKEN_FILE,CA,CERT,SESSION,CONFIG,DATA_DIR,NODE_ID,JOIN,BACKUP_TARGET,BACKUP_KEY_FILE,HISTORY_DIRS}
+}
+
 # binary: the path of the binary: QUORATE_BIN, or the file that `cargo build --release` creates.
 binary() { printf '%s' "${QUORATE_BIN:-$BUILD_DIR/release/quorate}"; }
 

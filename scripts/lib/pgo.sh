@@ -47,7 +47,7 @@ ask() {
   env --ignore-environment LLVM_PROFILE_FILE=/dev/null \
     QUORATE_ENDPOINTS="http://127.0.0.1:$((PORT + 1)),http://127.0.0.1:$((PORT + 2)),http://127.0.0.1:$((PORT + 3))" "$BUILT" "$@"
 }
-load() { ask bench "$@" >/dev/null; }
+load() { ask bench --force "$@" >/dev/null; }
 load_grpc() { "$PEERS" send --side "quorate;etcd;;0;127.0.0.1:$((PORT + 11)),127.0.0.1:$((PORT + 12))" "$@"; }
 has_period() { compgen -G "$WORK/cluster/node1/periods/*/*" >/dev/null; }
 

@@ -29,8 +29,8 @@ use super::format::{Format, show};
 use super::global::asking;
 use super::output::{Failure, Progress, Result};
 use super::status::wait_leader;
-use data::{create_fee_account, fill, place_holds};
-use requests::{Maker, Shape, Workload};
+use data::{check_no_other_data, create_fee_account, fill, place_holds};
+use requests::{LEDGER, Maker, Shape, Workload};
 use wire::{Endpoint, PAUSE, execute};
 
 /// Interval between updates of the progress bar.
@@ -48,6 +48,7 @@ const WATCH: Duration = Duration::from_millis(20);
   quorate bench transfer-batch --clients 4 --ops 100 --run monday --capture --scattered
 
 The command creates a ledger, accounts and keys first, which is not measured. The clients use all endpoints.
+Ledgers, accounts and transfers stay for ever, so the command refuses a cluster with other data than its own.
 A request counts as an error if one of its transfers is refused or exists already.")]
 pub struct Bench {
     /// Number of concurrent clients, each with its own connection.
@@ -86,6 +87,9 @@ pub struct Bench {
     /// Send all requests to the leader.
     #[arg(long)]
     leader_only: bool,
+    /// Run although the cluster has other data, and do not look for any.
+    #[arg(long)]
+    force: bool,
     /// Print JSON, like -o json.
     #[arg(long)]
     json: bool,
@@ -160,11 +164,21 @@ impl Bench {
             let client = global.client()?;
             // The responses to an ordinary request say why no node can be reached.
             global.ask_of(&client, &Ask::get("/livez")).await?;
+            if !self.force {
+                check_no_other_data(global, &client).await?;
+            }
             let addresses = match self.leader_only {
                 true => vec![leader(global, &client).await?],
                 false => client.endpoints().to_vec(),
             };
             let token = global.token()?;
+            // The connections of a benchmark bypass the client, and the cluster has named the address of its leader.
+            if token.is_some() {
+                for address in &addresses {
+                    let permitted = client.plain_token().check(address);
+                    permitted.map_err(Failure::usage)?;
+                }
+            }
             let endpoint = |address| {
                 Endpoint::new(
                     address,
@@ -181,7 +195,7 @@ impl Bench {
                 | Workload::Payment
                 | Workload::PaymentBatch => {
                     let ledger = NewLedger {
-                        id: "bench".to_owned(),
+                        id: LEDGER.to_owned(),
                         asset: "BENCH".to_owned(),
                         scale: 2,
                     };

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::arguments::{check_once, new_path};
 use super::format::show;
-use super::output::{Failure, Result, note};
+use super::output::{Exit, Failure, Result, note};
 use crate::cli::Global;
 
 /// Longest validity of a server certificate that Apple's systems accept, in days. It also applies to private authorities.
@@ -80,10 +80,31 @@ struct UserFile<'a> {
 }
 
 impl Certs {
+    /// Fails if a file of another authority would be replaced. The authority in the directory can issue its own ones again.
+    fn spare_foreign_files(&self) -> Result {
+        if self.dir.join("ca.key").exists() || self.dir.join("ca.pem").exists() {
+            return Ok(());
+        }
+        let nodes = self.nodes.iter();
+        let of_nodes =
+            nodes.flat_map(|(id, _)| ["pem", "key"].map(|end| format!("node-{id}.{end}")));
+        let of_users = self.users.iter().map(|name| format!("user-{name}.pem"));
+        let mut paths = of_nodes.chain(of_users).map(|name| self.dir.join(name));
+        let Some(path) = paths.find(|path| path.exists()) else {
+            return Ok(());
+        };
+        let what = format!(
+            "{} exists already, and its authority is not in this directory: choose another --dir",
+            path.display()
+        );
+        Err(Failure::new(Exit::Conflict, what))
+    }
+
     /// Creates the files and prints their names.
     pub fn run(&self, global: &Global) -> Result {
         check_once("node", self.nodes.iter().map(|(id, _)| id))?;
         check_once("user", &self.users)?;
+        self.spare_foreign_files()?;
         let authority = Authority::open(&self.dir).map_err(Failure::refused)?;
         let ca = self.dir.join("ca.pem");
         let mut done = false;

@@ -27,6 +27,8 @@ use super::Global;
 use super::arguments::{new_path, temporary_dir};
 use super::format::Format;
 use super::output::{Exit, Failure, Result, at, note, print};
+use crate::config::settings::SETTINGS;
+use crate::config::sources::{FILE_ENV, Given, Origin};
 use crate::config::{LogFormat, cgroup};
 use laboratory::LaboratoryServer;
 use layout::{LOCAL, Layout, PORT_MAX, host_of};
@@ -52,7 +54,8 @@ const CLOCK: &str = "dev-clock";
 
 With --output json, the only output is one line with the URLs of the nodes, once they are ready.
 POST /v1/clock/advance with {\"by\": \"7d\"} moves the clock of the cluster forward.
-Settings of the nodes come from the environment, such as QUORATE_STATE_CACHE_BYTES=1GiB. Ctrl-C stops all nodes.")]
+Settings of the nodes come from the environment, such as QUORATE_STATE_CACHE_BYTES=1GiB. Those for the directory, the id, the
+addresses and `join` are refused, because the command chooses them. Ctrl-C stops all nodes.")]
 pub struct Dev {
     /// Number of nodes: 1, or 3 to see replication and failover [default: 1, or as in the data directory].
     #[arg(long, value_parser = ["1", "3"])]
@@ -103,6 +106,10 @@ impl Dev {
         let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
         let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
         let mut hang_up = signal(SignalKind::hangup()).map_err(failed)?;
+        self.refuse_foreign_settings()?;
+        if let Some(dir) = &self.data_dir {
+            directory::keep_private(dir);
+        }
         let data = Data::open(self.data_dir.as_deref())?;
         let (listen, asked) = (self.listen_ip(), self.layout(&data.dir)?);
         let (layout, _reserved) = match asked.port {
@@ -179,6 +186,34 @@ impl Dev {
                 return failure.map_or(Ok(()), Err);
             }
         }
+    }
+
+    /// Fails if the environment or its file has a setting that this command decides itself, unless an option overrides it. The user
+    /// would believe that the data is kept. Nor is the setting obeyed, because it may be meant for a real node on this machine.
+    fn refuse_foreign_settings(&self) -> Result {
+        let mut given = Given::default();
+        if let Some(file) = std::env::var_os(FILE_ENV) {
+            given.file(Path::new(&file));
+        }
+        let vars = std::env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?))
+        });
+        given.env(vars, &[]);
+        let has_address = self.port.is_some() || self.listen.is_some();
+        for (place, _, origin) in given.rows() {
+            let name = SETTINGS[place].name;
+            let remedy = match name {
+                _ if *origin == Origin::Default => continue,
+                "data_dir" if self.data_dir.is_none() => "write --data-dir to keep the data",
+                "listen" | "peer_listen" if !has_address => "write --port or --listen",
+                "node_id" | "join" => "run `quorate serve`",
+                _ => continue,
+            };
+            return Err(Failure::usage(format!(
+                "{origin} sets {name}, which `quorate dev` chooses itself: {remedy}, or remove the setting"
+            )));
+        }
+        Ok(())
     }
 
     fn listen_ip(&self) -> IpAddr {

@@ -1,5 +1,6 @@
 //! Transactions of keys: conditions, and operations that take effect together.
 
+use std::ops::Not;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -127,6 +128,8 @@ pub struct Operation {
     ttl: Option<String>,
     #[serde(with = "text::option", skip_serializing_if = "Option::is_none")]
     lease: Option<u64>,
+    #[serde(skip_serializing_if = "Not::not")]
+    force: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -150,6 +153,7 @@ impl Operation {
             action,
             ttl: None,
             lease: None,
+            force: false,
         }
     }
 
@@ -173,9 +177,15 @@ impl Operation {
         Operation::new(Action::Delete(Target::Key(key.to_owned())))
     }
 
-    /// Deletes all keys that start with `prefix`.
+    /// Deletes all keys that start with `prefix`. The empty prefix needs [`Operation::force`].
     pub fn delete_prefix(prefix: &str) -> Operation {
         Operation::new(Action::Delete(Target::Prefix(prefix.to_owned())))
+    }
+
+    /// Lets a deletion take the empty prefix, and so delete every key.
+    pub fn force(mut self) -> Operation {
+        self.force = true;
+        self
     }
 
     /// Lets the written key expire after `ttl`, which is in whole seconds.

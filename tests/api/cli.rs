@@ -4,6 +4,7 @@ mod arguments;
 mod books;
 mod builds;
 mod disputes;
+mod guards;
 mod messages;
 mod payments;
 mod pipes;

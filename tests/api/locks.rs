@@ -208,7 +208,10 @@ fn a_token_with_a_prefix_reaches_no_other_key_through_transactions_or_leases() {
         for (method, target, body) in [
             txn("compare", json!({ "key": "secret", "exists": true })),
             txn("failure", json!({ "op": "get", "prefix": "app" })),
-            txn("success", json!({ "op": "delete", "prefix": "" })),
+            txn(
+                "success",
+                json!({ "op": "delete", "prefix": "", "force": true }),
+            ),
             txn(
                 "success",
                 json!({ "op": "put", "key": "other", "value": "" }),
@@ -224,8 +227,10 @@ fn a_token_with_a_prefix_reaches_no_other_key_through_transactions_or_leases() {
             assert!(!target.contains("lease") || !answer.json().to_string().contains("secret"));
         }
         for (token, prefix, deleted) in [(&app, "app/", 0), (&admin, "", 1), (&app, "app/", 0)] {
-            let (method, target, body) =
-                txn("success", json!({ "op": "delete", "prefix": prefix }));
+            let (method, target, body) = txn(
+                "success",
+                json!({ "op": "delete", "prefix": prefix, "force": prefix.is_empty() }),
+            );
             let answer = ask(&nodes, 3, Some(token), method, &target, body).await;
             assert_eq!(answer.json()["results"][0]["deleted"], deleted);
         }

@@ -21,7 +21,7 @@ from pathlib import Path
 import testbed
 from amounts import Amounts
 from disturbances import Disturbances, Forks
-from operations import Operations, ProxiedOperations
+from operations import Operations, ProxiedOperations, new
 from payments import Payments, ProxiedPayments
 from round_trip import RoundTrip  # noqa: F401
 from rules import Bursts, Rules
@@ -214,6 +214,33 @@ class Retries:
             client.get(self.name)
         self.assertEqual(self.pay(client)["amount"], "1.00")
         self.assertEqual(self.balance(), "99.00")
+
+    def test_no_token_is_sent_in_plain_text(self):
+        folder, proxy = WORK / f"{self.name}-certs", self.proxy(forward, picks=any_request)
+        run(BINARY, "certs", "--dir", folder, "1=127.0.0.1")
+        ca, token, encrypted = str(folder / "ca.pem"), "quorate_secret", self.dead().replace("http:", "https:")
+        (folder / "token").write_text(token)
+        # A client connects only at its first request, so nothing is sent to this name.
+        remote = "http://db.example:7001"
+        for endpoints, options in [
+            ([proxy], {"ca": ca, "token": token}),
+            ([proxy], {"ca": ca, "token_file": str(folder / "token"), "insecure_plain_token": True}),
+            ([encrypted, proxy], {"token": token}),
+            ([remote], {"token": token}),
+        ]:
+            with self.fails("Invalid", "in plain text"):
+                self.connect(*endpoints, **options)
+        with self.fails("Invalid", "in plain text"):
+            self.connect(proxy, ca=ca).request("GET", "/v1/whoami", headers={"Authorization": f"Bearer {token}"})
+        self.assertEqual(proxy.picked, [])
+        self.connect(remote, token=token, insecure_plain_token=True)
+        self.connect("http://localhost:1", "http://[::1]:1", token=token)
+
+    def test_the_empty_prefix_is_deleted_only_with_force(self):
+        # The condition holds, so the keys of other tests stay.
+        with self.fails("Refused", "force"):
+            self.q.key_transaction(failure=[new("Operation", op="delete", prefix="")])
+        self.assertTrue(self.q.key_transaction(failure=[new("Operation", op="delete", prefix="", force=True)])["succeeded"])
 
     def test_a_limited_token_pays_through_an_encrypted_connection(self):
         node = self.enterContext(testbed.Node())

@@ -98,7 +98,7 @@ cluster up 3 >/dev/null
 "$BIN" account create sink --ledger usd >/dev/null
 lead 1
 say "replace: filling $STATE_GIB GiB"
-"$BIN" bench kv-put --keys "$KEYS" --value-bytes "$VALUE" --clients 16 --ops "$PUTS" --leader-only --endpoint "$(url 1)" \
+"$BIN" bench kv-put --force --keys "$KEYS" --value-bytes "$VALUE" --clients 16 --ops "$PUTS" --leader-only --endpoint "$(url 1)" \
   --endpoint "$(url 2)" --endpoint "$(url 3)" >/dev/null
 start_posting "$BIN"
 go_on

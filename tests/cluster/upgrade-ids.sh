@@ -58,7 +58,7 @@ for account in bank shop; do "$OLD" account create "$account" --ledger usd --tim
 post_again "the older version" "$OLD"
 start_new
 # Only a large table of ids gets a file for its filter.
-"$BIN" bench transfer-batch --accounts 2 --clients 1 --batch 2000 --ops 60 --timeout 60s >/dev/null
+"$BIN" bench transfer-batch --force --accounts 2 --clients 1 --batch 2000 --ops 60 --timeout 60s >/dev/null
 wait_until "$PATIENCE" test -f "$WORK/cluster/node1/state/state-0/id-filter" || die "the node has not stored its filter of ids"
 post_again "this version" "$BIN"
 node "$OLD" up 1

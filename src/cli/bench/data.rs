@@ -1,11 +1,16 @@
 //! Creates the data that a benchmark needs before its measurement.
 
-use quorate_client::Error;
+use quorate_client::api::kv::Record;
+use quorate_client::api::ledgers::Ledger;
+use quorate_client::{Client, Error};
+use quorate_machine::id::is_digits;
 use tokio::task::JoinSet;
 
-use super::requests::{Maker, Shape, Workload};
+use super::requests::{KEY_PREFIX, LEDGER, Maker, Shape, Workload};
 use super::wire::{Endpoint, attempt, persist};
-use crate::cli::output::{Failure, Result};
+use crate::cli::Global;
+use crate::cli::import::Pages;
+use crate::cli::output::{Exit, Failure, Result};
 
 /// Number of concurrent clients that create the keys before the measurement. Their values can be large.
 const KEY_CLIENTS: u16 = 32;
@@ -13,6 +18,43 @@ const KEY_CLIENTS: u16 = 32;
 const ACCOUNT_CLIENTS: u16 = 256;
 /// The same for batches of holds. More clients would only fill the queue of writes.
 const HOLD_CLIENTS: u16 = 4;
+
+/// Fails unless all ledgers and keys of the cluster are those of benchmarks.
+pub async fn check_no_other_data(global: &Global, client: &Client) -> Result {
+    let remedy = Some(
+        "use a test cluster, or add --force to leave the data of the benchmark in this one for ever",
+    );
+    let other = other_data(global, client).await.map_err(|failure| {
+        let remedy = remedy.filter(|_| failure.exit() == Exit::Forbidden);
+        failure.within("looking for other data").with_remedy(remedy)
+    })?;
+    match other {
+        Some(what) => {
+            let why = format!("the cluster has other data, such as {what}, so nothing was written");
+            Err(Failure::new(Exit::Conflict, why).with_remedy(remedy))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Names the first ledger or key that no benchmark has created.
+async fn other_data(global: &Global, client: &Client) -> Result<Option<String>> {
+    let mut ledgers = Pages::of("/v1/ledgers");
+    while let Some(page) = ledgers.next::<Ledger>(global, client).await? {
+        if let Some(ledger) = page.data.iter().find(|ledger| ledger.id != LEDGER) {
+            return Ok(Some(format!("the ledger {}", ledger.id)));
+        }
+    }
+    let is_own = |row: &Record| row.key.strip_prefix(KEY_PREFIX).is_some_and(is_digits);
+    // Without the parameter, keys that are not UTF-8 would be left out.
+    let mut keys = Pages::of("/v1/kv?escaped=true");
+    while let Some(page) = keys.next::<Record>(global, client).await? {
+        if let Some(row) = page.data.iter().find(|row| !is_own(row)) {
+            return Ok(Some(format!("the key {}", row.key)));
+        }
+    }
+    Ok(None)
+}
 
 /// Creates `count` accounts or keys with concurrent requests. Existing accounts are left unchanged.
 pub async fn fill(endpoints: &[Endpoint], shape: &Shape, count: u64) -> Result {

@@ -13,6 +13,10 @@ use super::ids::{Ids, Serial, digits, scatter};
 const JSON: &str = "application/json";
 /// The account that gets the fees of all payments.
 const FEE_ACCOUNT: &str = "bench:fees";
+/// The ledger of all accounts.
+pub const LEDGER: &str = "bench";
+/// Each key has this prefix and a number.
+pub const KEY_PREFIX: &str = "bench/";
 /// The smallest amount of a payment. It covers the fixed part of the fee.
 const PAYMENT_MIN: u64 = 100;
 /// Most payments in a batch. A capture and its fee are two postings.
@@ -173,7 +177,7 @@ impl Maker {
             }
             Workload::KvGet => {
                 let key = self.below(self.shape.keys);
-                let target = format!("/v1/kv/bench/{key:08}{}", self.shape.query);
+                let target = format!("/v1/kv/{KEY_PREFIX}{key:08}{}", self.shape.query);
                 write_request(out, &self.headers, "GET", &target, "", b"");
             }
             Workload::Transfer | Workload::Payment => {
@@ -222,7 +226,7 @@ impl Maker {
         let letter = b'a' + u8::try_from(self.below(26)).expect("below 26");
         self.body.clear();
         self.body.resize(self.shape.value_bytes, letter);
-        let target = format!("/v1/kv/bench/{key:08}{}", self.shape.ack);
+        let target = format!("/v1/kv/{KEY_PREFIX}{key:08}{}", self.shape.ack);
         write_request(out, &self.headers, "PUT", &target, "", &self.body);
     }
 
@@ -243,7 +247,7 @@ impl Maker {
     }
 
     fn create_account(&self, id: &str, out: &mut Vec<u8>) {
-        let body = format!("{{\"id\":\"{id}\",\"ledger\":\"bench\"}}");
+        let body = format!("{{\"id\":\"{id}\",\"ledger\":\"{LEDGER}\"}}");
         write_request(
             out,
             &self.headers,

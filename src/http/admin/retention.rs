@@ -11,12 +11,15 @@ use quorate_client::api::schema;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::{self, Units};
 use quorate_machine::{Command, Window};
+use quorate_raft::ReadLevel;
 use quorate_storage::state::{At, Period, Retention, View};
 use serde_json::json;
 
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
 use crate::app::Shared;
-use crate::core::{ApiError, BYTES, ClientRequest, Code, Cost, Repeat, Response, Result, Rules};
+use crate::core::{
+    ApiError, BYTES, ClientRequest, Code, Cost, Place, Repeat, Response, Result, Rules,
+};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::openapi::Operation;
@@ -65,8 +68,8 @@ pub fn routes() -> Routes {
             about(
                 "setHistory",
                 "Set the window of the journal",
-                "Sets all three limits for the whole cluster. A limit that is left out gets its default. A larger window brings nothing \
-                 back that was already closed.",
+                "Sets all three limits for the whole cluster. A limit that is left out gets its default, unless that would lower \
+                 it: the request is then refused. A larger window brings nothing back that was already closed.",
             )
             .waits()
             .takes(describe(read), json!({ "age": "24h", "entries": 1_000_000, "bytes": "1GiB" }))
@@ -137,21 +140,49 @@ fn age(text: &str) -> Option<u64> {
     }
 }
 
-fn read(fields: &mut Fields<'_, '_>) -> Window {
-    let default = Window::default();
-    Window {
+/// The limits that a request names.
+struct NamedLimits {
+    age_ns: Option<u64>,
+    entries: Option<u64>,
+    bytes: Option<u64>,
+}
+
+impl NamedLimits {
+    /// Returns the window that replaces `present`. Fails if a default would lower a limit, because the next cut would then delete old
+    /// values that the operator has chosen to keep.
+    fn replacing(&self, present: Window) -> Result<Window> {
+        let limit = |name: &str, named: Option<u64>, of: fn(Window) -> u64| {
+            let default = of(Window::default());
+            if named.is_none() && default < of(present) {
+                let detail = format!(
+                    "{name:?} is left out, and its default is below the present limit: name it, as GET /v1/history shows it"
+                );
+                return Err(ApiError::invalid(
+                    Place::Pointer(format!("/{name}")),
+                    detail,
+                ));
+            }
+            Ok(named.unwrap_or(default))
+        };
+        Ok(Window {
+            age_ns: limit("age", self.age_ns, |window| window.age_ns)?,
+            entries: limit("entries", self.entries, |window| window.entries)?,
+            bytes: limit("bytes", self.bytes, |window| window.bytes)?,
+        })
+    }
+}
+
+fn read(fields: &mut Fields<'_, '_>) -> NamedLimits {
+    NamedLimits {
         age_ns: fields
             .about("The maximum age of an entry. `forever` keeps the whole journal. The default is `24h`.")
-            .parsed("age", ages, "\"forever\" or a duration, such as \"90s\", \"30m\", \"24h\" or \"7d\"", age)
-            .unwrap_or(default.age_ns),
+            .parsed("age", ages, "\"forever\" or a duration, such as \"90s\", \"30m\", \"24h\" or \"7d\"", age),
         entries: fields
             .about("The maximum number of later log entries. The default is a million. A cut for this limit waits for at least 10,000 more.")
-            .node("entries")
-            .unwrap_or(default.entries),
+            .node("entries"),
         bytes: fields
             .about("The maximum size of the later part of the journal. The default is `1GiB`. A cut waits for at least 64 KiB more.")
-            .parsed("bytes", sizes, "a size, such as \"512MiB\"", |text| parse(text, SIZES))
-            .unwrap_or(default.bytes),
+            .parsed("bytes", sizes, "a size, such as \"512MiB\"", |text| parse(text, SIZES)),
     }
 }
 
@@ -169,9 +200,12 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
 
 async fn set(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = call.body_deadline()?;
-    let window = read_object(&call.body, read)?;
-    let written = app.raft.write(&Command::Window(window), deadline).await?;
+    let named = read_object(&call.body, read)?;
+    app.raft.read(ReadLevel::Leader, deadline).await?;
     let reader = app.state.reader();
+    let present = reader.read(Cost::Short, |view| Ok(view.history()?)).await?;
+    let window = named.replacing(present.window)?;
+    let written = app.raft.write(&Command::Window(window), deadline).await?;
     let retention = reader.read(Cost::Short, |view| Ok(view.history()?)).await?;
     let retention = Retention {
         window,

@@ -306,6 +306,16 @@ fn read_op(fields: &mut Fields<'_, '_>, form: KeyForm) -> Option<Op> {
         form,
         0..=usize::MAX,
     );
+    let is_forced = fields
+        .about("Lets `delete` take the empty prefix, and so delete every key.")
+        .flag("force");
+    // A program whose variable is empty by mistake sends the same prefix.
+    if name == "delete" && key.is_none() && prefix.as_ref().is_some_and(Vec::is_empty) && !is_forced
+    {
+        let detail =
+            "the empty prefix would delete every key: name a prefix, or add \"force\": true";
+        fields.wrong("prefix", detail);
+    }
     let value = read_value(fields, "The value to put.");
     let lease =
         fields

@@ -23,7 +23,7 @@ class Comparison:
 
 @dataclass(frozen=True)
 class Operation:
-    """`put` has a key and a value. `get` and `delete` have a key or a prefix."""
+    """`put` has a key and a value. `get` and `delete` have a key or a prefix. To delete the empty prefix, and so every key, set `force`."""
 
     op: Literal["put", "get", "delete"]
     key: str | None = None
@@ -31,6 +31,7 @@ class Operation:
     prefix: str | None = None
     ttl: Duration | None = None
     lease: str | None = None
+    force: bool = False
 
 
 @dataclass(frozen=True)
@@ -62,7 +63,7 @@ def comparison_row(comparison: Comparison) -> Json:
 
 
 def operation_row(operation: Operation) -> Json:
-    return present({**vars(operation), "ttl": to_duration(operation.ttl), **value_fields(operation.value)})
+    return present({**vars(operation), "ttl": to_duration(operation.ttl), "force": operation.force or None, **value_fields(operation.value)})
 
 
 def to_key_transaction(data: Json) -> KeyTransaction:

@@ -20,6 +20,8 @@ export interface Operation {
   prefix?: string;
   ttl?: Duration;
   lease?: string;
+  /** Lets `delete` take the empty prefix, and so delete every key. */
+  force?: boolean;
 }
 
 /** The new `tag` after `put`, the `entries` of `get`, or the number of `deleted` keys. */
@@ -46,9 +48,9 @@ export function comparisonRow({ key, exists, value, tag, ...rest }: Comparison):
   return { key, exists, mod_index: tag, ...valueFields(value) };
 }
 
-export function operationRow({ op, key, value, prefix, ttl, lease, ...rest }: Operation): Json {
+export function operationRow({ op, key, value, prefix, ttl, lease, force, ...rest }: Operation): Json {
   only(rest);
-  return { op, key, prefix, ttl: toDuration(ttl), lease, ...valueFields(value) };
+  return { op, key, prefix, ttl: toDuration(ttl), lease, force: force || undefined, ...valueFields(value) };
 }
 
 export function toKeyTransaction({ succeeded, results, index }: Json): KeyTransaction {
