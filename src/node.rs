@@ -332,7 +332,7 @@ impl Node {
             member.client_url,
             member.peer_addr,
         );
-        if !access.requires_tokens && !access.is_local {
+        if !access.requires_tokens() && !access.is_local {
             tracing::warn!(
                 "insecure_no_auth is set: any client that reaches {} can read and change all data",
                 member.client_url

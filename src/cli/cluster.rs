@@ -513,12 +513,12 @@ pub enum Token {
     /// Create a token and print it. It cannot be shown again.
     #[command(after_help = "Examples:
   quorate token create shop --scope ledger:write:shop: --scope keys:read --valid-for 720h
-  quorate token create staff:4711 --scope ledger:refund --valid-for 90d
+  quorate token create staff:4711 --scope ledger:read --scope ledger:refund:shop: --valid-for 90d
   quorate token create prometheus --scope metrics >quorate.token   only you can read the file
 
 Scopes:
   ledger:read, ledger:write     ledgers, accounts and transfers
-  ledger:refund                 refunds and voids that give a payer the money back, and reads
+  ledger:refund                 refunds and voids that give a payer the money back, and reads; needs a prefix
   ledger:force                  forced transfers and refunds, together with ledger:write
   ledger:freeze                 freezes of accounts; without a prefix, also the close of a ledger
   keys:read, keys:write         the key-value store
@@ -620,7 +620,7 @@ fn identity_lines(identity: &Identity) -> String {
                 format!("{scope}:{prefix}")
             }
         });
-    let nobody = "none: this node requires no token";
+    let nobody = "none: the request had no token, and needs none";
     record_lines(&[
         (
             "name",

@@ -302,7 +302,11 @@ async fn form(layout: Layout) -> Result {
     let members = layout.members();
     let urls = members.iter().map(|member| &member.client_url);
     let client = Client::new(&urls.collect::<Vec<_>>(), options).map_err(Failure::refused)?;
-    client.init(&members).await?;
+    match client.init(&members).await {
+        // Only a cluster that was formed earlier can have tokens.
+        Err(refused) if refused.is_unauthorized() => {}
+        formed => drop(formed?),
+    }
     let deadline = Instant::now() + START_MAX;
     for address in client.endpoints() {
         let ready = async || {

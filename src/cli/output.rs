@@ -358,7 +358,7 @@ fn of_code(code: &str) -> Option<&'static str> {
         "key_not_found" => "`quorate kv list` shows the keys",
         "precondition_failed" => "`quorate kv get KEY -o json` shows the present mod_index",
         "unauthenticated" => {
-            "the command needs a token: --token-file names its file, or QUORATE_TOKEN contains it"
+            "the token of a command comes from --token-file, QUORATE_TOKEN_FILE or QUORATE_TOKEN"
         }
         "certificate_refused" => {
             "--cert or QUORATE_CERT must name a valid certificate of the cluster: `quorate certs --user NAME` creates one"

@@ -23,7 +23,7 @@ use anyhow::{Context, bail};
 use quorate_backup::{BackupOptions, Location};
 use quorate_client::{authority, refuse_password};
 use quorate_net::tls::{NodeTls, TlsFiles};
-use quorate_server::{AccessRules, listener};
+use quorate_server::{AccessRules, TokenRule, listener};
 
 /// The part of the memory budget that no setting changes, in bytes:
 ///
@@ -344,10 +344,18 @@ impl Config {
     pub fn access_rules(&self) -> AccessRules {
         let mut listeners = self.etcd_listen.iter().chain([&self.listen]);
         let is_local = listeners.all(|address| address.ip().is_loopback());
+        let is_exposed = !is_local && !self.insecure_no_auth;
+        // `quorate dev` sets `insecure_no_auth` by itself to listen in a container, so its user has not asked for that.
+        let is_opened = self.insecure_no_auth && self.raft.laboratory.is_none();
+        let tokens = if self.require_tokens || self.has_etcd_tls() || is_exposed {
+            TokenRule::Always
+        } else if is_opened {
+            TokenRule::Never
+        } else {
+            TokenRule::OnceIssued
+        };
         AccessRules {
-            requires_tokens: self.require_tokens
-                || self.has_etcd_tls()
-                || !is_local && !self.insecure_no_auth,
+            tokens,
             is_local,
             checks_host: !self.insecure_no_auth,
         }

@@ -38,7 +38,7 @@ impl Config {
             profile.settings.insert(setting.name.to_owned(), end);
         }
         // Several settings decide this together.
-        let tokens = self.access_rules().requires_tokens.to_string();
+        let tokens = self.access_rules().requires_tokens().to_string();
         profile.settings.insert("require_tokens".to_owned(), tokens);
         // The path may differ.
         let key_file = if self.backup.key_file.is_some() {

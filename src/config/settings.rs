@@ -198,7 +198,7 @@ settings! {
     NODE: insecure_no_auth, Switch, insecure_no_auth;
         "Allow connections from other machines without encryption and tokens: any client that connects can move money"
     NODE: require_tokens, Switch, require_tokens;
-        "Require tokens even if only this machine reaches the node; other nodes require them unless insecure_no_auth is set"
+        "Require a token even before the cluster has one, as every node does that other machines can reach"
     NODE: log_format, Choice(LogFormat::NAMES), log_format;
         "Format of the log lines; json writes one object per line, with all fields"
 

@@ -29,14 +29,26 @@ fn listening_beyond_this_machine_must_be_asked_for() {
 #[test]
 fn an_open_listener_for_etcd_needs_encryption_and_tokens() {
     let mut open = config("127.0.0.1:1", "127.0.0.1:2");
-    assert!(!open.access_rules().requires_tokens);
+    assert!(!open.access_rules().requires_tokens());
     open.etcd_listen = Some("0.0.0.0:3".parse().unwrap());
     let refused = open.check().unwrap_err().to_string();
     assert!(
         refused.starts_with("--etcd-listen 0.0.0.0:3 is reachable"),
         "{refused}"
     );
-    assert!(open.access_rules().requires_tokens);
+    assert!(open.access_rules().requires_tokens());
+}
+
+#[test]
+fn only_the_operator_can_make_issued_tokens_optional() {
+    let mut open = config("0.0.0.0:1", "127.0.0.1:2");
+    open.insecure_no_auth = true;
+    assert_eq!(open.access_rules().tokens, TokenRule::Never);
+    open.raft.laboratory = Some(quorate_net::laboratory::Laboratory {
+        address: open.peer_listen,
+        node: 1,
+    });
+    assert_eq!(open.access_rules().tokens, TokenRule::OnceIssued);
 }
 
 #[test]
@@ -141,7 +153,7 @@ fn a_node_with_a_certificate_may_listen_everywhere() {
     certified.tls_accept_plain = true;
     assert!(certified.check().is_err());
     certified.tls_accept_plain = false;
-    let requires_tokens = |config: &Config| config.access_rules().requires_tokens;
+    let requires_tokens = |config: &Config| config.access_rules().requires_tokens();
     assert!(!requires_tokens(&certified));
     certified.listen = "0.0.0.0:1".parse().unwrap();
     certified.check().unwrap();

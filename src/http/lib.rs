@@ -66,7 +66,7 @@ mod service;
 mod streams;
 mod watch;
 
-pub use access::AccessRules;
+pub use access::{AccessRules, TokenRule};
 pub use app::App;
 pub use core::limits::Limits;
 pub use core::request::parse_duration;

@@ -69,7 +69,7 @@ impl ClientService {
         let calls = Arc::new(Calls::new(&app.limits, &routes));
         let (router, meter) = routes.into_router();
         let limits = app.limits.clone();
-        let requires_tokens = app.access.requires_tokens;
+        let requires_tokens = app.access.requires_tokens();
         let describe = move || {
             let routes = endpoints::of_node(&limits, is_in_laboratory);
             render(&routes, &limits, requires_tokens)

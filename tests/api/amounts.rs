@@ -347,7 +347,8 @@ fn a_token_for_some_accounts_gets_no_credit_and_reaches_no_others() {
                 json!({ "id": "usd", "asset": "USD", "scale": 2 }),
                 201,
             ),
-            (&own, "POST", "accounts", account, 201),
+            (&own, "POST", "accounts", account.clone(), 403),
+            (&admin, "POST", "accounts", account, 201),
             (&own, "PATCH", "accounts/alice", raise.clone(), 403),
             (&admin, "PATCH", "accounts/alice", raise, 200),
             (

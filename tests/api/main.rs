@@ -19,6 +19,7 @@ mod cli;
 mod client;
 mod closes;
 mod cluster;
+mod confinement;
 mod dates;
 mod described;
 mod disputes;

@@ -239,7 +239,7 @@ fn during_an_upgrade_a_kept_fee_returns_once_the_payer_is_done_but_not_for_staff
                 json!({ "dispute": "lost" }),
             )
             .await;
-        market.act_as("staff", &["ledger:refund"]).await;
+        market.act_as("staff", &crate::refund_scope::STAFF).await;
         assert_eq!(market.send("back", &rest).await, "forbidden");
         market.token = admin;
         assert_eq!(market.post("back", &rest).await, ["back 1000 fee fee"]);

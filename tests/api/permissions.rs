@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use crate::etcd;
 use crate::nodes::{Answer, Nodes, run};
 
 /// The permissions in the manual: each request with the columns that say `yes`.
@@ -90,7 +91,12 @@ fn each_request_needs_the_permission_in_the_manual() {
         let mut tokens = Vec::new();
         for scope in scopes {
             let name = scope.replace(':', "-") + "-only";
-            tokens.push((scope, create(&nodes, Some(&admin), &name, &[scope]).await));
+            // This scope needs a prefix, and the table shows it with the reads that it includes.
+            let granted = match scope {
+                "ledger:refund" => &["ledger:refund:77", "ledger:read"][..],
+                _ => &[scope],
+            };
+            tokens.push((scope, create(&nodes, Some(&admin), &name, granted).await));
         }
         let revoked = create(&nodes, Some(&admin), "revoked", &["admin"]).await;
         let target = "/v1/tokens/revoked";
@@ -425,31 +431,86 @@ fn a_revoked_token_creates_no_other_token() {
     });
 }
 
+/// Returns the status of a write through `node`, and the code of the same write in etcd's API.
+async fn write_as(nodes: &Nodes, node: u64, token: Option<&str>) -> (u16, Value) {
+    let own = ask(nodes, node, token, "PUT", "/v1/kv/a", json!(1)).await;
+    let header = token.map_or_else(String::new, |token| format!("authorization: {token}\r\n"));
+    let put = json!({ "key": etcd::bytes("a") });
+    let mut other = etcd::call(&nodes.etcd_address(node), &header, "kv/put", put).await;
+    (own.status, other["code"].take())
+}
+
 #[test]
-fn an_open_node_protects_the_tokens() {
+fn a_token_that_exists_is_enforced_without_a_setting() {
     run(async {
-        let nodes = Nodes::formed(3).await;
+        let nodes = Nodes::formed_with(3, etcd::listen).await;
+        assert_eq!(write_as(&nodes, 1, None).await, (201, Value::Null));
+        let stray = ask(&nodes, 2, Some("stray"), "GET", "/v1/kv", Value::Null).await;
+        assert_eq!(stray.status, 401);
+        assert!(stray.json()["detail"].to_string().contains("has no tokens"));
+
         let admin = create(&nodes, None, "admin", &["admin"]).await;
-        let body = json!({ "overlap": "1h" });
-        let target = "/v1/tokens/admin/rotate";
-        assert_eq!(
-            ask(&nodes, 2, None, "POST", target, body.clone())
-                .await
-                .status,
-            401
-        );
-        assert_eq!(
-            ask(&nodes, 2, Some(&admin), "POST", target, body)
-                .await
-                .status,
-            200
-        );
-        assert_eq!(
-            ask(&nodes, 2, None, "GET", "/v1/kv", Value::Null)
-                .await
-                .status,
-            200
-        );
+        let reader = create(&nodes, Some(&admin), "reader", &["keys:read"]).await;
+        let gone = create(&nodes, Some(&admin), "gone", &["keys:write"]).await;
+        let revoke = |target| ask(&nodes, 1, Some(&admin), "DELETE", target, Value::Null);
+        assert_eq!(revoke("/v1/tokens/gone").await.status, 200);
+        for node in 1..=3 {
+            assert_eq!(write_as(&nodes, node, None).await, (401, json!(3)));
+            assert_eq!(write_as(&nodes, node, Some(&reader)).await, (403, json!(7)));
+            assert_eq!(
+                write_as(&nodes, node, Some(&admin)).await,
+                (200, Value::Null)
+            );
+            let read = ask(
+                &nodes,
+                node,
+                None,
+                "GET",
+                "/v1/kv/a?route=local",
+                Value::Null,
+            );
+            assert_eq!(read.await.status, 401);
+        }
+        assert_eq!(write_as(&nodes, 2, Some(&gone)).await, (401, json!(16)));
+        let login = json!({ "name": "reader", "password": reader });
+        let login = etcd::call(&nodes.etcd_address(1), "", "auth/authenticate", login).await;
+        assert_eq!(login["token"], json!(reader));
+
+        // Without tokens, the cluster is open again, but not to the last of them.
+        assert_eq!(revoke("/v1/tokens/reader").await.status, 200);
+        assert_eq!(revoke("/v1/tokens/admin").await.status, 200);
+        let leader = nodes.leader().await;
+        assert_eq!(write_as(&nodes, leader, None).await, (200, Value::Null));
+        assert_eq!(write_as(&nodes, leader, Some(&admin)).await.0, 401);
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn an_insecure_node_checks_the_tokens_that_it_gets() {
+    run(async {
+        let nodes = Nodes::formed_with(1, |config| {
+            etcd::listen(config);
+            config.insecure_no_auth = true;
+        })
+        .await;
+        let admin = create(&nodes, None, "admin", &["admin"]).await;
+        let reader = create(&nodes, Some(&admin), "reader", &["keys:read"]).await;
+        assert_eq!(write_as(&nodes, 1, None).await, (201, Value::Null));
+        assert_eq!(write_as(&nodes, 1, Some(&reader)).await, (403, json!(7)));
+        assert_eq!(write_as(&nodes, 1, Some("stray")).await.0, 401);
+        let rotate = |token| {
+            ask(
+                &nodes,
+                1,
+                token,
+                "POST",
+                "/v1/tokens/admin/rotate",
+                json!({}),
+            )
+        };
+        assert_eq!(rotate(None).await.status, 401);
+        assert_eq!(rotate(Some(&admin)).await.status, 200);
         nodes.end().await;
     });
 }

@@ -19,6 +19,15 @@ const POSTING: [&str; 4] = [
     "/v1/transactions/batch",
 ];
 
+/// The scope for refunds between all accounts of the market.
+pub(crate) const STAFF: [&str; 5] = [
+    "ledger:read",
+    "ledger:refund:ann",
+    "ledger:refund:bob",
+    "ledger:refund:fees",
+    "ledger:refund:s:",
+];
+
 /// The status of gRPC.
 const PERMISSION_DENIED: u8 = 7;
 
@@ -224,7 +233,7 @@ fn staff_sends_no_other_posting_by_any_route() {
         let mut market = with_history().await;
         let admin = market.token.clone();
         let before = books(&market).await;
-        market.act_as("staff", &["ledger:refund"]).await;
+        market.act_as("staff", &STAFF).await;
         for (posting, scope) in forbidden() {
             for route in POSTING {
                 let answer = post(&market, route, "x", posting.clone()).await;
@@ -287,7 +296,7 @@ fn staff_sends_no_other_posting_by_any_route() {
         }
         // The scope for force adds only to the one for writes.
         market
-            .act_as("both", &["ledger:refund", "ledger:force"])
+            .act_as("both", &[&STAFF[..], &["ledger:force"]].concat())
             .await;
         for (posting, _) in forbidden() {
             assert_lacks(
@@ -316,7 +325,7 @@ fn staff_sends_no_other_posting_by_any_route() {
 fn staff_is_refused_every_other_write() {
     run(async {
         let mut market = with_history().await;
-        market.act_as("staff", &["ledger:refund"]).await;
+        market.act_as("staff", &STAFF).await;
         let document = document();
         let mut writes = Vec::new();
         for (path, operations) in document["paths"].as_object().unwrap() {
@@ -371,7 +380,7 @@ fn staff_refunds_and_voids_by_each_route_under_its_own_name() {
             let hold = with(pay("ann", "bob", "1.00"), json!({ "kind": "hold" }));
             market.post(&format!("h{number}"), &[hold]).await;
         }
-        market.act_as("staff:4711", &["ledger:refund"]).await;
+        market.act_as("staff:4711", &STAFF).await;
         for (number, route) in POSTING.into_iter().enumerate() {
             let details = json!({ "amount": "1.00", "code": 7, "metadata": { "reason": "late" } });
             let steps = [
@@ -462,6 +471,72 @@ fn prefixes_keep_staff_from_deposits_and_payouts() {
 }
 
 #[test]
+fn staff_undoes_no_payout_even_within_its_prefixes() {
+    run(async {
+        let mut market = Market::open().await;
+        let unprefixed = json!({ "name": "all", "scopes": ["ledger:refund"] });
+        let refused = market.ask("POST", "tokens", unprefixed).await;
+        assert_eq!(refused.problem(), (400, "invalid_value".to_owned()));
+        let banks = [
+            json!({ "id": "s:asset", "limits": { "credits_must_not_exceed_debits": true } }),
+            json!({ "id": "s:side", "normal_side": "debit" }),
+            json!({ "id": "s:plain" }),
+        ];
+        let mut undoing = Vec::new();
+        for bank in banks {
+            let id = bank["id"].as_str().unwrap().to_owned();
+            let account = with(bank, json!({ "ledger": "usd" }));
+            market.must("POST", "accounts", account).await;
+            let [sale, held, pending, captured, split, paid] =
+                ["sale", "held", "pending", "captured", "split", "paid"]
+                    .map(|name| format!("{id}-{name}"));
+            let payout = || pay("s:books", &id, "10.00");
+            let hold = || with(payout(), json!({ "kind": "hold" }));
+            let to_bank = json!({ "splits": [{ "account": id, "amount": "10.00" }] });
+            for (name, posting) in [
+                (&sale, pay(&id, "s:books", "50.00")),
+                (&held, hold()),
+                (&pending, hold()),
+                (&captured, step("capture", &held)),
+                (&split, with(pay("ann", "s:books", "10.00"), to_bank)),
+                (&paid, payout()),
+            ] {
+                market.post(name, &[posting]).await;
+            }
+            undoing.push(step("void", &pending));
+            undoing.extend([captured, split, paid].map(|of| step("refund", &of)));
+        }
+        // A seller in debt is no bank.
+        let debt = with(pay("s:bikes", "fees", "5.00"), json!({ "force": true }));
+        market.post("debt", &[debt]).await;
+        market
+            .post("order", &[pay("ann", "s:bikes", "20.00")])
+            .await;
+        let before = books(&market).await;
+        market.act_as("staff", &STAFF).await;
+        for posting in undoing {
+            for route in &POSTING[2..] {
+                let answer = post(&market, route, "x", posting.clone()).await;
+                assert_lacks(&answer, "ledger:write");
+                assert!(
+                    answer.json()["detail"].to_string().contains("payout"),
+                    "{answer:?}"
+                );
+            }
+        }
+        assert_eq!(books(&market).await, before);
+        for of in ["s:asset-sale", "s:plain-sale", "order"] {
+            let refund = with(step("refund", of), json!({ "amount": "1.00" }));
+            assert_eq!(
+                market.send(&format!("{of}-back"), &[refund]).await,
+                "created"
+            );
+        }
+        market.nodes.end().await;
+    });
+}
+
+#[test]
 fn each_node_applies_the_scope() {
     run(async {
         let (nodes, admin) = closed().await;
@@ -479,7 +554,7 @@ fn each_node_applies_the_scope() {
             let answer = ask(&nodes, 1, Some(&admin), "POST", path, body).await;
             assert!(answer.status <= 201, "{answer:?}");
         }
-        let staff = create(&nodes, Some(&admin), "staff", &["ledger:refund"]).await;
+        let staff = create(&nodes, Some(&admin), "staff", &STAFF).await;
         for node in 1..=3 {
             let id = format!("r{node}");
             let send = |id: &str, posting| {

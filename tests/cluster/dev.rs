@@ -152,6 +152,20 @@ impl Drop for Dev {
 }
 
 #[test]
+fn a_cluster_with_tokens_starts_again_and_requires_them() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut dev = Dev::start(1, dir.path());
+    dev.succeed(&["token", "create", "admin", "--scope", "admin"]);
+    assert!(dev.end(Signal::INT).success());
+
+    let ports = dev.ports.take().expect("its ports");
+    let mut again = Dev::start_at(1, dir.path(), ports).expect("it starts on the same ports");
+    let refused = again.ask(1, "PUT", "/v1/kv/a", "1").expect("a response");
+    assert_eq!(refused.status, 401);
+    assert!(again.end(Signal::TERM).success());
+}
+
+#[test]
 fn a_killed_leader_is_replaced_and_comes_back_and_the_data_is_kept() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut dev = Dev::start(3, dir.path());

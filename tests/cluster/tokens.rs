@@ -36,7 +36,7 @@ impl Distant {
             cluster: Cluster::formed_by_way(3, &flags, way),
             runtime,
             breaks,
-            admin: "none".to_owned(),
+            admin: String::new(),
         };
         distant.admin = distant.create("admin", "admin");
         distant
@@ -50,8 +50,10 @@ impl Distant {
             ..Options::default()
         };
         let url = format!("http://{}", self.cluster.addr(node));
-        let client = Client::new(&[url], options).and_then(|client| client.with_token(token));
-        let client = client.expect("a client");
+        let mut client = Client::new(&[url], options).expect("a client");
+        if !token.is_empty() {
+            client = client.with_token(token).expect("a token");
+        }
         let sent = client.ask_one(&client.endpoints()[0], ask);
         let answer = self.runtime.block_on(sent).expect("an answer");
         (answer.status.as_u16(), answer.json())

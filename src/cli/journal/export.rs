@@ -253,14 +253,18 @@ impl Openings {
                 continue;
             };
             // An archived transfer has no sums, and is older than the list.
-            let after = transfer.balances_after.as_ref();
+            let after = transfer.balances_after.unwrap_or_default();
             if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.debit_account)
-                && after.is_none_or(|after| after.debit.debits_posted <= listed.debits_posted)
+                && after
+                    .debit
+                    .is_none_or(|sums| sums.debits_posted <= listed.debits_posted)
             {
                 rest.debits_posted = rest.debits_posted.saturating_sub(transfer.amount);
             }
             if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.credit_account)
-                && after.is_none_or(|after| after.credit.credits_posted <= listed.credits_posted)
+                && after
+                    .credit
+                    .is_none_or(|sums| sums.credits_posted <= listed.credits_posted)
             {
                 rest.credits_posted = rest.credits_posted.saturating_sub(transfer.amount);
             }

@@ -327,10 +327,14 @@ impl ToSchema for PostedBody {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = After)]
 pub struct BalancesAfter {
-    /// The sums of the debited account.
-    pub debit: Sums,
-    /// The sums of the credited account.
-    pub credit: Sums,
+    /// The sums of the debited account. Absent if the token may not read that account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub debit: Option<Sums>,
+    /// The sums of the credited account. Absent if the token may not read that account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub credit: Option<Sums>,
 }
 
 /// A line of a statement: the opening balance, a transfer, or the closing balance.

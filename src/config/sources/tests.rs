@@ -212,7 +212,7 @@ fn certificates_for_etcd_require_tokens_and_encrypted_nodes() {
     let etcd = "etcd_tls_cert = 'd'\netcd_tls_key = 'e'\netcd_tls_ca = 'f'\n";
     let all = [REQUIRED, listen, node, etcd].concat();
     let config = file(&all).finish().unwrap();
-    assert!(config.access_rules().requires_tokens);
+    assert!(config.access_rules().requires_tokens());
     for (text, says) in [
         (all.replace(etcd, "etcd_tls_ca = 'f'"), "together"),
         (all.replace(listen, ""), "need --etcd-listen"),

@@ -1,5 +1,6 @@
-use quorate_machine::testing;
+use quorate_machine::{AccountRef, Command, NewTransfer, testing};
 
+use super::scopes::SCOPES;
 use super::*;
 
 #[test]

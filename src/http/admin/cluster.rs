@@ -271,7 +271,7 @@ async fn init(app: &Shared, call: &ClientRequest) -> Result {
     };
     let body = Formation {
         result,
-        requires_tokens: app.access.requires_tokens,
+        requires_tokens: app.access.requires_tokens(),
         view: cluster_body(app, index),
     };
     Ok(Response::json(&body).status(status).index(index))

@@ -20,7 +20,7 @@ pub fn routes() -> Routes {
             "getIdentity",
             "tokens",
             "Get the name and the permissions of the sender",
-            "The asked node answers from its own copy of the tokens. If it requires no token, every client has all scopes and no name.",
+            "The asked node answers from its own copy of the tokens. A request that needs no token and has none gets all scopes and no name.",
         )
         .answers::<Identity>(200, "The sender of this request."),
     )

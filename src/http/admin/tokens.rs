@@ -39,7 +39,7 @@ pub fn routes() -> Routes {
     let create_about = format!(
         "The answer contains the secret, which is not shown again. The scopes are {}. `write` includes `refund` and `read`. A scope for \
          ledgers or keys can be limited to accounts or keys with a prefix: `ledger:write:shop:` permits only transfers between accounts \
-         that begin with `shop:`.",
+         that begin with `shop:`. `ledger:refund` needs a prefix. Once the cluster has a token, every request needs one.",
         scopes.join(", ")
     );
     let one = |operation: Operation| operation.path("name", "Name of the token.", schema::id());
@@ -107,7 +107,7 @@ pub fn new_token<'a>(fields: &mut Fields<'_, 'a>) -> TokenDraft<'a> {
             .id("name"),
         scopes: fields
             .about("What the token permits, such as `ledger:write` or `keys:read:config/`.")
-            .texts("scopes", |text| Grant::parse(text).map(drop)),
+            .texts("scopes", Grant::check_new),
         valid_for: fields
             .about("The time after which the token expires. By default, it never does.")
             .duration("valid_for"),

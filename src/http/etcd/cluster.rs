@@ -232,12 +232,6 @@ impl ReadMethod for AuthenticateRequest {
     const METHOD: EtcdMethod = EtcdMethod::new("/v3/auth/authenticate", PUBLIC);
 
     async fn serve(&self, app: &Shared, call: &ClientRequest) -> Result<Self::Response> {
-        if !app.access.requires_tokens {
-            return Err(error(
-                Code::FailedPrecondition,
-                "authentication is not enabled",
-            ));
-        }
         let revision = catch_up(app, call, ReadLevel::Leader).await?.revision;
         let row = app
             .state
@@ -246,6 +240,13 @@ impl ReadMethod for AuthenticateRequest {
         let list = row
             .and_then(|row| AccessList::read(&row.value))
             .unwrap_or_default();
+        // With this error, a client goes on without its password.
+        if list.tokens.is_empty() && !app.access.requires_tokens() {
+            return Err(error(
+                Code::FailedPrecondition,
+                "authentication is not enabled",
+            ));
+        }
         match Tokens::new(&list).by_secret(&self.password, now_ns()) {
             Some(caller) if caller.name() == Some(&self.name) => Ok(AuthenticateResponse {
                 header: header(app, revision),

@@ -166,9 +166,9 @@ async fn change_transfer(app: &Shared, call: &ClientRequest) -> Result {
     let found = find_writable(app, call, &terms, &id).await?;
     let (at, first) = (found[0].position, found[0].id.clone());
     let written = change_postings(app, call, &terms, found, &metadata).await?;
-    let reader = app.state.reader();
+    let (reader, details) = (app.state.reader(), Details::for_reader(&call.caller));
     let read = reader.ledger_after(&written, Cost::Short, move |reading| {
-        Ok(Details::ALL.bodies(reading, vec![reading.transfer_at(at, &first)?])?)
+        Ok(details.bodies(reading, vec![reading.transfer_at(at, &first)?])?)
     });
     let At { index, mut value } = read.await?;
     let transfer = TransferBody {
@@ -193,9 +193,9 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     let is_large = found.len() > SHORT_MAX;
     let written = change_postings(app, call, &terms, found, &metadata).await?;
     let answer = async move {
-        let reader = app.state.reader();
+        let (reader, details) = (app.state.reader(), Details::for_reader(&call.caller));
         let read = reader.ledger_after(&written, Cost::Short, move |reading| {
-            Ok(Details::ALL.bodies(reading, postings(reading, &id)?)?)
+            Ok(details.bodies(reading, postings(reading, &id)?)?)
         });
         let At { index, value } = read.await?;
         let transaction = transaction_body(value, index);

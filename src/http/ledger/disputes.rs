@@ -89,10 +89,10 @@ async fn lose(app: &Shared, call: &ClientRequest) -> Result {
         }
         _ => return Err(ApiError::refused(&written)),
     }
-    let reader = app.state.reader();
+    let (reader, details) = (app.state.reader(), Details::for_reader(&call.caller));
     let read = reader.ledger_after(&written, Cost::Short, move |reading| {
         let row = |posting: &Recorded| reading.transfer_at(posting.position, &posting.id);
-        Ok(Details::ALL.bodies(reading, found.iter().map(row).collect::<Result<_, _>>()?)?)
+        Ok(details.bodies(reading, found.iter().map(row).collect::<Result<_, _>>()?)?)
     });
     let bodies = read.await?;
     Ok(Response::json(&transaction_body(bodies.value, bodies.index)).written(&written))

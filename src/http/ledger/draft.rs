@@ -4,6 +4,7 @@ pub mod amounts;
 pub mod groups;
 pub mod intent;
 pub mod old_data;
+pub mod payouts;
 pub mod permission;
 pub mod printed;
 pub mod reasons;

@@ -22,7 +22,7 @@ use crate::core::{
     ApiError, ClientRequest, Code, Cost, Place, Range, Repeat, Response, Result, Rules, Shown,
     list_params,
 };
-use crate::idempotency::write;
+use crate::idempotency::{write, write_if};
 use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
@@ -87,7 +87,8 @@ fn account_routes() -> Routes {
                 "createAccount",
                 "Create an account",
                 "The normal side never changes, and a limit can be added later but not removed. Because of the id, the \
-                 request can be repeated safely.",
+                 request can be repeated safely. A token with a prefix creates only accounts with the limit \
+                 `debits_must_not_exceed_credits` and without credit.",
             )
             .writes()
             .takes(describe(new_account), example)
@@ -354,7 +355,13 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
             credit_limit,
         },
     };
-    let pending = write(app, call, &terms, command);
+    let mut permission = call.caller.check_command(&command);
+    // No account is ever removed, so the command cannot create this one. A program can thus repeat at each start what another token
+    // has had to create for it.
+    if permission.is_err() && scales::of_account(app, &id, terms.deadline).await.is_ok() {
+        permission = Ok(());
+    }
+    let pending = write_if(permission, app, call, &terms, command);
     let written = pending
         .await
         .map_err(|error| error.check(|| format!("{ACCOUNTS}{id}")))?;

@@ -14,7 +14,7 @@ use crate::ledger::draft::amounts::resolve_amounts;
 use crate::ledger::draft::groups::renumber;
 use crate::ledger::draft::permission::check_unresolved;
 use crate::ledger::draft::printed::follow_origins;
-use crate::ledger::draft::{Draft, intent, mark_shared, old_data};
+use crate::ledger::draft::{Draft, intent, mark_shared, old_data, payouts};
 use crate::ledger::facts::Facts;
 
 /// The meaning of linked transfers in a request.
@@ -49,7 +49,8 @@ pub async fn prepare(
             return Err(ApiError::invalid(field, why));
         }
         let (facts, sent) = (Facts::new(app, deadline), std::mem::take(drafts));
-        let all = find_earlier(facts, call, chains, &pointer, sent).await?;
+        let mut all = find_earlier(facts, call, chains, &pointer, sent).await?;
+        payouts::mark(app, &call.caller, &mut all).await?;
         check_unresolved(&call.caller, &all)?;
         *drafts = resolve_amounts(facts, call, &pointer, all).await?;
         renumber(drafts)?;

@@ -58,7 +58,7 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
         let steps = has_steps.then(StepSearch::default);
         let found = read_page(reading, scan, limit, &caller, steps)?;
         // Postings are completed together, because they share entries.
-        let mut bodies = Details::ALL
+        let mut bodies = Details::for_reader(&caller)
             .of_list(scan)
             .bodies(reading, found.rows)?
             .into_iter();

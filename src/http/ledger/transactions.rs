@@ -323,7 +323,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
             );
             return Err(absent().explained(detail));
         }
-        Ok(Details::ALL.bodies(reading, rows)?)
+        Ok(Details::for_reader(&caller).bodies(reading, rows)?)
     });
     let (bodies, shown) = read.await?;
     Ok(Response::json(&transaction_body(bodies, shown.index())).read(&shown))

@@ -277,11 +277,12 @@ impl Asked<Selection> {
             Selection::Matches(query) => query.listed == Listed::Steps,
             Selection::Payment(_) => true,
         };
+        let details = Details::for_reader(&call.caller);
         if self.media == JSON {
             let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
                 let found = scan.next(reading, limit)?;
                 Ok((
-                    Details::ALL.of_list(scan).bodies(reading, found.rows)?,
+                    details.of_list(scan).bodies(reading, found.rows)?,
                     found.more,
                 ))
             };
@@ -295,10 +296,10 @@ impl Asked<Selection> {
         let layout = match self.media {
             // A list of steps is for people.
             CSV if self.is_spreadsheet || has_steps => {
-                Layout::of_spreadsheet(list.clone().survey().await?)
+                Layout::of_spreadsheet(list.clone().survey().await?, details)
             }
-            CSV => Layout::of_csv(),
-            _ => Layout::of_json_lines(),
+            CSV => Layout::of_csv(details),
+            _ => Layout::of_json_lines(details),
         };
         list.answer(layout, call.needs_length).await
     }

@@ -16,9 +16,10 @@ use crate::access::{Access, Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::ledger::metadata::metadata_pairs;
 
-/// How to complete transfers with the fields that their records lack: author, date, dispute and refunds.
-#[derive(Clone, Copy, Debug)]
+/// How to show transfers to one reader, with the fields that their records lack: author, date, dispute and refunds.
+#[derive(Clone, Debug)]
 pub struct Details {
+    reader: Caller,
     /// Events leave the refunds out, because each has an event of its own.
     has_refunds: bool,
     /// The time zone of the dates. `None` stands for that of each ledger.
@@ -26,26 +27,32 @@ pub struct Details {
 }
 
 impl Details {
-    pub const ALL: Details = Details {
-        has_refunds: true,
-        zone: None,
-    };
+    /// All subscribers share the events, so the feed is only for those who may read all accounts.
     pub const OF_EVENTS: Details = Details {
+        reader: Caller::unchecked(),
         has_refunds: false,
         zone: None,
     };
 
+    pub fn for_reader(reader: &Caller) -> Details {
+        Details {
+            reader: reader.clone(),
+            has_refunds: true,
+            zone: None,
+        }
+    }
+
     /// Gives the dates the time zone of a list.
-    pub fn of_list(self, scan: &TransferScan) -> Details {
+    pub fn of_list(&self, scan: &TransferScan) -> Details {
         Details {
             zone: scan.query().zone,
-            ..self
+            ..self.clone()
         }
     }
 
     /// Returns transfers as reads show them.
     pub fn bodies(
-        self,
+        &self,
         reading: &Reading<'_>,
         rows: Vec<TransferRow>,
     ) -> Result<Vec<TransferBody>, ReadFault> {
@@ -82,11 +89,18 @@ impl Details {
         for (body, author) in bodies.iter_mut().zip(authors) {
             body.author = author;
         }
+        // A payment of one cent would otherwise show the balance of any account.
+        for body in &mut bodies {
+            if let Some(BalancesAfter { debit, credit }) = &mut body.balances_after {
+                debit.take_if(|_| !self.reader.reads_account(&body.debit_account));
+                credit.take_if(|_| !self.reader.reads_account(&body.credit_account));
+            }
+        }
         Ok(bodies)
     }
 }
 
-/// Returns a transfer without its [`Details`].
+/// Returns a transfer without its [`Details`]. It has the sums of both accounts, which whoever may post it may read.
 pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
     let step = row.step.as_ref();
     let left = step.and_then(|step| step.left);
@@ -134,8 +148,8 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         linked: row.linked,
         metadata: (!row.lacks_metadata).then(|| metadata_pairs(&row.metadata)),
         balances_after: row.archived.is_none().then(|| BalancesAfter {
-            debit: row.debit_after.into(),
-            credit: row.credit_after.into(),
+            debit: Some(row.debit_after.into()),
+            credit: Some(row.credit_after.into()),
         }),
         archived: row.archived.map(|archived| ArchivedIn {
             file: archived.file,
@@ -177,7 +191,7 @@ pub fn lacks_both_accounts(call: &ClientRequest, scope: Scope, id: &str) -> ApiE
     ApiError::new(Code::Forbidden, detail)
 }
 
-/// Checks that the client may see the transfer in `row`. Access to one of its accounts is enough.
+/// Checks that the client may see the transfer in `row`.
 pub fn check_seen(caller: &Caller, row: &TransferRow) -> Result<()> {
     // The error must not name an account of a hidden transfer.
     let hidden = || {
@@ -190,12 +204,7 @@ pub fn check_seen(caller: &Caller, row: &TransferRow) -> Result<()> {
 
 /// Returns whether `caller` may see the transfer in `row`.
 pub fn is_seen(caller: &Caller, row: &TransferRow) -> bool {
-    let mut accounts = [&row.debit_account, &row.credit_account].into_iter();
-    accounts.any(|account| {
-        caller
-            .check_start(Scope::Ledger, Access::Read, account)
-            .is_ok()
-    })
+    caller.sees_transfer([&row.debit_account, &row.credit_account])
 }
 
 /// Returns [`is_seen`] for the lists of `caller`.

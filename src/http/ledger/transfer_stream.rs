@@ -60,30 +60,34 @@ pub struct Layout {
 
 impl Layout {
     /// Returns the layout for programs as NDJSON.
-    pub fn of_json_lines() -> Layout {
-        Layout::of_lines(NDJSON, String::new(), |_, body| {
+    pub fn of_json_lines(details: Details) -> Layout {
+        Layout::of_lines(NDJSON, String::new(), details, |_, body| {
             Ok(serde_json::to_string(&body).expect("our own types are JSON") + "\n")
         })
     }
 
     /// Returns the layout for programs as CSV.
-    pub fn of_csv() -> Layout {
+    pub fn of_csv(details: Details) -> Layout {
         let last = LAST_COLUMNS.iter().map(|(name, _)| *name);
-        Layout::of_lines(CSV, record(COLUMNS.into_iter().chain(last)), |_, body| {
-            Ok(csv_line(body))
-        })
+        Layout::of_lines(
+            CSV,
+            record(COLUMNS.into_iter().chain(last)),
+            details,
+            |_, body| Ok(csv_line(body)),
+        )
     }
 
     fn of_lines(
         media: &'static str,
         beginning: String,
+        details: Details,
         line: impl Fn(&Reading<'_>, TransferBody) -> Result<String, ReadFault> + Send + Sync + 'static,
     ) -> Layout {
         Layout {
             media,
             beginning,
             lines: Box::new(move |reading, scan, rows| {
-                let bodies = Details::ALL.of_list(scan).bodies(reading, rows)?;
+                let bodies = details.of_list(scan).bodies(reading, rows)?;
                 bodies.into_iter().map(|body| line(reading, body)).collect()
             }),
             end: String::new(),
@@ -91,8 +95,8 @@ impl Layout {
     }
 
     /// Returns the layout for people.
-    pub fn of_spreadsheet(columns: TransferColumns) -> Layout {
-        Layout::of_lines(CSV, columns.header(), move |reading, body| {
+    pub fn of_spreadsheet(columns: TransferColumns, details: Details) -> Layout {
+        Layout::of_lines(CSV, columns.header(), details, move |reading, body| {
             columns.line(reading, body)
         })
     }
@@ -223,16 +227,15 @@ impl List {
 
 fn csv_line(row: TransferBody) -> String {
     let last = Vec::from_iter(LAST_COLUMNS.iter().map(|(_, cell)| cell(&row)));
-    let sums = row.balances_after.map(|BalancesAfter { debit, credit }| {
-        [
-            debit.debits_posted,
-            debit.credits_posted,
-            credit.debits_posted,
-            credit.credits_posted,
-        ]
-        .map(|sum| sum.to_string())
+    let BalancesAfter { debit, credit } = row.balances_after.unwrap_or_default();
+    let [
+        [debit_debits, debit_credits],
+        [credit_debits, credit_credits],
+    ] = [debit, credit].map(|side| {
+        let sums = side.map(|sums| [sums.debits_posted, sums.credits_posted]);
+        sums.map(|sums| sums.map(|sum| sum.to_string()))
+            .unwrap_or_default()
     });
-    let [debit_debits, debit_credits, credit_debits, credit_credits] = sums.unwrap_or_default();
     let cells: [String; COLUMNS.len()] = [
         row.id,
         row.ledger.unwrap_or_default(),

@@ -159,7 +159,9 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         let row = reading.transfer(id::named_transfer(&id))?;
         let row = row.ok_or_else(|| ApiError::absent(Code::TransferNotFound, &id, shown))?;
         check_seen(&caller, &row)?;
-        Ok(Details::ALL.bodies(reading, vec![row])?.remove(0))
+        Ok(Details::for_reader(&caller)
+            .bodies(reading, vec![row])?
+            .remove(0))
     });
     let (mut transfer, shown) = read.await?;
     transfer.index = Some(shown.index());

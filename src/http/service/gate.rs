@@ -1,5 +1,7 @@
 //! Identifies the sender of each request and checks that it may use the endpoint.
 //!
+//! A credential that is sent is always checked. [`AccessRules`] decides which requests may come without one.
+//!
 //! A node looks up tokens in its own state. The result must not be older than the state that the request shows or changes:
 //!
 //! - Before a write, the node checks the token again if the access list has changed while the body arrived. A new leader first
@@ -57,21 +59,8 @@ impl Gate {
     /// If the request has no valid credential, if its sender lacks a permission, or if this node cannot know whether the
     /// credential is valid.
     pub async fn admit(&self, call: &mut ClientRequest) -> Result<()> {
-        let need = call.rules().need;
-        if need == Need::Nothing {
+        if !is_checked(call) {
             return Ok(());
-        }
-        if !self.is_checked(call) {
-            call.caller = Caller::unchecked();
-            let host = self.check_host(call);
-            // The audit log names the sender even if the node requires no token.
-            if (host.is_err() || call.rules().is_audited)
-                && let Some(name) = self.identify(call)?.1.as_ref().and_then(Caller::name)
-            {
-                call.caller = Caller::trusted(name);
-                return Ok(());
-            }
-            return host;
         }
         let mut found = self.identify(call)?;
         if found.1.is_none() && may_be_new(call) {
@@ -87,7 +76,7 @@ impl Gate {
         if call.caller.name().is_none() {
             self.check_host(call)?;
         }
-        let checked = call.caller.check(need);
+        let checked = call.caller.check(call.rules().need);
         checked.map_err(|detail| self.explain(call, ApiError::new(Code::Forbidden, detail)))
     }
 
@@ -104,11 +93,14 @@ impl Gate {
         })
     }
 
-    /// If no token permits changes of tokens any more, adds the way out to the `refusal` of such a change.
+    /// Adds the way out to `refusal`, if another token is none.
     fn explain(&self, call: &ClientRequest, refusal: ApiError) -> ApiError {
-        let is_of_tokens = call.rules().need == Need::Tokens;
+        let need = call.rules().need;
         match self.tokens() {
-            Ok((_, tokens)) if is_of_tokens && !tokens.has_admin(now_ns()) => {
+            Ok((_, tokens)) if tokens.is_empty() && self.rules.admits_anyone(need, &tokens) => {
+                refusal.hint("The cluster has no tokens, so send the request without one")
+            }
+            Ok((_, tokens)) if need == Need::Tokens && !tokens.has_admin(now_ns()) => {
                 refusal.hint(
                     "No valid token has the scope admin, so only the user admin can change tokens, over an encrypted connection \
                      with the certificate from `quorate certs --user admin`",
@@ -126,8 +118,8 @@ impl Gate {
     /// # Errors
     /// If the sender has lost permissions, or this node cannot know it.
     pub async fn confirm_write(&self, call: &ClientRequest) -> Result<()> {
-        let changes_cluster = call.rules().need == CHANGE_CLUSTER;
-        if self.is_checked(call) && (changes_cluster || self.raft.is_new_leader()) {
+        let changes_cluster = call.rules().need == CHANGE_CLUSTER && call.caller.name().is_some();
+        if is_checked(call) && (changes_cluster || self.raft.is_new_leader()) {
             // If another leader has replaced this node, the request is forwarded to that leader, which checks it.
             Box::pin(self.raft.read(ReadLevel::Leader, deadline(call))).await?;
         }
@@ -139,7 +131,7 @@ impl Gate {
     /// # Errors
     /// If the sender has lost permissions.
     pub fn confirm(&self, call: &ClientRequest) -> Result<()> {
-        if !self.is_checked(call) || self.state.point(View::access)? == call.access_version {
+        if !is_checked(call) || self.state.point(View::access)? == call.access_version {
             return Ok(());
         }
         match self.identify(call)?.1 {
@@ -155,16 +147,7 @@ impl Gate {
     /// Returns whether the sender of `call` still has the same permissions. Unlike [`Gate::confirm`], this notices that a token has expired.
     pub fn is_unchanged(&self, call: &ClientRequest) -> bool {
         let is_same = |(_, caller): (_, Option<Caller>)| caller.as_ref() == Some(&call.caller);
-        !self.is_checked(call) || self.identify(call).is_ok_and(is_same)
-    }
-
-    /// Returns whether the sender of `call` needs a permission.
-    fn is_checked(&self, call: &ClientRequest) -> bool {
-        match call.rules().need {
-            Need::Nothing => false,
-            Need::Tokens => true,
-            _ => self.rules.requires_tokens,
-        }
+        !is_checked(call) || self.identify(call).is_ok_and(is_same)
     }
 
     /// Returns the sender of `call` according to the state of this node, and the version of the access list.
@@ -176,15 +159,12 @@ impl Gate {
             Credential::User(ADMIN) => Some(Caller::trusted(ADMIN)),
             Credential::User(name) => tokens.by_name(name, now),
             Credential::Node(id) => Some(Caller::trusted(&format!("node {id}"))),
-            Credential::Missing | Credential::Invalid => None,
+            // A header that has no token can be the login of a proxy.
+            Credential::Missing | Credential::Invalid => {
+                let is_open = self.rules.admits_anyone(call.rules().need, &tokens);
+                is_open.then(Caller::unchecked)
+            }
         };
-        // Someone must be able to form the cluster and to create its first token.
-        let is_first = || {
-            let is_first = matches!(call.rules().need, Need::Init | Need::Tokens);
-            let is_open = self.rules.is_local || !self.rules.requires_tokens;
-            is_first && is_open && tokens.is_empty()
-        };
-        let caller = caller.or_else(|| is_first().then(Caller::unchecked));
         Ok((version, caller))
     }
 
@@ -250,9 +230,16 @@ impl Gate {
     }
 }
 
+/// Returns whether the endpoint of `call` needs a permission.
+fn is_checked(call: &ClientRequest) -> bool {
+    call.rules().need != Need::Nothing
+}
+
 /// Returns whether the credential of `call` can belong to a token that this node does not know yet.
 fn may_be_new(call: &ClientRequest) -> bool {
     match call.credential() {
+        // A node that waits to be formed has no leader to ask.
+        _ if call.rules().need == Need::Init => false,
         Credential::Token(token) => is_token(token),
         Credential::User(_) => true,
         Credential::Missing | Credential::Invalid | Credential::Node(_) => false,

@@ -67,14 +67,14 @@ fn commands_without_a_valid_token_say_so() {
             &["bench", "kv-get", "--ops", "3"],
         ] {
             let ran = quorate(&url, args).await;
-            assert_refused(&ran, 8, &["has no token", "needs a token"]);
+            assert_refused(&ran, 8, &["has no token", "--token-file"]);
             let ran = quorate(&url, &[args, &["--token-file", &wrong]].concat()).await;
-            assert_refused(&ran, 8, &["needs a token"]);
+            assert_refused(&ran, 8, &["--token-file"]);
         }
         // A node that does not answer hides no refusal.
         let both = format!("{},{url}", super::nobody());
         let ran = quorate(&both, &["status"]).await;
-        assert_refused(&ran, 8, &["needs a token"]);
+        assert_refused(&ran, 8, &["--token-file"]);
 
         let admin = quorate(&url, &["token", "create", "admin", "--scope", "admin"]).await;
         let (_dir, token) = file("token", &admin.out);

@@ -22,15 +22,15 @@ pub(super) struct Tokens {
 
 impl Tokens {
     pub(super) fn create(cluster: &Cluster, admin: &str) -> Tokens {
-        let create = |name: &str, scope: &str| {
-            let token = json!({ "name": name, "scopes": [scope] });
+        let create = |name: &str, scopes: &[&str]| {
+            let token = json!({ "name": name, "scopes": scopes });
             let created = send(cluster, admin, "POST tokens", &token);
             assert_eq!(created.status, 201, "{}", created.text());
             created.field("secret")
         };
         Tokens {
-            office: create("office", "admin"),
-            support: create("support", "ledger:refund"),
+            office: create("office", &["admin"]),
+            support: create("support", &["ledger:refund:buyer", "ledger:refund:market"]),
         }
     }
 }

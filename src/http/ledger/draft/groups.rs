@@ -11,7 +11,7 @@ use quorate_machine::{Command, Step, TransferResult};
 
 use super::Draft;
 use super::old_data::unmarked_fees;
-use crate::access::Scope;
+use crate::access::{Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Place, Result};
 use crate::ledger::facts::Recorded;
 use crate::ledger::transfer_row::{check_both_accounts, lacks_both_accounts};
@@ -66,7 +66,7 @@ impl<'a> Draft<'a> {
             keep_chargebacks(&mut targets);
         }
         let passed_over = if name.is_none() {
-            others_than(&targets, found)
+            others_than(&targets, found, &call.caller)
         } else {
             Vec::new()
         };
@@ -214,14 +214,17 @@ fn keep_chargebacks(targets: &mut Vec<Target<'_>>) {
     }
 }
 
-/// Returns the postings in `found` that are not among `targets`.
-fn others_than(targets: &[Target<'_>], found: &[Recorded]) -> Vec<SkippedPosting> {
+/// Returns the postings in `found` that are not among `targets`, as far as `caller` may see them.
+fn others_than(targets: &[Target<'_>], found: &[Recorded], caller: &Caller) -> Vec<SkippedPosting> {
     let is_other = |number: &usize| {
         targets
             .binary_search_by_key(number, |target| target.number)
             .is_err()
     };
-    let others = (1..).zip(found).filter(|(number, _)| is_other(number));
+    let is_seen = |row: &Recorded| caller.sees_transfer([&row.debit_account, &row.credit_account]);
+    let others = (1..)
+        .zip(found)
+        .filter(|(number, row)| is_other(number) && is_seen(row));
     others.map(|(_, row)| as_skipped(row)).collect()
 }
 

@@ -96,6 +96,8 @@ impl Draft<'_> {
             Some("taking a refund back")
         } else if !has_plain_label {
             Some("a reversal or force")
+        } else if earlier.is_payout {
+            Some("undoing a payout, whose money has left the books")
         } else if earlier.is_lone_part {
             Some(LONE_PART)
         } else if date_text(&self.metadata).is_some() {

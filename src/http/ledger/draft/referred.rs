@@ -15,6 +15,8 @@ pub(super) struct Referred {
     pub(super) is_chargeback: bool,
     /// Set if it is a fee or a split, and the step is not taken for its payment too.
     pub(super) is_lone_part: bool,
+    /// Set if it is a payout, and the caller has only the scope for refunds: see [`payouts`](super::payouts).
+    pub(super) is_payout: bool,
     /// A reference to its first part, if the step is taken for that too.
     pub(super) first_part: Option<String>,
     /// The id of a plain refund of its refund, with which the payer has paid again.
