@@ -6,8 +6,9 @@ import ipaddress
 import os
 import re
 import stat
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import Sequence, Union
+from typing import Union
 
 from ._endpoints import Endpoint
 
