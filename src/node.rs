@@ -53,7 +53,7 @@ mod process;
 
 pub(crate) use first_host::{check_others_can_join, member_to_restore};
 pub(crate) use offline::finish_restore;
-pub use offline::{Remains, Restored, relocate, remains, restore};
+pub use offline::{Remains, relocate, remains};
 pub use process::{listen_for_signals, on_signals, tune_allocator};
 
 /// Interval at which a running node checks whether consensus has failed, and whether the node was removed from the

@@ -236,7 +236,7 @@ impl Catalog {
 
     /// Returns the last log index that the cluster is known to have reached. The head alone does
     /// not say that, because a deposed leader can have replaced it with an older one.
-    fn last_index(&self) -> u64 {
+    pub(crate) fn last_index(&self) -> u64 {
         let proven = self
             .segments
             .keys()

@@ -20,7 +20,7 @@
 //! | `catalog`, `clocks` | the moments that these objects can restore |
 //! | `log_upload`, `full_upload`, `cleanup`, `scrub` | the steps that change a target |
 //! | `dating`, `service` | the time of an upload; the threads of a node that take these steps |
-//! | `restore`, `check`, `key_use` | building a state; reading all objects; finding their keys |
+//! | `restore`, `later_tokens`, `check`, `key_use` | building a state; the revocations after it; reading all objects; finding their keys |
 
 mod catalog;
 mod check;
@@ -33,6 +33,7 @@ mod files;
 mod full_upload;
 mod key_use;
 mod keys;
+mod later_tokens;
 mod location;
 mod log_upload;
 mod objects;
@@ -53,6 +54,7 @@ pub use encryption::Encryption;
 pub use error::Error;
 pub use key_use::{KeyUse, key_use};
 pub use keys::Keys;
+pub use later_tokens::{check_no_successor, last_access};
 pub use location::Location;
 pub use objects::Point;
 pub use policy::download_encryption;

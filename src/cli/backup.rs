@@ -15,8 +15,10 @@ use clap::{Args, Subcommand};
 use quorate_backup::Error;
 use quorate_client::cluster::NewMember;
 use quorate_client::save::backup_ask;
+use quorate_raft::{restored_access, unpack_backup};
 use quorate_storage::backup;
 use quorate_storage::directory::{holder, keep_private};
+use quorate_storage::identity::Restoring;
 use serde_json::json;
 
 use super::arguments::{new_path, temporary_dir};
@@ -24,10 +26,11 @@ use super::cluster::MemberParser;
 use super::format::show;
 use super::global::asking;
 use super::output::{Exit, Failure, Result, at};
+use super::restored_tokens::TokenChoice;
 use super::{Global, arguments};
 use crate::config::Config;
 use crate::config::sources::FILE_ENV;
-use crate::node::{Restored, check_others_can_join, member_to_restore, restore};
+use crate::node::{check_others_can_join, finish_restore, member_to_restore};
 use continuous::{RestoreOptions, is_target};
 use keys::{KeyFile, Trust};
 use report::{BackupReport, RestoreReport, give_verdict};
@@ -186,6 +189,8 @@ The command checks every byte, and compares the digest with the original. The ne
 the next epoch, and this node is its only member. Add other nodes with empty directories; their ids
 begin anew. The cluster has all data of the backup, including idempotency keys, and continues its
 log indexes. Stop the nodes of the old cluster, because clients could still write to them.
+Tokens that were revoked or rotated later stay so, as far as the log in a target shows it. A file
+cannot show it, and needs --tokens if it has any.
 DIR must be absent or empty. If the command is interrupted, no node starts with the directory: run
 the command again. It waits up to --timeout (default: 10m) for a target that fails.")]
 pub struct Restore {
@@ -196,6 +201,8 @@ pub struct Restore {
     options: RestoreOptions,
     #[command(flatten)]
     trust: Trust,
+    #[command(flatten)]
+    tokens: TokenChoice,
     /// The file with the settings of the node, instead of --data-dir and --member.
     #[arg(long, env = FILE_ENV, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -304,13 +311,19 @@ impl Restore {
     }
 
     fn restore(&self, global: &Global, file: &Path, data_dir: &Path, member: &NewMember) -> Result {
-        let Restore { options, trust, .. } = self;
+        let Restore {
+            options,
+            trust,
+            tokens,
+            ..
+        } = self;
         if is_target(file) {
             return continuous::restore(
                 global,
                 file,
                 options,
                 trust.encryption()?,
+                tokens,
                 data_dir,
                 member,
             );
@@ -318,18 +331,27 @@ impl Restore {
         options.refuse_for(file)?;
         let input = decrypted(file, arguments::open(file).map_err(at(file))?, trust)?;
         keep_private(data_dir);
-        let Restored {
-            cluster_id,
-            epoch,
-            node,
-            manifest,
-            summary,
-        } = asking(async { Ok(restore(input, data_dir, member).await?) })?;
+        let restoring = Restoring::begin(data_dir, member.id).map_err(Error::from)?;
+        let (manifest, summary) = unpack_backup(input, &restoring)?;
+        let tokens = tokens.decide(&restored_access(&restoring)?, || {
+            Err("a file does not show what happened after it was saved".to_owned())
+        })?;
+        let (from, applied) = (&manifest.cluster, &manifest.applied);
+        let finishing = finish_restore(
+            restoring,
+            from,
+            applied,
+            manifest.epoch,
+            member,
+            tokens.list(),
+        );
+        let (cluster_id, epoch) = asking(async { Ok(finishing.await?) })?;
         let report = RestoreReport {
-            node,
+            node: member.id,
             cluster_id: &cluster_id,
             epoch,
             backup: BackupReport::new(&manifest, &summary),
+            tokens: tokens.hand_over(data_dir)?,
         };
         report.announce(global, data_dir, &manifest.cluster, manifest.index(), "");
         Ok(())

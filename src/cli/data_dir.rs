@@ -25,6 +25,7 @@ use super::audit::{OfflineChange, audited};
 use super::format::{show, tell};
 use super::global::asking;
 use super::output::{Exit, Failure, Result, note};
+use super::restored_tokens::{NewTokens, TokenChoice, TokenReport};
 use crate::node::{Remains, on_signals, raise_open_files, remains};
 
 /// Check the data directory of a stopped node: every record of its log, its state (by deriving it again from the period files and the journal), its
@@ -267,7 +268,7 @@ the highest last entry, by term and then by index.
 Without --confirm, the command changes nothing and ends with 2. With it, the node becomes the only
 member of a new cluster with a new id. Start it, and add other nodes with `quorate node add`. The new
 cluster refuses the nodes of the old one, and their ids cannot be used again. An interrupted command
-can be repeated.")]
+can be repeated. If the node has tokens, --tokens is needed too, because it may have missed a revocation.")]
 pub struct Recover {
     /// The data directory of the stopped node.
     #[arg(value_name = "DIR")]
@@ -278,6 +279,8 @@ pub struct Recover {
     /// Id of the cluster that is given up. Without it, the command only shows what would be lost.
     #[arg(long, value_name = "CLUSTER")]
     confirm: Option<String>,
+    #[command(flatten)]
+    tokens: TokenChoice,
 }
 
 impl Recover {
@@ -294,8 +297,8 @@ impl Recover {
     async fn decide(&self, remains: &Remains, global: &Global) -> Result {
         let (old, node) = (&remains.cluster_id, remains.node);
         if self.confirm.is_some() && self.confirm == remains.recovered_from {
-            done(remains, old, global);
-            return Ok(());
+            let tokens = self.new_tokens(remains).await?;
+            return self.finish(remains, old, tokens, global).await;
         }
         if remains.is_alone() {
             return Err(Failure::refused(format!(
@@ -314,6 +317,7 @@ impl Recover {
                 "--confirm names cluster {confirmed}, but the data directory belongs to cluster {old}"
             ))),
             Some(_) => {
+                let tokens = self.new_tokens(remains).await?;
                 let made = remains.force_new_cluster().await?;
                 let change = OfflineChange::Recover {
                     cluster: &made,
@@ -321,11 +325,42 @@ impl Recover {
                     last_index: Text(remains.last.index),
                 };
                 audited(&self.dir, node, change);
-                done(remains, &made, global);
+                self.finish(remains, &made, tokens, global).await?;
                 note("start the node, then add others with `quorate node add`");
                 Ok(())
             }
         }
+    }
+
+    async fn new_tokens(&self, remains: &Remains) -> Result<NewTokens> {
+        self.tokens.decide(&remains.access().await?, || {
+            Err("this node may lack the last writes of its cluster".to_owned())
+        })
+    }
+
+    /// Gives the new cluster, whose id is `made`, its `tokens`, and prints the result.
+    async fn finish(
+        &self,
+        remains: &Remains,
+        made: &str,
+        tokens: NewTokens,
+        global: &Global,
+    ) -> Result {
+        if let Some(list) = tokens.list() {
+            remains.replace_access_list(list).await?;
+        }
+        let (node, tokens) = (remains.node, tokens.hand_over(&self.dir)?);
+        let text = format!(
+            "node {node} is the only member of the new cluster {made}, with all of its data\n{}",
+            tokens.text()
+        );
+        let report = RecoveryReport {
+            node,
+            cluster_id: made,
+            tokens,
+        };
+        tell(global.output, &text, &json!(report));
+        Ok(())
     }
 }
 
@@ -334,18 +369,8 @@ impl Recover {
 struct RecoveryReport<'a> {
     node: u64,
     cluster_id: &'a str,
-}
-
-/// Prints the id of the node and `made`, the id of its new cluster.
-fn done(remains: &Remains, made: &str, global: &Global) {
-    let node = remains.node;
-    let text =
-        format!("node {node} is the only member of the new cluster {made}, with all of its data\n");
-    let report = RecoveryReport {
-        node,
-        cluster_id: made,
-    };
-    tell(global.output, &text, &json!(report));
+    #[serde(flatten)]
+    tokens: TokenReport,
 }
 
 fn text(remains: &Remains) -> String {

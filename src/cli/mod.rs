@@ -30,6 +30,7 @@ mod new_file;
 mod output;
 mod past;
 mod program;
+mod restored_tokens;
 mod retention;
 mod serve;
 mod statement;

@@ -28,7 +28,7 @@
 //! | `grpc` | the methods of etcd over gRPC |
 //!
 //! [`app`] has the state that all handlers share, [`meter`] counts the requests, and [`old_data`] finds the
-//! replies that are stored under another form of their idempotency key.
+//! replies that are stored under another form of their idempotency key. [`restored_tokens`] gives a restored cluster its tokens.
 //!
 //! # Path of a request
 //! 1. [`listener`] accepts the connection.
@@ -61,6 +61,7 @@ mod meter;
 mod old_data;
 mod openapi;
 pub mod peer;
+pub mod restored_tokens;
 mod routes;
 mod service;
 mod streams;

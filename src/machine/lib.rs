@@ -19,6 +19,7 @@
     clippy::wildcard_enum_match_arm
 )]
 
+pub mod access_row;
 pub mod amount;
 mod apply;
 pub mod authors;

@@ -1,11 +1,10 @@
 //! Works on the data directory of a stopped node, for `quorate recover`, `quorate node move` and `quorate restore`.
 
-use std::io::Read;
 use std::path::Path;
 
 use quorate_client::cluster::NewMember;
 use quorate_raft::Member;
-pub use quorate_raft::{Remains, Restored};
+pub use quorate_raft::Remains;
 use quorate_storage::identity::{DataDir, Restoring};
 use quorate_storage::{Applied, log, state};
 
@@ -39,26 +38,20 @@ pub async fn relocate(path: &Path, places: &[NewMember]) -> anyhow::Result<u64> 
     relocated.map(|()| node)
 }
 
-/// Restores the backup `input` into the directory `dir`, as the data directory of the node `me`. See [`quorate_raft::restore()`].
-///
-/// # Errors
-/// If the backup is invalid, the directory is not empty, or the disk fails.
-pub async fn restore(
-    input: impl Read + Send + 'static,
-    dir: &Path,
-    me: &NewMember,
-) -> anyhow::Result<Restored> {
-    quorate_raft::restore(input, dir, me.id, member(me)).await
-}
-
-/// Does the same as [`quorate_raft::finish_restore`] for the node `me`.
+/// Does the same as [`quorate_raft::finish_restore`] for the node `me`. The new epoch is also above `backup_epoch`.
 pub(crate) async fn finish_restore(
     restoring: Restoring,
     from: &str,
     applied: &Applied,
+    backup_epoch: u64,
     me: &NewMember,
+    access_list: Option<&[u8]>,
 ) -> anyhow::Result<(String, u64)> {
-    quorate_raft::finish_restore(restoring, from, applied, me.id, member(me)).await
+    let record = Member {
+        epoch: backup_epoch,
+        ..member(me)
+    };
+    quorate_raft::finish_restore(restoring, from, applied, me.id, record, access_list).await
 }
 
 fn member(new: &NewMember) -> Member {

@@ -243,12 +243,10 @@ class AfterRestore(Case):
         self.env["QUORATE_ENDPOINTS"] = self.url
 
     def test_clients_meet_the_state_of_the_moment(self):
-        deploy = self.quorate("token", "create", "deploy", "--scope", "admin")["secret"]
         self.send("early", "1.00")
         first_reply = self.quorate("kv", "put", "key", "1", "--idempotency-key", "early")
         early_lease, _ = self.lock("early")
         hold = self.quorate(*"transfer hold --id hold --debit bank --credit shop --amount 1.00 --expires-in 1s".split())
-        self.run_command(BINARY, "token", "revoke", "deploy", QUORATE_TOKEN=deploy)
         self.send("late", "1.00")
         self.quorate("kv", "put", "key", "2", "--idempotency-key", "late", "--session", "session")
         late_lease, late_fence = self.lock("late")
@@ -265,7 +263,6 @@ class AfterRestore(Case):
         self.assertRaisesRegex(OSError, "404", get, self.url, f"/v1/leases/{late_lease}")
         self.assertGreater(self.lock("late")[1], late_fence)
         wait_for("the end of the hold", lambda: get(self.url, "/v1/transfers/hold")["status"] == "expired")
-        self.assertIn("deploy", self.run_command(BINARY, "token", "list", QUORATE_TOKEN=deploy).stdout)
 
     def test_no_version_tag_of_the_lost_history_returns(self):
         def write_tags():

@@ -6,12 +6,14 @@ use std::time::Duration;
 use clap::Args;
 use quorate_backup::{
     Catalog, Encryption, Error, Location, Moment, Rebuilt, Repository, Request, Span, Survey,
-    Target, check_objects, rebuild,
+    Target, check_no_successor, check_objects, last_access, rebuild,
 };
 use quorate_client::cluster::NewMember;
+use quorate_machine::access_row::AccessRow;
 use quorate_machine::bound::parse_moment;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::text::Text;
+use quorate_raft::restored_access;
 use quorate_storage::directory::keep_private;
 use quorate_storage::identity::Restoring;
 use quorate_storage::state::{State, Summary};
@@ -24,6 +26,7 @@ use crate::cli::arguments::temporary_dir;
 use crate::cli::format::{Column, optional};
 use crate::cli::global::asking;
 use crate::cli::output::{Failure, Progress, Result, at, note};
+use crate::cli::restored_tokens::TokenChoice;
 use crate::node::finish_restore;
 
 /// Default time for which a restore or a rehearsal waits for a target that fails.
@@ -131,6 +134,20 @@ impl RestoreOptions {
         )?)
     }
 
+    /// Returns the last access list of the cluster whose state after the log `index` has the list `restored`.
+    fn last_access(
+        &self,
+        repository: &Repository<'_>,
+        index: u64,
+        restored: &AccessRow,
+    ) -> Result<AccessRow, Error> {
+        check_no_successor(repository)?;
+        match self.moment() {
+            Moment::Latest => Ok(restored.clone()),
+            Moment::Index(_) | Moment::Before(_) => last_access(repository, index, restored),
+        }
+    }
+
     /// Returns the faults of `rebuilt` that fail a rehearsal. A restore only warns of them, because its
     /// result is better than none.
     fn shortcomings(&self, rebuilt: &Rebuilt) -> Vec<String> {
@@ -189,6 +206,7 @@ pub fn restore(
     source: &Path,
     options: &RestoreOptions,
     encryption: Encryption,
+    tokens: &TokenChoice,
     dir: &Path,
     member: &NewMember,
 ) -> Result {
@@ -204,7 +222,13 @@ pub fn restore(
     for why in options.shortcomings(&rebuilt) {
         note(&format!("warning: {why}"));
     }
-    let finishing = finish_restore(restoring, &repository.cluster, &rebuilt.applied, member);
+    let restored = restored_access(&restoring)?;
+    let tokens = tokens.decide(&restored, || {
+        let last = options.last_access(&repository, rebuilt.point.index, &restored);
+        last.map_err(|why| why.to_string())
+    })?;
+    let (from, applied) = (&repository.cluster, &rebuilt.applied);
+    let finishing = finish_restore(restoring, from, applied, 0, member, tokens.list());
     let (cluster_id, epoch) = asking(async { Ok(finishing.await?) })?;
     let backup = StateReport::new(&repository.cluster, &rebuilt);
     let proof = format!(
@@ -219,6 +243,7 @@ pub fn restore(
         cluster_id: &cluster_id,
         epoch,
         backup,
+        tokens: tokens.hand_over(dir)?,
     };
     report.announce(
         global,

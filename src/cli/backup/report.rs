@@ -11,6 +11,7 @@ use crate::cli::Global;
 use crate::cli::audit::{OfflineChange, audited};
 use crate::cli::format::{Column, Csv, Format, cells_of, show, tabulate, tell};
 use crate::cli::output::{Failure, Result, note, print};
+use crate::cli::restored_tokens::TokenReport;
 
 /// The output of `quorate restore`.
 #[derive(Serialize)]
@@ -19,6 +20,8 @@ pub struct RestoreReport<'a, B> {
     pub cluster_id: &'a str,
     pub epoch: u64,
     pub backup: B,
+    #[serde(flatten)]
+    pub tokens: TokenReport,
 }
 
 impl<B: Serialize> RestoreReport<'_, B> {
@@ -47,7 +50,8 @@ impl<B: Serialize> RestoreReport<'_, B> {
         audited(dir, node, change);
         let text = format!(
             "node {node} is the only member of the new cluster {cluster_id}, epoch {epoch}, with \
-             the data of cluster {backup_of} as of log index {index}\n{details}"
+             the data of cluster {backup_of} as of log index {index}\n{details}{}",
+            self.tokens.text()
         );
         tell(global.output, &text, &json!(self));
         if global.output == Format::Table {

@@ -12,7 +12,7 @@
 //!
 //! # Restore of a backup
 //!
-//! [`restore`] makes a new cluster of one node, with all the data in a backup.
+//! [`finish_restore`] makes a new cluster of one node, with all the data in a backup.
 //!
 //! The new cluster is separate from the one that was backed up: it has a new, unique id and a higher epoch. The nodes of the two
 //! clusters refuse each other, so both clusters can run at the same time. The new cluster may reuse node ids of the old one. The
@@ -20,16 +20,16 @@
 //! requests from the new cluster.
 //!
 //! All files are first written to a directory on which no node can start ([`Restoring`]). After the state in the backup has been
-//! verified, one more log entry is applied to it. This entry follows the last one in the backup, and makes this node the only
-//! member. The new log contains only this entry. The identity file is written last, and only then can the node start.
+//! verified, an entry replaces its tokens if necessary, and one more makes this node the only member. The new log contains only that
+//! last entry, so other nodes copy the state. The identity file is written last, and only then can the node start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufReader, Read};
-use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
-use quorate_machine::{entry, since};
+use quorate_machine::access_row::{AccessRow, replacing_entry};
+use quorate_machine::{ACCESS_KEY, entry, since};
 use quorate_storage::backup::{BackupManifest, Summary};
 use quorate_storage::identity::{DataDir, Identity, Moved, Restoring};
 use quorate_storage::log::Log;
@@ -150,6 +150,50 @@ impl Remains {
         Ok(cluster_id)
     }
 
+    /// Returns the access list that the state will have after the last log entry.
+    ///
+    /// # Errors
+    /// If the state or the log cannot be read.
+    pub async fn access(&self) -> anyhow::Result<AccessRow> {
+        let (mut row, log) = (access_of(&self.state)?, self.log.clone());
+        let after = |id: Option<LogId>| id.map_or(0, |id| id.index + 1);
+        let (mut next, end) = (after(self.state.applied().log_id), after(log.state().last));
+        let follow = move || -> anyhow::Result<AccessRow> {
+            while next < end {
+                let entries = log.read(next..end, READ_LEN as u64)?;
+                next = entries.last().context("the log lacks entries")?.id.index + 1;
+                for entry in entries.iter().filter(|entry| entry.kind == Kind::Commands) {
+                    row.follow(entry.id.index, &entry.body)
+                        .map_err(anyhow::Error::msg)?;
+                }
+            }
+            Ok(row)
+        };
+        blocking::run(follow).await?
+    }
+
+    /// Replaces the access list of the recovered cluster by `list`.
+    ///
+    /// # Errors
+    /// If the cluster has other members, or the disk fails.
+    pub async fn replace_access_list(&self, list: &[u8]) -> anyhow::Result<()> {
+        // Only a node that is alone may write an entry without asking the others.
+        let members = membership(&self.log, &self.state).await?;
+        ensure!(
+            members.nodes().all(|(id, _)| *id == self.node),
+            "the new cluster has further members already: start it, and use `quorate token revoke`"
+        );
+        // The first start skips revisions only if no entry follows the recovery.
+        skip_revisions(&self.dir.identity(), &self.log, entry::CLUSTER_VERSION).await?;
+        let last = self.log.state().last.context("the log is empty")?;
+        let id = LogId {
+            index: last.index + 1,
+            ..last
+        };
+        let entries = vec![replacing_access(id, list)];
+        Ok(written(|done| self.log.append(entries, done)).await?)
+    }
+
     /// Closes the state and the log cleanly.
     ///
     /// # Errors
@@ -258,6 +302,21 @@ fn alone(at: LogId, me: Member) -> anyhow::Result<LogEntry> {
     })
 }
 
+/// Returns the log entry `id`, which replaces the access list by `list`.
+fn replacing_access(id: LogId, list: &[u8]) -> LogEntry {
+    LogEntry {
+        id,
+        kind: Kind::Commands,
+        body: replacing_entry(list).into(),
+    }
+}
+
+fn access_of(state: &State) -> anyhow::Result<AccessRow> {
+    Ok(AccessRow::of(
+        state.view().key(ACCESS_KEY.as_bytes())?.value,
+    ))
+}
+
 /// Saves a vote that makes this node the leader in the term of `entry`, and appends `entry` to the log.
 async fn lead_alone(log: &Log, entry: LogEntry) -> io::Result<()> {
     written(|done| log.save_vote(entry.id.vote(), done)).await?;
@@ -309,59 +368,44 @@ fn is_address(text: &str) -> bool {
     })
 }
 
-/// Number of bytes that are read from the backup at once.
+/// Number of bytes that are read from a backup or from the log at once.
 const READ_LEN: usize = 256 << 10;
 
-/// Result of a restore.
-#[derive(Clone, Debug)]
-pub struct Restored {
-    /// Id of the new cluster.
-    pub cluster_id: String,
-    /// Epoch of the new cluster.
-    pub epoch: u64,
-    /// Id of the only node in the new cluster.
-    pub node: u64,
-    /// Manifest of the backup.
-    pub manifest: BackupManifest,
-    /// Counts and sums of the restored data, such as the number of accounts.
-    pub summary: Summary,
-}
-
-/// Restores the backup `input` into `dir`, which must not exist or must be empty. The result is the data directory of node
-/// `node`, the only member of a new cluster. `me` holds the addresses of this node. The restore is all or nothing. If it is
-/// interrupted, no node can start on the directory, and the next attempt clears it.
+/// Unpacks the state in the backup `input` into `restoring`, and verifies it. This blocks the thread.
 ///
 /// # Errors
-/// If the backup is not valid, the directory is in use or not empty, or the disk fails. In these cases, no restored data is left.
-pub async fn restore(
-    input: impl Read + Send + 'static,
-    dir: &Path,
-    node: u64,
-    me: Member,
-) -> anyhow::Result<Restored> {
-    let path = dir.to_owned();
-    let restoring = blocking::run(move || Restoring::begin(&path, node)).await??;
-    let root = restoring.state_dir();
-    let unpacked = blocking::run(move || unpacked(input, &root)).await?;
-    let (manifest, summary) = unpacked.context("the backup cannot be restored")?;
-    let me = Member {
-        epoch: manifest.epoch,
-        ..me
+/// If the backup is not valid, or the disk fails.
+pub fn unpack_backup(
+    input: impl Read,
+    restoring: &Restoring,
+) -> anyhow::Result<(BackupManifest, Summary)> {
+    let unpack = || {
+        let (input, root) = (
+            BufReader::with_capacity(READ_LEN, input),
+            restoring.state_dir(),
+        );
+        let (manifest, summary) = backup::unpack(input, &root)?;
+        let problems = backup::check(&root, &manifest, &summary)?;
+        ensure!(problems.is_empty(), "{}", problems.join("\n  "));
+        anyhow::Ok((manifest, summary))
     };
-    let (cluster_id, epoch) =
-        finish_restore(restoring, &manifest.cluster, &manifest.applied, node, me).await?;
-    Ok(Restored {
-        cluster_id,
-        epoch,
-        node,
-        manifest,
-        summary,
-    })
+    unpack().context("the backup cannot be restored")
+}
+
+/// Returns the access list of the state in `restoring`. This blocks the thread.
+///
+/// # Errors
+/// If the state cannot be read.
+pub fn restored_access(restoring: &Restoring) -> anyhow::Result<AccessRow> {
+    let state = State::open(&restoring.state_dir(), state::StateOptions::default())?;
+    let row = access_of(&state);
+    state.close()?;
+    row
 }
 
 /// Makes `restoring` the data directory of node `node`, the only member of a new cluster. The
 /// directory must have the verified state `applied` of the cluster `from`. Returns the id of the new
-/// cluster and its epoch, which is above those of the state and of `me`.
+/// cluster and its epoch, which is above those of the state and of `me`. An `access_list` replaces that of the state.
 ///
 /// # Errors
 /// If the disk fails. No restored data is left then.
@@ -371,8 +415,9 @@ pub async fn finish_restore(
     applied: &Applied,
     node: u64,
     me: Member,
+    access_list: Option<&[u8]>,
 ) -> anyhow::Result<(String, u64)> {
-    let before = applied.log_id.context("the backup is empty")?;
+    let last = applied.log_id.context("the backup is empty")?;
     let stored = meta_of(applied)?.last_membership;
     let epoch = epoch(&stored).max(me.epoch) + 1;
     let me = Member {
@@ -381,42 +426,42 @@ pub async fn finish_restore(
         epoch,
         ..me
     };
-    let at = LogId {
-        term: before.term + 1,
+    let after = |id: LogId| LogId {
+        term: last.term + 1,
         node,
-        index: before.index + 1,
+        index: id.index + 1,
     };
+    // The state has the new list before the node starts, so a revoked token is never valid in the new cluster.
+    let tokens = access_list.map(|list| replacing_access(after(last), list));
+    let before = tokens.as_ref().map_or(last, |entry| entry.id);
+    let at = after(before);
     let entry = alone(at, me)?;
-    apply(&restoring, entry.clone(), applied.digest).await?;
+    apply(&restoring, applied.digest, tokens, entry.clone()).await?;
     write_log(&restoring, before, entry).await?;
     Ok((restoring.finish(from, at)?, epoch))
 }
 
-/// Unpacks the state in the backup into the directory `root`, and verifies it.
-fn unpacked(input: impl Read, root: &Path) -> anyhow::Result<(BackupManifest, Summary)> {
-    let input = BufReader::with_capacity(READ_LEN, input);
-    let (manifest, summary) = backup::unpack(input, root)?;
-    let problems = backup::check(root, &manifest, &summary)?;
-    match problems.is_empty() {
-        true => Ok((manifest, summary)),
-        false => bail!("{}", problems.join("\n  ")),
-    }
-}
-
-/// Applies `entry` to the restored state, so that the state contains this node as the only member.
-async fn apply(restoring: &Restoring, entry: LogEntry, digest: [u8; 32]) -> anyhow::Result<()> {
+/// Applies the entry with the new `tokens` to the restored state, which must have this `digest`, and then the entry that makes this node the
+/// only member.
+async fn apply(
+    restoring: &Restoring,
+    digest: [u8; 32],
+    tokens: Option<LogEntry>,
+    membership: LogEntry,
+) -> anyhow::Result<()> {
     let root = restoring.state_dir();
     let applied = blocking::run(move || {
         let state = State::open(&root, state::StateOptions::default())?;
-        state.apply(&[entry])?;
+        let found = state.applied().digest;
+        state.apply(&Vec::from_iter(tokens.into_iter().chain([membership])))?;
         state.close()?;
-        anyhow::Ok(state.applied())
+        ensure!(
+            found == digest,
+            "the restored state has another digest than the backup"
+        );
+        anyhow::Ok(())
     });
-    let applied = applied.await??;
-    if applied.digest != digest {
-        bail!("a membership change changed the digest of the state");
-    }
-    Ok(())
+    applied.await?
 }
 
 /// Creates a log that begins after entry `before` and contains only `entry`. Also saves a vote that makes this node the leader in

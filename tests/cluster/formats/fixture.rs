@@ -137,7 +137,7 @@ impl Backup {
     /// runs on the result.
     pub(super) fn restore(&self, options: &[&str]) -> (Value, Cluster) {
         let mut cluster = Cluster::empty();
-        let mut command = self.command(&["restore", "--output", "json"]);
+        let mut command = self.command(&["restore", "--tokens", "keep", "--output", "json"]);
         command.args(options).args(["--member", &cluster.member(1)]);
         let report = run(command.arg("--data-dir").arg(cluster.data_dir(1)));
         start(&mut cluster);
