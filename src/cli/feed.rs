@@ -34,6 +34,8 @@ const GRACE: Duration = Duration::from_secs(5);
   quorate feed --schema | psql -X --quiet --set ON_ERROR_STOP=1
   quorate feed --sql --since \"$(psql -XAtc 'select position from quorate_feed')\" | psql -X --quiet
 
+An id from before a restore is refused. Compare what you have received with the books, and begin at the
+time up to which the restore is complete.
 The statements of --sql fail if the tables were filled from another cluster, before a restore, or with another --ledger.")]
 pub struct Feed {
     /// Only changes of this ledger.
@@ -42,7 +44,7 @@ pub struct Feed {
     /// Only the transfers that the token with this name has posted. A copy in SQL needs all of them, and has the column `author`.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["sql", "schema"])]
     author: Option<String>,
-    /// Begin after this id of an event or log index, or at this time. 0 stands for all changes [default: now].
+    /// Begin after this id of an event, or at this time. 0 stands for all changes [default: now].
     #[arg(long, value_name = "ID")]
     since: Option<String>,
     /// Print statements for psql that store each change once, together with the position of the feed.
@@ -82,7 +84,7 @@ impl Feed {
         let source = sql::Source::read(&client, ledger, since).await;
         let source = source.map_err(|error| Failure::of(error, &client))?;
         print(&source.check());
-        let events = client.feed(ledger, since).with_closes();
+        let events = client.feed(ledger, source.start.as_deref()).with_closes();
         let mut changes = Following::new(global, events.within(source.session));
         // A feed that the node refuses must not claim the tables.
         let mut claim = Some(source.claim());
@@ -116,7 +118,7 @@ pub async fn key_log(global: &Global, ask: &Ask) -> Result {
     for event in log.events {
         line(global, &event.into());
     }
-    remark(&format!("changes after log index {}", log.since));
+    remark(&format!("changes after position {}", log.since));
     Ok(())
 }
 

@@ -126,7 +126,7 @@ Ends with 4 if a condition does not hold. The operations in "failure" are then e
     Watch {
         /// Only keys that begin with this text.
         prefix: Option<String>,
-        /// Begin after this id of an event or log index [default: now].
+        /// Begin after this id of an event, or at the `since` of a list [default: now].
         #[arg(long, value_name = "ID")]
         since: Option<String>,
         /// Run this shell command for each change, with QUORATE_EVENT and QUORATE_KEY, and with the value as its input.

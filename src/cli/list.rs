@@ -103,6 +103,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
     let (mut table, mut csv) = (Table::default(), Csv::default());
     let mut shown: Option<Vec<Column<R>>> = None;
     let (mut separator, mut cursor, mut all_omitted) = ("{\"data\":[", None, 0_u64);
+    let mut since = None;
     loop {
         let limit = left.min(PAGE_MAX).to_string();
         let asked = ask
@@ -118,6 +119,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
             Failure::refused("the answer is not a list: is the node of another version?")
         })?;
         all_omitted += omitted;
+        since = since.or(page.since);
         let mut rows = Vec::new();
         for row in page.data {
             let before = rows.len();
@@ -167,6 +169,7 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
             let begin = if separator == "," { "" } else { separator };
             let end = ListEnd {
                 omitted: NonZeroU64::new(all_omitted),
+                since,
                 ..decode(&answer)?
             };
             let rest = serde_json::to_string(&end).expect("the fields came from JSON");
@@ -223,6 +226,9 @@ struct ListEnd {
     /// The number of keys that all pages together leave out.
     #[serde(skip_serializing_if = "Option::is_none")]
     omitted: Option<NonZeroU64>,
+    /// The position of the first page of keys. A watch from a later one would miss changes of the keys before it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<String>,
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use bytes::{Buf as _, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use quorate_machine::bound;
+use quorate_machine::position::Epoch;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -17,7 +18,7 @@ use super::pool::Content;
 use super::request::{Ask, LEVEL};
 use super::session::{SESSION_HEADER, Session};
 use super::transactions::TransferState;
-use crate::api::events::EventBody;
+use crate::api::events::{EventBody, EventPage};
 use crate::api::history::ObjectChange;
 use crate::api::kv::Record;
 use crate::api::ledgers::Ledger;
@@ -32,7 +33,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(12);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Event {
-    /// Position in the log. A later watch can begin after it, on any node.
+    /// Position in the log. A later watch can begin after it, on any node. Store it as text.
     pub id: String,
     /// The name of the kind, as the node sent it.
     #[serde(rename = "event")]
@@ -262,8 +263,8 @@ pub struct Events {
 }
 
 impl Client {
-    /// Follows the changes of the keys that start with `prefix`. `since` is the id of an event or a log index, such as the one of a list.
-    /// Without it, the changes begin with the first call of [`Events::next`].
+    /// Follows the changes of the keys that start with `prefix`. `since` is the id of an event, or the
+    /// [`watch_since`](crate::answer::Page::watch_since) of a list. Without it, the changes begin with the first call of [`Events::next`].
     pub fn watch(&self, prefix: &str, since: Option<&str>) -> Events {
         self.events(
             self.in_form(Ask::get("/v1/kv-watch").param("prefix", Some(prefix))),
@@ -276,6 +277,14 @@ impl Client {
         let ask = Ask::get("/v1/feed").param("ledger", ledger);
         let ask = ask.checked(since.map_or(Ok(()), bound::check_moment));
         self.events(ask.header("prefer", "changes"), since)
+    }
+
+    /// Returns the epoch that turns a log index of the present history into a position of the feed.
+    #[doc(hidden)]
+    pub async fn feed_epoch(&self) -> Result<Epoch, Error> {
+        let response = self.ask(&Ask::read("/v1/feed", self.options.level)).await?;
+        let page: EventPage = response.decode().map_err(Error::Protocol)?;
+        Ok(Epoch::split(&page.since).0)
     }
 
     fn events(&self, ask: Ask, since: Option<&str>) -> Events {
@@ -315,7 +324,8 @@ impl Events {
     ///
     /// # Errors
     /// [`Error::Unavailable`] if no node answers in time. The next call then tries again. A rejection with the code `history_compacted`
-    /// or `history_archived` means that the node no longer has the next change, and `history_changed` that the cluster was restored.
+    /// or `history_archived` means that the node no longer has the next change, and `history_changed` that the cluster was restored
+    /// after the last event. Earlier events may then be lost, so compare your data with the cluster, and begin anew.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
             if let Some(event) = self.parser.event()? {

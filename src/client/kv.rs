@@ -135,7 +135,7 @@ pub struct Value {
 pub struct KeyHistory {
     /// The events `put` and `delete`, the newest first.
     pub events: Vec<Event>,
-    /// The list has all changes after this log index.
+    /// The list has all changes after this position.
     pub since: String,
 }
 

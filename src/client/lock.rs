@@ -113,18 +113,18 @@ impl Client {
         }
     }
 
-    /// Returns the candidates in their order, and a log index after which a watch misses no change of them.
-    async fn queue(&self, prefix: &str) -> Result<(Vec<Record>, u64), Error> {
+    /// Returns the candidates in their order, and a position after which a watch misses no change of them.
+    async fn queue(&self, prefix: &str) -> Result<(Vec<Record>, String), Error> {
         let (mut queue, mut first, mut range) = (Vec::new(), None, Range::default());
         loop {
             let ask = Ask::read("/v1/kv", Level::Leader).param("prefix", Some(prefix));
             let page: Read<Page<Record>> = self.read(&range.of(self.in_form(ask))).await?;
-            let index = *first.get_or_insert(page.index);
+            let since = first.get_or_insert_with(|| page.value.watch_since());
             queue.extend(page.value.data);
             range.cursor = page.value.next_cursor;
             if range.cursor.is_none() {
                 queue.sort_by_key(Record::create_revision);
-                return Ok((queue, index));
+                return Ok((queue, since.clone()));
             }
         }
     }
@@ -204,7 +204,7 @@ impl Lock {
 
     /// Returns true if this candidate holds the lock. Otherwise, waits until that may have changed.
     async fn advance(&mut self) -> Result<bool, Error> {
-        let (key, (queue, index)) = (self.key(), self.client.queue(&self.prefix).await?);
+        let (key, (queue, since)) = (self.key(), self.client.queue(&self.prefix).await?);
         let place = queue
             .iter()
             .position(|record| record.key == key)
@@ -225,7 +225,7 @@ impl Lock {
         // Each candidate waits only for the one before it. Only the next holder also watches its own key; for the others, the
         // renewal checks it. So a release reaches only one of them.
         let watched = if place == 1 { &self.prefix } else { ahead };
-        let mut events = self.client.watch(watched, Some(&index.to_string()));
+        let mut events = self.client.watch(watched, Some(&since));
         loop {
             let event = events.next().await?;
             if self.valid.has_changed().is_err() {

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use crate::access::AccessRules;
 use crate::core::peers::{Addressee, Peers};
 use crate::core::{
-    ApiError, Budget, ClientRequest, Limits, Permitted, ReadTerms, Result, StateAccess,
+    ApiError, Budget, ClientRequest, Limits, Permitted, Positions, ReadTerms, Result, StateAccess,
 };
 use crate::listener::{ConnectionLimits, Phase};
 use crate::meter::Meter;
@@ -133,6 +133,11 @@ impl Served {
             let limit = format!("at most 1 large transaction is applied at a time, and this one has waited {waited} ms");
             quorate_raft::WriteError::Overloaded { limit }.into()
         })
+    }
+
+    /// Returns how this node writes positions and cursors at present, and which ones it accepts.
+    pub fn positions(&self) -> Positions {
+        Positions::new(self.raft.lineage(), self.raft.cluster_version())
     }
 
     /// Waits until this node can serve a read that meets `terms` from its own state.

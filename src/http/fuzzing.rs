@@ -18,8 +18,8 @@ use crate::access::{AccessList, Grant, Tokens};
 use crate::admin::cluster::{read_addition, read_replacement};
 use crate::admin::{cluster, faults, tokens};
 use crate::core::{
-    BYTES, ClientRequest, JSON, LIMIT_MAX, READ_PARAMS, Range, Response, choose_media, list_params,
-    parse_duration, session_index_of,
+    BYTES, ClientRequest, JSON, LIMIT_MAX, Positions, READ_PARAMS, Range, Response, choose_media,
+    list_params, parse_duration, session_index_of,
 };
 use crate::input::check_content;
 use crate::input::json::read_object;
@@ -186,7 +186,8 @@ fn list(query: &str) -> Range {
     );
     let call = call.expect("the target is valid");
     let mut params = call.params(&["limit", "cursor"]);
-    let range = Range::read(&mut params, "fuzzing", &[]);
+    let range = Range::read(Positions::default(), &mut params, "fuzzing", &[])
+        .expect("the cursor names no epoch");
     params.problems.finish().expect("the parameters are valid");
     range
 }
@@ -251,11 +252,11 @@ fn read(call: &ClientRequest) {
     let query = transfer_query::read(&mut params, Listed::Transfers, None, JSON);
     let wanted = params.metadata();
     assert!(metadata::pairs(&wanted).count() <= wanted.len());
-    let range = Range::read(
-        &mut params,
-        "transfers",
-        &[&transfer_query::fingerprint(&query)],
-    );
+    let filters = transfer_query::fingerprint(&query);
+    let Ok(range) = Range::read(Positions::default(), &mut params, "transfers", &[&filters]) else {
+        // The cursor names an epoch, which a node without a cluster cannot judge.
+        return;
+    };
     assert!((1..=LIMIT_MAX).contains(&range.limit));
     let page = range.page_to(1, vec![1], Some("1".to_owned()));
     Response::page(call, &page);

@@ -1,4 +1,4 @@
-//! The position of a record in the journal, and its text form `index.record`.
+//! The position of a record in the journal, and its text form `index.record`, and the epoch that clients get before it.
 
 use std::fmt;
 use std::num::ParseIntError;
@@ -17,6 +17,48 @@ pub struct Position {
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.index, self.record)
+    }
+}
+
+/// The beginning of a position or a cursor that a client gets, as in `e2-c7c89869-40.2`. It names the lineage, because a restored
+/// cluster uses log indexes again. The number alone would not do: one backup can be restored twice.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Epoch {
+    /// The empty text, which a cluster writes until it is restored or recovered.
+    #[default]
+    Unnamed,
+    /// A later epoch.
+    Named {
+        /// Its number.
+        number: u64,
+        /// First four bytes of the id of its cluster.
+        cluster: u32,
+    },
+}
+
+impl Epoch {
+    /// Returns the epoch with which `text` begins, and the rest.
+    pub fn split(text: &str) -> (Epoch, &str) {
+        let named = || {
+            let (number, rest) = text.strip_prefix('e')?.split_once('-')?;
+            let (cluster, _) = rest.split_once('-')?;
+            let epoch = Epoch::Named {
+                number: number.parse().ok()?,
+                cluster: u32::from_str_radix(cluster, 16).ok()?,
+            };
+            // Only the spelling that a node writes counts.
+            Some((epoch, text.strip_prefix(&epoch.to_string())?))
+        };
+        named().unwrap_or((Epoch::Unnamed, text))
+    }
+}
+
+impl fmt::Display for Epoch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Epoch::Unnamed => Ok(()),
+            Epoch::Named { number, cluster } => write!(f, "e{number}-{cluster:08x}-"),
+        }
     }
 }
 
@@ -49,7 +91,7 @@ pub fn parse(text: &str) -> Result<Position, PositionError> {
     })
 }
 
-/// Parses the id of an event: a position, or a log index for the [end of](end_of) that entry.
+/// Parses the id of an event after its [`Epoch`]: a position, or a log index for the [end of](end_of) that entry.
 /// Unlike in [`parse`], the numbers must not have a sign.
 pub fn parse_event_id(text: &str) -> Result<Position, PositionError> {
     if text.contains('+') {
@@ -87,6 +129,26 @@ mod tests {
             ] {
                 assert_eq!(parse(text), Err(PositionError), "{text:?}");
             }
+        }
+    }
+
+    #[test]
+    fn an_epoch_has_one_spelling() {
+        let epoch = Epoch::Named {
+            number: 2,
+            cluster: 0xc89869,
+        };
+        assert_eq!(Epoch::split(&format!("{epoch}40.2")), (epoch, "40.2"));
+        for text in [
+            "40.2",
+            "2026-02-01T00:00:00Z",
+            "e2-00c89869",
+            "e2-c89869-40",
+            "e02-00c89869-40",
+            "e+2-00c89869-40",
+            "e2-00C89869-40",
+        ] {
+            assert_eq!(Epoch::split(text), (Epoch::Unnamed, text));
         }
     }
 

@@ -406,6 +406,13 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         }
     }
 
+    /// Returns only [`Standing::history`].
+    pub fn lineage(&self) -> Option<Lineage> {
+        let metrics = self.node.raft.metrics();
+        let epoch = epoch(&metrics.borrow_watched().membership_config);
+        self.node.lineage(epoch)
+    }
+
     /// Returns whether each later [`Standing::history`] is the present lineage of the cluster. A new node receives the log from its
     /// beginning, so it can be in an earlier epoch until it has the entry that adds it.
     pub fn knows_lineage(&self) -> bool {

@@ -174,7 +174,7 @@ class Requests:
                 write()
         self.q.delete(key, if_tag=newer)
         self.assertIsNone(self.q.get(key))
-        watch = self.q.watch(f"{self.name}/", since=listing["index"])
+        watch = self.q.watch(f"{self.name}/", since=listing["since"])
         self.assertEqual((watch.next()["entry"]["value"], watch.next()["entry"]), ("e280a8", None))
         watch.stop()
 

@@ -23,7 +23,7 @@ def reads():
 
 
 def watch():
-    changes = client.watch(name, since=client.keys(name).index)
+    changes = client.watch(name, since=client.keys(name).since)
     client.put(name, "first")
     next(changes)
     client.put(name, "second")

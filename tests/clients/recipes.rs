@@ -82,10 +82,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let first = Put::new("config/mode", "slow").only_if(Condition::Absent);
     let tag = q.put(&first).await?.value.tag;
-    let index = q.all_keys("config/").page(&Range::default()).await?.index;
+    let listing = q.all_keys("config/").page(&Range::default()).await?;
     let second = Put::new("config/mode", "fast").only_if(Condition::At(tag));
     q.put(&second).await?;
-    let mut watch = q.watch("config/", Some(&index.to_string()));
+    let mut watch = q.watch("config/", Some(&listing.watch_since()));
     loop {
         if let EventKind::Put(record) = watch.next().await?.kind()? {
             let value = record.bytes().ok_or("no value")?;

@@ -15,6 +15,7 @@ mod keys;
 mod laboratory;
 mod long_list;
 mod overload;
+mod restores;
 mod script;
 mod starting;
 mod states;

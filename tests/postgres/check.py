@@ -421,6 +421,8 @@ class Feed(unittest.TestCase):
         self.assert_continues(before_backup)
         current.sql("truncate quorate_events, quorate_feed")
         self.assert_continues(current.create())
+        with self.subTest("a position of the restored cluster"):
+            self.assert_continues(current)
 
 
 if __name__ == "__main__":

@@ -204,7 +204,10 @@ async fn write_transfers(
 
 /// Returns true if the books have changed after the log entry `index`. The files have the time of each expiry, so that is no change.
 async fn has_changed(global: &Global, index: u64) -> Result<bool> {
-    let mut since = index.to_string();
+    let client = global.client()?;
+    let epoch = client.feed_epoch().await;
+    let epoch = epoch.map_err(|error| Failure::of(error, &client))?;
+    let mut since = format!("{epoch}{index}");
     loop {
         let ask = Ask::read("/v1/feed", Level::Leader)
             .header("prefer", "closes")

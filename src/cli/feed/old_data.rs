@@ -13,7 +13,7 @@
 use quorate_client::api::events::{EventBody, EventPage, FeedObject};
 use quorate_client::ledgers::Range;
 use quorate_client::{Ask, Client, Error};
-use quorate_machine::position::parse_event_id;
+use quorate_machine::position::{Epoch, parse_event_id};
 use serde::Serialize;
 
 pub const WARNINGS: &str = include_str!("old_data/warnings.sql");
@@ -63,10 +63,11 @@ pub struct Clues {
 }
 
 impl Clues {
-    /// Asks the cluster about the feed of `ledger` that begins after the log index `since`.
+    /// Asks the cluster about the feed of `ledger` that begins after the log index `since` of the present `epoch`.
     pub async fn read(
         client: &Client,
         ledger: Option<&str>,
+        epoch: Epoch,
         since: Option<u64>,
     ) -> Result<Clues, Error> {
         let first = Range {
@@ -77,7 +78,9 @@ impl Clues {
         let mut created = Vec::from_iter(ledgers.data.iter().map(|ledger| ledger.created_index));
         created.sort_unstable();
         let last_change = match since {
-            Some(index) if index <= ledgers.index => last_change(client, ledger, index).await?,
+            Some(index) if index <= ledgers.index => {
+                last_change(client, ledger, epoch, index).await?
+            }
             _ => LastChange::Unknown,
         };
         Ok(Clues {
@@ -113,7 +116,7 @@ impl Change {
     fn of(event: EventBody) -> Option<Change> {
         let object: FeedObject = serde_json::from_str(event.data.get()).ok()?;
         Some(Change {
-            id: event.id,
+            id: Epoch::split(&event.id).1.to_owned(),
             event: event.event.into_owned(),
             data: Created {
                 created_at: object.created_at().to_owned(),
@@ -124,13 +127,14 @@ impl Change {
 
 /// Returns the log index in the id of an event.
 pub fn log_index(id: &str) -> Option<u64> {
-    Some(parse_event_id(id).ok()?.index)
+    Some(parse_event_id(Epoch::split(id).1).ok()?.index)
 }
 
 /// Searches backwards for the last change up to the log index `end`. The feed itself can only be read forwards.
 async fn last_change(
     client: &Client,
     ledger: Option<&str>,
+    epoch: Epoch,
     mut end: u64,
 ) -> Result<LastChange, Error> {
     let feed = Ask::read("/v1/feed", client.options().level).param("ledger", ledger);
@@ -145,7 +149,7 @@ async fn last_change(
             }
             pages += 1;
             let answer = match client
-                .ask(&feed.clone().param("since", Some(&at.to_string())))
+                .ask(&feed.clone().param("since", Some(&format!("{epoch}{at}"))))
                 .await
             {
                 Err(error) if error.code() == Some("history_archived") => {

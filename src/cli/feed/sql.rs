@@ -5,6 +5,7 @@
 use quorate_client::events::Event;
 use quorate_client::session::Session;
 use quorate_client::{Client, Error};
+use quorate_machine::position::Epoch;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -30,6 +31,9 @@ pub fn schema() -> String {
 pub struct Source {
     #[serde(skip)]
     pub session: Session,
+    /// The parameter `since` of the feed.
+    #[serde(skip)]
+    pub start: Option<String>,
     cluster: String,
     epoch: u64,
     ledger: Option<String>,
@@ -46,14 +50,21 @@ impl Source {
         ledger: Option<&str>,
         since: Option<&str>,
     ) -> Result<Source, Error> {
+        // This read also begins the session.
+        let epoch = client.feed_epoch().await?;
+        let start = since.map(|since| match (Epoch::split(since).0, log_index(since)) {
+            // The table has the position apart from its lineage, which `check` compares.
+            (Epoch::Unnamed, Some(_)) => format!("{epoch}{since}"),
+            _ => since.to_owned(),
+        });
         let since = since.and_then(log_index);
-        // These reads also begin the session.
-        let clues = Clues::read(client, ledger, since).await?;
+        let clues = Clues::read(client, ledger, epoch, since).await?;
         let session = client
             .session()
             .ok_or_else(|| Error::Protocol("it has no session".to_owned()))?;
         Ok(Source {
             session,
+            start,
             cluster: format!("{:08x}", session.cluster),
             epoch: session.epoch,
             ledger: ledger.map(str::to_owned),
@@ -84,10 +95,11 @@ impl Source {
 pub fn statements(event: Event, is_open: &mut bool) -> String {
     let was_open = std::mem::replace(is_open, !event.is_progress());
     let begin = if was_open { "" } else { "begin;\n" };
-    let Some((index, seq)) = event.id.split_once('.') else {
+    let (_, position) = Epoch::split(&event.id);
+    let Some((index, seq)) = position.split_once('.') else {
         return format!(
             "{begin}update quorate_feed set position = {};\ncommit;\n",
-            literal(&event.id)
+            literal(position)
         );
     };
     let fact = Fact {

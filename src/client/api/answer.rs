@@ -52,6 +52,17 @@ pub struct Page<T> {
     /// Log index of the state that the page shows.
     #[serde(with = "text")]
     pub index: u64,
+    /// Only in a list of keys: see [`Page::watch_since`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<String>,
+}
+
+impl<T> Page<T> {
+    /// Returns the position from which a watch misses no change of the keys in this page.
+    pub fn watch_since(&self) -> String {
+        // A node of the previous release sends only the index, and takes that as a position.
+        self.since.clone().unwrap_or_else(|| self.index.to_string())
+    }
 }
 
 impl<T: ToSchema> PartialSchema for Page<T> {
@@ -95,12 +106,16 @@ pub struct SearchPage<T> {
     pub complete_from: Option<String>,
 }
 
-/// Returns the schema of a page that has the optional field `name` besides its usual ones.
-fn page_schema_with<T: ToSchema>(name: &str, mut field: Object, about: &str) -> RefOr<Schema> {
+/// Returns the schema of a page that has optional `fields` besides its usual ones. Each has a name, a schema and a description.
+fn page_schema_with<T: ToSchema>(
+    fields: impl IntoIterator<Item = (&'static str, Object, &'static str)>,
+) -> RefOr<Schema> {
     let mut schema = Page::<T>::schema();
     if let RefOr::T(Schema::Object(page)) = &mut schema {
-        field.description = Some(about.to_owned());
-        page.properties.insert(name.to_owned(), field.into());
+        for (name, mut field, about) in fields {
+            field.description = Some(about.to_owned());
+            page.properties.insert(name.to_owned(), field.into());
+        }
     }
     schema
 }
@@ -108,7 +123,7 @@ fn page_schema_with<T: ToSchema>(name: &str, mut field: Object, about: &str) -> 
 impl<T: ToSchema> PartialSchema for SearchPage<T> {
     fn schema() -> RefOr<Schema> {
         let about = "The time from which on the list is complete: see `Quorate-Complete-From`.";
-        page_schema_with::<T>("complete_from", schema::time(), about)
+        page_schema_with::<T>([("complete_from", schema::time(), about)])
     }
 }
 
@@ -138,9 +153,13 @@ fn is_zero(number: &u64) -> bool {
 
 impl<T: ToSchema> PartialSchema for KeyPage<T> {
     fn schema() -> RefOr<Schema> {
-        let about =
+        let since = "The position from which a watch misses no change of the keys in this page.";
+        let omitted =
             "The number of keys that this page leaves out, because they need `escaped=true`.";
-        page_schema_with::<T>("omitted", schema::small(), about)
+        page_schema_with::<T>([
+            ("since", schema::text(), since),
+            ("omitted", schema::small(), omitted),
+        ])
     }
 }
 

@@ -15,7 +15,7 @@ use super::transfers::TransferBody;
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Event)]
 pub struct EventBody {
-    /// The position of the change in the log, such as `4213.7`. It is not a `mod_index`.
+    /// The position of the change, such as `4213.7`, or `e2-c7c89869-4213.7` after a restore. It is not a `mod_index`.
     pub id: String,
     /// The kind of the change.
     pub event: Cow<'static, str>,
@@ -54,7 +54,7 @@ pub struct EventPage {
 pub struct KeyLog {
     /// The newest change comes first.
     pub events: Vec<EventBody>,
-    /// The list has all changes after this log index.
+    /// The list has all changes after this position.
     pub since: String,
 }
 

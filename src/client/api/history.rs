@@ -46,7 +46,7 @@ pub struct ObjectChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub id: Option<String>,
-    /// The id of the event that has created the object.
+    /// The id of the event that has created the object, without the epoch that ids begin with after a restore.
     pub origin: String,
     /// The id of its ledger.
     #[schema(schema_with = schema::id)]

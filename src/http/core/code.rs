@@ -184,10 +184,11 @@ codes! {
         "The age of this node's data is unknown or exceeds max_staleness. The node lags, or cannot reach the leader."
         "Send the request again, allow a larger max_staleness, or read at level leader.";
     HistoryChanged "history_changed" GONE false
-        "The session belongs to another history"
-        "The cluster was restored or recovered after the session began, or the session comes from another cluster. Writes that \
+        "The cluster has another history"
+        "The session, the position or the cursor is from before a restore or a recovery, or of another cluster. Writes that \
          the client has seen may be missing."
-        "Read the data again without the header Quorate-Session. Then continue with the session of that answer.";
+        "Compare what you have stored with the cluster. Read the data again without the old session, position or cursor, and continue \
+         with those of that answer.";
     BodyTooLarge "body_too_large" PAYLOAD_TOO_LARGE false
         "The body is too large"
         "The body, or the command made from it, exceeds the limit of this path."

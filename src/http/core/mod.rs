@@ -7,6 +7,7 @@ pub mod headers;
 pub mod limits;
 pub mod page;
 pub mod peers;
+pub mod positions;
 mod problem_document;
 pub mod read_terms;
 pub mod reader;
@@ -26,6 +27,7 @@ pub use headers::{
 };
 pub use limits::{BodyLimit, Bound, Limits, Repeat, Rules};
 pub use page::{LIMIT_DEFAULT, LIMIT_MAX, Range, list_params};
+pub use positions::Positions;
 pub use read_terms::{
     ON_STALE, READ_PARAMS, ROUTES, ReadTerms, SESSION, session_index_of, session_token,
 };

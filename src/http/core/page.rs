@@ -3,17 +3,19 @@
 //!
 //! A cursor is opaque to clients. The cursor for the next page contains the position where the current page ended, and a hash of
 //! the list's name and filters. If a client sends a cursor with another list or with other filters, the node detects this and
-//! refuses the request.
+//! refuses the request. In a restored cluster, a cursor begins with the epoch, as every position does.
 
 use axum::http::{HeaderValue, Uri, header};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use quorate_client::api::answer::Page;
+use quorate_machine::position::Epoch;
 use serde::Serialize;
 
 use crate::core::error::{Code, Place};
+use crate::core::positions::Positions;
 use crate::core::read_terms::READ_PARAMS;
 use crate::core::request::{ClientRequest, Params};
-use crate::core::response::Response;
+use crate::core::response::{Response, Result};
 
 /// Maximum number of rows in a page if the request does not set `limit`.
 pub const LIMIT_DEFAULT: usize = 100;
@@ -67,6 +69,7 @@ pub struct Range<P = String> {
     /// Position where the previous page ended. `None` for the first page.
     pub after: Option<P>,
     list: u64,
+    epoch: Epoch,
 }
 
 impl<P: AsRef<[u8]>> Range<P> {
@@ -75,31 +78,52 @@ impl<P: AsRef<[u8]>> Range<P> {
         Page {
             data: rows,
             has_more: next.is_some(),
-            next_cursor: next.map(|end| encode(self.list, end.as_ref())),
+            next_cursor: next
+                .map(|end| format!("{}{}", self.epoch, encode(self.list, end.as_ref()))),
             index,
+            since: None,
         }
     }
 }
 
 impl Range<Vec<u8>> {
     /// Does the same as [`Range::read`] for a list whose positions are any bytes.
-    pub fn read_bytes(params: &mut Params<'_>, name: &str, filters: &[&str]) -> Range<Vec<u8>> {
+    pub fn read_bytes(
+        positions: Positions,
+        params: &mut Params<'_>,
+        name: &str,
+        filters: &[&str],
+    ) -> Result<Range<Vec<u8>>> {
         let wanted = format!("a number from 1 to {LIMIT_MAX}");
         let list = fingerprint([name].iter().chain(filters).map(|text| text.as_bytes()));
-        Range {
+        Ok(Range {
             limit: params
                 .digits("limit", 1..=LIMIT_MAX, &wanted)
                 .unwrap_or(LIMIT_DEFAULT),
-            after: cursor(params, list),
+            after: cursor(positions, params, list)?,
             list,
-        }
+            epoch: positions.epoch,
+        })
     }
 }
 
 impl Range {
     /// Reads the parameters `limit` and `cursor` of a request for the list `name` with the given `filters`.
-    pub fn read(params: &mut Params<'_>, name: &str, filters: &[&str]) -> Range {
-        let Range { limit, after, list } = Range::read_bytes(params, name, filters);
+    ///
+    /// # Errors
+    /// If the cursor is of another history. Invalid parameters are recorded in `params`.
+    pub fn read(
+        positions: Positions,
+        params: &mut Params<'_>,
+        name: &str,
+        filters: &[&str],
+    ) -> Result<Range> {
+        let Range {
+            limit,
+            after,
+            list,
+            epoch,
+        } = Range::read_bytes(positions, params, name, filters)?;
         let after = after
             .map(String::from_utf8)
             .transpose()
@@ -107,7 +131,12 @@ impl Range {
                 Range::bad_cursor(params);
                 None
             });
-        Range { limit, after, list }
+        Ok(Range {
+            limit,
+            after,
+            list,
+            epoch,
+        })
     }
 
     /// Creates a page of `rows`. The caller must try to read one row more than [`Range::limit`], because this extra row shows
@@ -134,14 +163,20 @@ impl Range {
     }
 }
 
-fn cursor(params: &mut Params<'_>, list: u64) -> Option<Vec<u8>> {
-    let text = params.get("cursor")?;
-    match decode(list, &text) {
-        Ok(after) => Some(after),
+fn cursor(positions: Positions, params: &mut Params<'_>, list: u64) -> Result<Option<Vec<u8>>> {
+    let Some(text) = params.get("cursor") else {
+        return Ok(None);
+    };
+    let (epoch, text) = Epoch::split(&text);
+    match decode(list, text) {
+        Ok(after) => {
+            positions.check(epoch, "the cursor", "Begin again with the first page")?;
+            Ok(Some(after))
+        }
         Err(detail) => {
             let place = Place::parameter("cursor");
             params.problems.add(place, Code::InvalidCursor, detail);
-            None
+            Ok(None)
         }
     }
 }

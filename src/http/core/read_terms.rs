@@ -15,6 +15,7 @@ use quorate_raft::{Lineage, ReadError, ReadLevel};
 
 use crate::core::error::{ApiError, Code, Place, Problem, Problems};
 use crate::core::headers::{APPLIED, INDEX, Piece, REQUESTED, STALENESS, join_pieces};
+use crate::core::positions::is_present;
 use crate::core::request::{ClientRequest, DURATION_UNITS, Params, parse_duration};
 use crate::core::response::Result;
 
@@ -267,24 +268,12 @@ pub fn session_index_of(
     let token: Session = text
         .parse()
         .map_err(|detail: String| ApiError::invalid(Place::Header("Quorate-Session"), detail))?;
-    match (token, lineage()) {
-        (token, Some(now)) if token.cluster == now.cluster && token.epoch == now.epoch => {
-            Ok(token.index)
-        }
-        // A new node applies the log from its beginning, so its state may still belong to an earlier epoch.
-        (token, Some(now)) if token.cluster == now.cluster && token.epoch > now.epoch => {
-            let detail = "this node has not reached the history that this session has seen";
-            Err(ApiError::new(Code::NotReady, detail))
-        }
-        (_, None) => {
-            let detail = "this node does not belong to a cluster yet";
-            Err(ApiError::new(Code::NotReady, detail))
-        }
-        (_, Some(_)) => {
-            let detail = "the cluster has another history than the one that this session has seen";
-            Err(Problem::new(Code::HistoryChanged, detail).into())
-        }
+    let Session { cluster, epoch, .. } = token;
+    if !is_present(Lineage { cluster, epoch }, lineage(), "this session")? {
+        let detail = "the cluster has another history than the one that this session has seen";
+        return Err(Problem::new(Code::HistoryChanged, detail).into());
     }
+    Ok(token.index)
 }
 
 /// Returns the session token of an answer. `index` is the highest log index that the client has seen, including this answer.

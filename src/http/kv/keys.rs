@@ -99,7 +99,12 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     let mut params = call.params(&list_params(&["prefix", "at_index", ESCAPED]));
     let (terms, form) = (call.read_terms(&mut params), KeyForm::read(&mut params));
     let (prefix, spelled) = (form.prefix(&mut params), params.get("prefix"));
-    let range = Range::read_bytes(&mut params, "kv", &[&spelled.unwrap_or_default()]);
+    let range = Range::read_bytes(
+        app.positions(),
+        &mut params,
+        "kv",
+        &[&spelled.unwrap_or_default()],
+    )?;
     let at_index = params.index("at_index");
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, leading_text(&prefix))?;
@@ -116,8 +121,10 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
     let (value, shown) = query.read(app, call, terms).await?;
     // `has_more` describes the same state as the rows. Keys that were written later do not count.
     let records = value.rows.into_iter().filter_map(|row| form.record(row));
+    let mut page = range.page_to(shown.index(), records.collect(), value.continues_after);
+    page.since = Some(format!("{}{}", app.positions().epoch, page.index));
     let body = KeyPage {
-        page: range.page_to(shown.index(), records.collect(), value.continues_after),
+        page,
         omitted: value.omitted,
     };
     let answer = Response::json(&body).link_next(call, &body.page);

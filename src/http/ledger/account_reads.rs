@@ -129,7 +129,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     let filters = format!(
         "Wanted {{ ledger: {ledger:?}, prefix: {prefix:?}, code: {code:?} }}{named}{shown}{metadata}{status}"
     );
-    let mut range = Range::read(&mut params, "accounts", &[&filters]);
+    let mut range = Range::read(app.positions(), &mut params, "accounts", &[&filters])?;
     // The cursor of a list about the past begins with the log index that all its pages show.
     let mut page = None;
     if let (Some(_), Some(after)) = (moment, &range.after) {

@@ -98,7 +98,12 @@ async fn answer(
     let orders = [Order::Ascending, Order::Descending];
     let order = params.choice("sort", Code::UnsupportedSort, SORTS, orders);
     let order = order.unwrap_or_default();
-    let range = Range::read(&mut params, call.uri.path(), &[&format!("{order:?}")]);
+    let range = Range::read(
+        app.positions(),
+        &mut params,
+        call.uri.path(),
+        &[&format!("{order:?}")],
+    )?;
     let begin = range.after.as_deref().map(parse_cursor);
     if begin == Some(None) {
         Range::bad_cursor(&mut params);
@@ -109,6 +114,7 @@ async fn answer(
     let permit = app
         .permit(call, terms.after(first_page.unwrap_or(0)))
         .await?;
+    let epoch = app.positions().epoch;
     let read = permit.ledger(Cost::Long, move |reading, shown| {
         let last = first_page.unwrap_or(reading.index());
         let query = HistoryQuery {
@@ -119,8 +125,13 @@ async fn answer(
         };
         let page = read(reading, shown, query)?;
         let next = page.more.map(|after| cursor(last, after));
+        let mut facts = fact_bodies(reading, page.facts)?;
+        // The feed has the same ids, and continues after them.
+        for fact in &mut facts {
+            fact.id = format!("{epoch}{}", fact.id);
+        }
         Ok(SearchPage {
-            page: range.page_to(shown.index(), fact_bodies(reading, page.facts)?, next),
+            page: range.page_to(shown.index(), facts, next),
             complete_from: page.complete_ns.map(rfc3339),
         })
     });

@@ -228,7 +228,7 @@ fn is_asset(asset: &str) -> bool {
 async fn list_ledgers(app: &Shared, call: &ClientRequest) -> Result {
     let mut params = call.params(&list_params(&[]));
     let terms = call.read_terms(&mut params);
-    let range = Range::read(&mut params, "ledgers", &[]);
+    let range = Range::read(app.positions(), &mut params, "ledgers", &[])?;
     params.problems.finish()?;
     let permit = app.permit(call, terms).await?;
     let (after, limit) = (range.after.clone(), range.limit + 1);

@@ -67,6 +67,7 @@ pub fn routes() -> Routes {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(ACCOUNTS)?.into_owned();
     let asked = Asked::read(
+        app,
         call,
         "statement",
         &["from", "to", BY, TIME_ZONE],

@@ -52,7 +52,13 @@ pub fn routes() -> Routes {
 
 async fn list(app: &Shared, call: &ClientRequest) -> Result {
     choose_media(&call.headers, &[JSON])?;
-    let asked = select(call, Listed::Transactions, &["account", "ledger"], None)?;
+    let asked = select(
+        app,
+        call,
+        Listed::Transactions,
+        &["account", "ledger"],
+        None,
+    )?;
     let (caller, has_steps) = (call.caller.clone(), call.prefers("steps"));
     let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
         let steps = has_steps.then(StepSearch::default);

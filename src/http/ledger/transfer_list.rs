@@ -107,21 +107,21 @@ fn about(id: &'static str, summary: &'static str) -> Operation {
 
 async fn of_path(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(ACCOUNTS)?.into_owned();
-    select(call, Listed::Transfers, &[], Some(id))?
+    select(app, call, Listed::Transfers, &[], Some(id))?
         .answer(app, call)
         .await
 }
 
 async fn of_query(app: &Shared, call: &ClientRequest) -> Result {
     let own = ["account", "ledger", STEPS, INHERIT];
-    select(call, Listed::Transfers, &own, None)?
+    select(app, call, Listed::Transfers, &own, None)?
         .answer(app, call)
         .await
 }
 
 async fn of_payment(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id_if(TRANSFERS, id::names_transfer)?.into_owned();
-    let asked = Asked::read(call, STEPS, &[], |_, _| {
+    let asked = Asked::read(app, call, STEPS, &[], |_, _| {
         (Selection::Payment(id.clone()), id)
     })?;
     asked.answer(app, call).await
@@ -137,12 +137,14 @@ pub enum Selection {
 
 /// Reads a request for a list that has the common filters and its `own`. `account` is that in the path.
 pub fn select(
+    app: &Shared,
     call: &ClientRequest,
     listed: Listed,
     own: &[&'static str],
     account: Option<String>,
 ) -> Result<Asked<Selection>> {
     let asked = Asked::read(
+        app,
         call,
         "transfers",
         &[own, &FILTERS].concat(),
@@ -210,6 +212,7 @@ impl<F> Asked<F> {
     /// Reads a request for the list `name`. `read` reads its `filters`, and also returns a text that identifies them. A cursor is
     /// valid only for the same filters.
     pub fn read(
+        app: &Shared,
         call: &ClientRequest,
         name: &str,
         filters: &[&'static str],
@@ -231,7 +234,7 @@ impl<F> Asked<F> {
         let (filter, mut fingerprint) = read(&mut params, media);
         let at_index = params.index("at_index");
         fingerprint.extend(at_index.map(|index| format!("@{index}")));
-        let range = Range::read(&mut params, name, &[&fingerprint]);
+        let range = Range::read(app.positions(), &mut params, name, &[&fingerprint])?;
         let begin = range.after.as_deref().map(parse_cursor);
         if begin == Some(None) {
             Range::bad_cursor(&mut params);

@@ -2,7 +2,7 @@
 //!
 //! The id of an event is the position of its record in the journal, which is the same on every node. A client that resumes after this id
 //! therefore misses nothing and gets nothing twice. A stream has no way to report an error. It ends instead, and the client gets the error
-//! when it resumes.
+//! when it resumes. After a restore, the id begins with the epoch: see [`Positions`].
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
@@ -17,7 +17,7 @@ use quorate_client::api::events::{EventBody, EventPage, KeyLog, KeyState, WithPr
 use quorate_client::api::schema;
 use quorate_machine::bound;
 use quorate_machine::calendar::{parse_time, rfc3339};
-use quorate_machine::position::{end_of, parse_event_id};
+use quorate_machine::position::{Epoch, end_of, parse_event_id};
 use quorate_machine::{KeyRange, KeyRow, Position, leading_text};
 use quorate_raft::ReadLevel;
 use quorate_storage::state::KeyChange;
@@ -29,8 +29,8 @@ use crate::access::{Access, READ_ALL_LEDGERS, READ_KEYS, Scope};
 use crate::app::Shared;
 use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
-    ApiError, ClientRequest, Code, Cost, JSON, Params, Place, READ_PARAMS, Response, Result, Rules,
-    choose_media,
+    ApiError, ClientRequest, Code, Cost, JSON, Params, Place, Positions, READ_PARAMS, Response,
+    Result, Rules, choose_media,
 };
 use crate::kv::form::{ESCAPED, KeyForm};
 use crate::ledger::fact_body::{CLOSE, TIME_ZONE};
@@ -128,7 +128,8 @@ fn about(id: &'static str, tag: &'static str, summary: &'static str, events: &st
         .makes(MADE)
         .query(
             "since",
-            "The id of the last event that the client has, or a log index, such as the one of a list. The default is the present.",
+            "The `id` of the last event that the client has, the `since` of a page of events or keys, or `0`. Store it as text. One from \
+             before a restore gets 410 `history_changed`. The default is the present.",
             schema::text(),
         )
         .reads_header("Last-Event-ID", "Replaces `since`.", schema::text())
@@ -152,6 +153,7 @@ async fn watch(app: &Shared, call: &ClientRequest) -> Result {
             has_closes: false,
             has_whole_events: false,
             form,
+            epoch: Epoch::Unnamed,
         },
     )
     .await
@@ -165,6 +167,7 @@ async fn feed(app: &Shared, call: &ClientRequest) -> Result {
         has_closes: call.prefers("closes"),
         has_whole_events: call.prefers("changes"),
         form: KeyForm::Text,
+        epoch: Epoch::Unnamed,
     };
     let topic = Topic::Ledger(app.ledger_changes.register(ledger));
     follow(app, call, params, topic, wishes).await
@@ -180,15 +183,41 @@ struct Wishes {
     /// A server-sent event has only one field for data, which has only the object unless the client asks for more.
     has_whole_events: bool,
     form: KeyForm,
+    /// The beginning of the ids. It is renewed after each read, because a node can catch up or end an upgrade meanwhile.
+    epoch: Epoch,
 }
 
 /// The place where a client begins.
 #[derive(Clone, Copy, Debug)]
 enum Since {
     Now,
-    After(Position),
+    After(Epoch, Position),
     /// The first entry with at least this log time.
     Time(u64),
+}
+
+impl Since {
+    /// Checks that the client continues in the history that it has seen so far.
+    fn check(self, positions: Positions, topic: &Topic) -> Result<()> {
+        // Every history begins with the log index 0.
+        let Since::After(sent, Position { index: 1.., .. }) = self else {
+            return Ok(());
+        };
+        let begin = match topic {
+            Topic::Keys(_) => "List the keys again, and watch from the `since` of that list",
+            Topic::Ledger(_) => {
+                "Events that you have received may be lost: compare them with the books. Then begin at the time up to which the \
+                 restore is complete, or at 0"
+            }
+        };
+        let remedy = match positions.epoch {
+            Epoch::Unnamed => begin.to_owned(),
+            own => format!(
+                "{begin}. To begin after the log index N of the present history, write {own}N"
+            ),
+        };
+        positions.check(sent, "the position", &remedy)
+    }
 }
 
 fn read_since(call: &ClientRequest, params: &mut Params<'_>, topic: &Topic) -> Since {
@@ -205,9 +234,10 @@ fn read_since(call: &ClientRequest, params: &mut Params<'_>, topic: &Topic) -> S
     }
     // The archived part of the journal has no times for changes of keys, so a gap could go unnoticed.
     let time = parse_time(&text).filter(|_| matches!(topic, Topic::Ledger(_)));
-    let since = parse_event_id(&text)
+    let (epoch, at) = Epoch::split(&text);
+    let since = parse_event_id(at)
         .ok()
-        .map(Since::After)
+        .map(|at| Since::After(epoch, at))
         .or(time.map(Since::Time));
     since.unwrap_or_else(|| {
         let detail =
@@ -222,7 +252,7 @@ async fn follow(
     call: &ClientRequest,
     mut params: Params<'_>,
     topic: Topic,
-    wishes: Wishes,
+    mut wishes: Wishes,
 ) -> Result {
     let terms = call.read_terms(&mut params).here();
     let since = read_since(call, &mut params, &topic);
@@ -233,11 +263,15 @@ async fn follow(
         [false, true],
     ) == Some(true);
     params.problems.finish()?;
+    // The present history may never reach the position, so the check precedes the wait for it.
+    since.check(app.positions(), &topic)?;
     let seen = match since {
-        Since::After(at) => at.index,
+        Since::After(_, at) => at.index,
         Since::Now | Since::Time(_) => 0,
     };
     let permit = app.permit(call, terms.after(seen)).await?;
+    // A new node applies the log from its beginning, and may have passed a restore during that wait.
+    since.check(app.positions(), &topic)?;
     let reader = permit.reader().clone();
     let index = reader.point(View::index);
     if let Topic::Ledger(interest) = &topic
@@ -252,7 +286,7 @@ async fn follow(
     }
     let at = match since {
         Since::Now => end_of(index),
-        Since::After(at) => at,
+        Since::After(_, at) => at,
         Since::Time(time_ns) => {
             let first = reader
                 .read(Cost::Short, move |view| Ok(view.entry_since(time_ns)?))
@@ -269,6 +303,7 @@ async fn follow(
     subscriber.needs_leader = terms.level != ReadLevel::Follower;
     // The first changes are read before the answer begins, so that a client that is too late gets an error response.
     let batch = subscriber.read().await?;
+    wishes.epoch = app.positions().epoch;
     if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.events.is_empty()) {
         reader.take_turn().await?;
     }
@@ -286,7 +321,7 @@ async fn follow(
     if choose_media(&call.headers, MADE)? == JSON {
         let page = EventPage {
             events,
-            since: last.to_string(),
+            since: format!("{}{last}", wishes.epoch),
             has_more: last < index,
         };
         return Ok(Response::json(&page).read(&permit.up_to(index)));
@@ -298,9 +333,9 @@ async fn follow(
         .map_err(ApiError::Problem)?;
     let rest = stream::unfold(
         (subscriber, wishes, lot),
-        |(mut subscriber, wishes, lot)| async move {
+        |(mut subscriber, mut wishes, lot)| async move {
             Some((
-                next_piece(&mut subscriber, &wishes).await.ok()?,
+                next_piece(&mut subscriber, &mut wishes).await.ok()?,
                 (subscriber, wishes, lot),
             ))
         },
@@ -356,23 +391,26 @@ impl<T: Send + 'static> Form for AsJson<T> {
 
     fn render(&self, portion: Portion<'_>) -> T {
         let changes = portion.changes.into_iter();
-        let bodies = changes.map(|(event, previous)| event_body(event, previous, self.wishes.form));
+        let bodies = changes.map(|(event, previous)| {
+            event_body(event, previous, self.wishes.form, self.wishes.epoch)
+        });
         (self.message)(bodies.collect(), portion.end.index, &self.wishes)
     }
 }
 
 /// Waits for the next piece of a stream.
-async fn next_piece(subscriber: &mut Subscriber, wishes: &Wishes) -> Result<Bytes> {
+async fn next_piece(subscriber: &mut Subscriber, wishes: &mut Wishes) -> Result<Bytes> {
     let due = Instant::now() + PROGRESS;
     while Instant::now() < due {
         if subscriber.skip_to_changes() {
+            let batch = subscriber.read().await?;
+            wishes.epoch = subscriber.epoch();
             let form = AsJson {
                 wishes: wishes.clone(),
                 message: |events, last, wishes| {
                     (!events.is_empty()).then(|| event_text(&events, last, wishes))
                 },
             };
-            let batch = subscriber.read().await?;
             if let Some(text) = subscriber.take(batch, form).await? {
                 return Ok(text);
             }
@@ -382,6 +420,7 @@ async fn next_piece(subscriber: &mut Subscriber, wishes: &Wishes) -> Result<Byte
     }
     subscriber.check_leader().await?;
     subscriber.skip_to_changes();
+    wishes.epoch = subscriber.epoch();
     Ok(event_text(&[], subscriber.index(), wishes))
 }
 
@@ -394,14 +433,15 @@ fn event_text(events: &[EventBody], index: u64, wishes: &Wishes) -> Bytes {
         let (id, event, data) = (&body.id, &body.event, whole.as_ref().unwrap_or(&body.data));
         let _ = write!(text, "id: {id}\nevent: {event}\ndata: {data}\n\n");
     }
+    let epoch = wishes.epoch;
     let _ = write!(
         text,
-        "id: {index}\nevent: progress\ndata: {{\"index\":\"{index}\"}}\n\n"
+        "id: {epoch}{index}\nevent: progress\ndata: {{\"index\":\"{index}\"}}\n\n"
     );
     text.into()
 }
 
-fn event_body(event: &Event, previous: Option<KeyRow>, form: KeyForm) -> EventBody {
+fn event_body(event: &Event, previous: Option<KeyRow>, form: KeyForm, epoch: Epoch) -> EventBody {
     let data = match (&event.change, previous) {
         (Some(change), None) if form == KeyForm::Text => event
             .data
@@ -412,7 +452,7 @@ fn event_body(event: &Event, previous: Option<KeyRow>, form: KeyForm) -> EventBo
     };
     let fact = event.fact.as_deref();
     EventBody {
-        id: event.at.to_string(),
+        id: format!("{epoch}{}", event.at),
         event: event.name.into(),
         data,
         time: fact.map(|fact| fact.time.clone()),
@@ -448,21 +488,21 @@ async fn log(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     call.check_access(Scope::Keys, Access::Read, leading_text(&key))?;
     let permit = app.permit(call, terms).await?;
-    let bytes_max = app.limits.page_bytes_max;
+    let (bytes_max, epoch) = (app.limits.page_bytes_max, app.positions().epoch);
     let (log, shown) = permit
         .single(Cost::Long, move |view| {
             let found = view.key_log(&key, limit.unwrap_or(LOG_MAX / 10), bytes_max)?;
             let (changes, since) = found.value;
             let mut events = Vec::with_capacity(changes.len());
             for (at, change) in changes {
-                let mut event = event_body(&key_event(at, change), None, form);
+                let mut event = event_body(&key_event(at, change), None, form, epoch);
                 if let Some(provenance) = view.provenance(at)? {
                     event.time = Some(rfc3339(provenance.time_ns));
                     event.author = provenance.author;
                 }
                 events.push(event);
             }
-            let since = since.to_string();
+            let since = format!("{epoch}{since}");
             Ok(At {
                 index: found.index,
                 value: KeyLog { events, since },

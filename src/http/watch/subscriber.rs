@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_machine::position::end_of;
+use quorate_machine::position::{Epoch, end_of};
 use quorate_machine::{Fault, KeyRange, KeyRow, Position};
 use quorate_raft::{ReadLevel, ReadTerms};
 use quorate_storage::state::{KeyChange, View};
@@ -83,6 +83,11 @@ pub struct Subscriber {
 }
 
 impl Subscriber {
+    /// Returns the beginning of the ids that this node gives out at present.
+    pub fn epoch(&self) -> Epoch {
+        self.app.positions().epoch
+    }
+
     pub fn new(app: Shared, topic: Topic, at: Position) -> Subscriber {
         Subscriber {
             app,

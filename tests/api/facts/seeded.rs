@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use quorate::program::Config;
+use quorate_machine::position::Epoch;
 use quorate_test_support::cents;
 use quorate_test_support::cluster::{Cluster, said};
 use quorate_test_support::http::Connection;
@@ -398,7 +399,9 @@ impl Run {
         std::fs::write(&file, backup.body).unwrap();
         let mut cluster = Cluster::empty();
         let mut restore = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        restore.arg("restore").arg(file.path());
+        restore
+            .args(["restore", "--tokens", "keep"])
+            .arg(file.path());
         restore.args(["--member", &cluster.member(1), "--data-dir"]);
         let output = restore.arg(cluster.data_dir(1)).output().unwrap();
         assert!(output.status.success(), "{}", said(&output));
@@ -407,8 +410,11 @@ impl Run {
         let mut connection = Connection::open(cluster.addr(1)).unwrap();
         let mut feed = Feed::default();
         while let Some(path) = feed.next_path() {
-            let sent =
-                connection.send_with("GET", &format!("/v1/{path}"), "prefer: closes\r\n", b"");
+            let headers = format!(
+                "prefer: closes\r\nauthorization: Bearer {}\r\n",
+                self.tokens[0]
+            );
+            let sent = connection.send_with("GET", &format!("/v1/{path}"), &headers, b"");
             feed.add(sent.and_then(|()| connection.receive()).unwrap().json());
         }
         feed.facts
@@ -419,13 +425,14 @@ impl Run {
 #[derive(Default)]
 struct Feed {
     facts: Vec<Value>,
-    since: u64,
+    since: Option<String>,
     is_complete: bool,
 }
 
 impl Feed {
     fn next_path(&self) -> Option<String> {
-        (!self.is_complete).then(|| format!("feed?since={}", self.since))
+        let since = self.since.as_deref().unwrap_or("0");
+        (!self.is_complete).then(|| format!("feed?since={since}"))
     }
 
     fn add(&mut self, mut page: Value) {
@@ -434,9 +441,12 @@ impl Feed {
             fields.remove("data").unwrap();
             let kind = fields.remove("event").unwrap();
             fields.insert("kind".into(), kind);
+            // After a restore, the id begins with the epoch.
+            fields["id"] = Epoch::split(fields["id"].as_str().unwrap()).1.into();
             self.facts.push(event.take());
         }
-        (self.since, self.is_complete) = (index_of(&page["since"]), page["has_more"] == false);
+        self.since = page["since"].as_str().map(str::to_owned);
+        self.is_complete = page["has_more"] == false;
     }
 }
 

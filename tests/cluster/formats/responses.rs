@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use quorate_machine::position::Epoch;
 use quorate_test_support::cluster::Cluster;
 use quorate_test_support::http::{Connection, Response};
 use serde_json::{Value, json};
@@ -171,6 +172,16 @@ pub(super) fn remove_new(answer: &mut Value, earlier: &Value) {
     }
 }
 
+/// Removes the epoch that positions and cursors begin with after a restore.
+fn remove_epochs(answer: &mut Value) {
+    match answer {
+        Value::String(text) => *text = Epoch::split(text).1.to_owned(),
+        Value::Array(items) => items.iter_mut().for_each(remove_epochs),
+        Value::Object(members) => members.values_mut().for_each(remove_epochs),
+        _ => {}
+    }
+}
+
 /// Compares the responses of the node with those of the earlier version.
 pub(super) fn check_responses(cluster: &Cluster, dir: &Path, expected: &Value) {
     for earlier in expected["answers"].as_array().expect("responses") {
@@ -180,6 +191,7 @@ pub(super) fn check_responses(cluster: &Cluster, dir: &Path, expected: &Value) {
             None => response(cluster, path),
         };
         remove_new(&mut found, earlier);
+        remove_epochs(&mut found);
         assert_eq!(&found, earlier, "{}", dir.display());
     }
 }

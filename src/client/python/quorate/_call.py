@@ -100,6 +100,11 @@ async def await_turn(pool: Pool, timeout: float) -> None:
         raise Unavailable(f"the request was not sent, because {CALLS_MAX} earlier calls of this client were still in flight")
 
 
+def watch_since(page: Json) -> str:
+    """The position from which a watch continues a page of keys. A node of the previous release sends only the index."""
+    return str(page.get("since", page["index"]))
+
+
 class Caller:
     """The nodes of one cluster, and the session with them."""
 

@@ -8,7 +8,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable, Iterable, Literal, Mapping, Sequence
 
 from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_field, check_amounts, is_doubtful
-from ._call import Caller, Json, Level, Source, keyed, present, segment
+from ._call import Caller, Json, Level, Source, keyed, present, segment, watch_since
 from ._end_mark import headers_of
 from ._errors import Error, Refused, Unknown
 from ._filters import (
@@ -357,6 +357,8 @@ class AsyncClient:
     ) -> AsyncGenerator[Event, None]:
         """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes.
 
+        An id from before a restore is refused with the code `history_changed`. Compare what you have received with the books then.
+
         `closes` adds the events of the kinds `close` and `time_zone`, which can change the dates of earlier transfers.
         """
         if is_day(start := to_time(since)):
@@ -394,9 +396,10 @@ class AsyncClient:
                 raise
 
     async def keys(self, prefix: str, *, at_index: str | None = None) -> Listing:
-        """Reads all keys that begin with `prefix`, and the log index from which a watch continues."""
+        """Reads all keys that begin with `prefix`, and the position from which a watch continues."""
         pages = [page async for page in self._caller.pages(Source("/v1/kv", {"prefix": prefix, "at_index": at_index}))]
-        return Listing([to_entry(row) for page in pages for row in page["data"]], at_index or pages[0]["index"])
+        entries = [to_entry(row) for page in pages for row in page["data"]]
+        return Listing(entries, at_index or pages[0]["index"], watch_since(pages[0]))
 
     async def entries(self, prefix: str, *, at_index: str | None = None, limit: int | None = None) -> AsyncGenerator[Entry, None]:
         """Lists the keys that begin with `prefix`, with only one page in memory."""
@@ -448,7 +451,10 @@ class AsyncClient:
         return await self._find(f"/v1/idempotency/{segment(idempotency_key)}", "idempotency_key_not_found")
 
     async def watch(self, prefix: str, *, since: str | None = None) -> AsyncGenerator[Change, None]:
-        """Follows the keys that begin with `prefix`. `since` is the id of a change or the index of a listing."""
+        """Follows the keys that begin with `prefix`. `since` is the id of a change or the `since` of a listing.
+
+        A position from before a restore is refused with the code `history_changed`. List the keys again then.
+        """
         async for id, kind, data in self._caller.events("/v1/kv-watch", {"prefix": prefix}, since):
             if kind in ("put", "delete"):
                 yield to_change(id, kind, data)

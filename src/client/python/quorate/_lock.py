@@ -8,7 +8,7 @@ import time
 from contextlib import asynccontextmanager
 from typing import AsyncIterator
 
-from ._call import Caller, Source, keyed, segment
+from ._call import Caller, Source, keyed, segment, watch_since
 from ._errors import Error, Refused
 from ._escaped import escape_key, unescape_key
 from ._times import Duration, to_duration, to_seconds
@@ -99,7 +99,7 @@ class Lock:
             # Each contender waits only for the one before it. Only the next holder also watches its own key; for the others, the
             # renewal checks it. So a release reaches only one of them.
             ahead = queue[place - 1]["key"]
-            await self._await_removal({ahead, key}, query if place == 1 else {**query, "prefix": ahead}, pages[0]["index"])
+            await self._await_removal({ahead, key}, query if place == 1 else {**query, "prefix": ahead}, watch_since(pages[0]))
         # A silent node may have used up the TTL. That is no loss, because the work has not begun.
         if self._time_to_renewal() < 0:
             await self._renew()

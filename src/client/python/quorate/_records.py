@@ -320,10 +320,11 @@ class Entry:
 
 @dataclass(frozen=True)
 class Listing:
-    """Keys in byte order. A watch since `index` misses no later change."""
+    """Keys in byte order. They are as of the log `index`, and a watch from `since` misses no later change."""
 
     entries: list[Entry]
     index: str
+    since: str
 
 
 @dataclass(frozen=True)
@@ -340,7 +341,7 @@ class Change:
 
 @dataclass(frozen=True)
 class KeyHistory:
-    """All changes of a key after the log index `since`, the newest first."""
+    """All changes of a key after the position `since`, the newest first."""
 
     changes: list[Change]
     since: str

@@ -372,11 +372,13 @@ export class Caller {
     for await (const page of this.pages(source, limit)) yield* page.data;
   }
 
-  /** Reads all keys with a prefix, and the log index of the first page. */
-  async list(query: Query): Promise<{ rows: Json[]; index: string }> {
+  /** Reads all keys with a prefix, and the log index and the position of the first page. */
+  async list(query: Query): Promise<{ rows: Json[]; index: string; since: string }> {
     const pages = [];
     for await (const page of this.pages({ path: "/v1/kv", query })) pages.push(page);
-    return { rows: pages.flatMap((page) => page.data), index: pages[0]!.index };
+    // A node of the previous release sends only the index, and takes that as a position.
+    const { index, since = index } = pages[0]!;
+    return { rows: pages.flatMap((page) => page.data), index, since };
   }
 
   /** Yields each event. If a node fails, the next one continues after the last event. */

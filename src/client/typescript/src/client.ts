@@ -367,6 +367,7 @@ export class Client {
 
   /**
    * Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes.
+   * An id from before a restore is refused with the code `history_changed`. Compare what you have received with the books then.
    * `closes` adds the events of the kind `close`, which can change the dates of earlier transfers.
    */
   async *feed(options: Following<Time> & { ledger?: string; author?: string; closes?: boolean } = {}): AsyncGenerator<Event, void> {
@@ -413,11 +414,11 @@ export class Client {
     }
   }
 
-  /** Reads all keys that begin with `prefix`, and the log index from which a watch continues. */
+  /** Reads all keys that begin with `prefix`, and the position from which a watch continues. */
   async keys(prefix: string, { atIndex, ...rest }: AtIndex = {}): Promise<Listing> {
     only(rest);
-    const { rows, index } = await this.#caller.list({ prefix, at_index: atIndex });
-    return { entries: rows.map(toEntry), index: atIndex ?? index };
+    const { rows, index, since } = await this.#caller.list({ prefix, at_index: atIndex });
+    return { entries: rows.map(toEntry), index: atIndex ?? index, since };
   }
 
   /** Lists the keys that begin with `prefix`, with only one page in memory. */
@@ -474,7 +475,10 @@ export class Client {
     return this.#find(`/v1/idempotency/${segment(idempotencyKey)}`, "idempotency_key_not_found");
   }
 
-  /** Follows the keys that begin with `prefix`. `since` is the id of a change or the index of a listing. */
+  /**
+   * Follows the keys that begin with `prefix`. `since` is the id of a change or the `since` of a listing.
+   * A position from before a restore is refused with the code `history_changed`. List the keys again then.
+   */
   async *watch(prefix: string, { since, signal, ...rest }: Following = {}): AsyncGenerator<Change, void> {
     only(rest);
     for await (const { id, kind, data } of this.#caller.events("/v1/kv-watch", { prefix }, since, signal)) {

@@ -88,7 +88,7 @@ export async function locked<T>(caller: Caller, name: string, ttl: number, signa
     const put = { query: { lease }, body: new Uint8Array(), headers: { ...keyed(), "if-none-match": "*" } };
     created = (await caller.call("PUT", `/v1/kv/${segment(key)}`, put)).mod_index;
     for (;;) {
-      const { rows, index } = await caller.list(query);
+      const { rows, since } = await caller.list(query);
       rows.sort((one, other) => Number(BigInt(one.create_revision ?? 1) - BigInt(other.create_revision ?? 1)));
       const place = rows.findIndex((row) => row.key === key);
       if (place < 0) throw new LockLost(`the lock ${name} is lost: its key ${key} was deleted`);
@@ -108,7 +108,7 @@ export async function locked<T>(caller: Caller, name: string, ttl: number, signa
       const ahead: string = rows[place - 1]!.key;
       const watched = place === 1 ? query : { ...query, prefix: ahead };
       try {
-        for await (const { kind, data } of caller.events("/v1/kv-watch", watched, index, signal)) {
+        for await (const { kind, data } of caller.events("/v1/kv-watch", watched, since, signal)) {
           if ((kind === "delete" && [ahead, key].includes(data.key)) || isLost()) break;
         }
       } catch (error) {

@@ -266,10 +266,11 @@ export interface Entry {
   lease?: string | null;
 }
 
-/** Keys in byte order. A watch since `index` misses no later change. */
+/** Keys in byte order. They are as of the log `index`, and a watch from `since` misses no later change. */
 export interface Listing {
   entries: Entry[];
   index: string;
+  since: string;
 }
 
 /** A change of a key. `entry` is null if the key was deleted. */
@@ -282,7 +283,7 @@ export interface Change {
   author?: string | null;
 }
 
-/** All changes of a key after the log index `since`, the newest first. */
+/** All changes of a key after the position `since`, the newest first. */
 export interface KeyHistory {
   changes: Change[];
   since: string;

@@ -40,11 +40,13 @@ function useChanges({ prefix, escaped }, list, isPaged, changed) {
   const [events, setEvents] = useState([]);
   useEffect(() => setEvents([]), [prefix, escaped]);
   useEffect(() => {
-    let [since, timer, isCurrent] = [list?.index, 0, true];
+    let [since, timer, isCurrent] = [list?.since ?? list?.index, 0, true];
     const poll = async () => {
       const page = await json(here(), 'GET', `/v1/kv-watch?${query({ prefix, since, escaped })}`).catch((failure) => failure);
       if (!isCurrent) return;
-      if (page.code === 'history_compacted' || (page.events?.length && !isPaged)) changed();
+      // After a restore, the cluster may have lost the changes that are shown.
+      if (page.code === 'history_changed') setEvents([]);
+      if (['history_compacted', 'history_changed'].includes(page.code) || (page.events?.length && !isPaged)) changed();
       const newest = page.events?.slice(-CHANGES).reverse() ?? [];
       if (newest.length) setEvents((old) => [...newest, ...old.filter(({ id }) => !newest.some((one) => one.id === id))].slice(0, CHANGES));
       // A busy cluster changes more than a page can show. A short response can have more behind it too, which must not be lost.
@@ -66,7 +68,7 @@ function History({ path }) {
   const [log, setLog] = useState(null);
   const load = async () => setLog(await json(here(), 'GET', path.replace('/kv/', '/kv-history/')));
   return html`<${Act} act=${load}>Show history<//>
-    ${log && html`<${Changes} id="history" events=${log.events} /><p class="quiet">All changes after log index ${log.since}</p>`}`;
+    ${log && html`<${Changes} id="history" events=${log.events} /><p class="quiet">All changes after position ${log.since}</p>`}`;
 }
 
 /** Returns the text with this line end in all lines. */

@@ -6,7 +6,7 @@ use crate::core::request::tests::call;
 fn range(query: &str, filters: &[&str]) -> (Range, bool) {
     let call = call(Method::GET, &format!("/v1/x?{query}"), &[], "");
     let mut params = call.params(&["limit", "cursor"]);
-    let range = Range::read(&mut params, "x", filters);
+    let range = Range::read(Positions::default(), &mut params, "x", filters).unwrap();
     (range, params.problems.is_empty())
 }
 
