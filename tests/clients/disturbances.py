@@ -1,6 +1,7 @@
 """Tests with deleted lock keys, crowds, slow endpoints, rewritten streams and forks. check.py runs them for each client."""
 
 import http.client
+import json
 from concurrent.futures import as_completed
 from contextlib import closing, suppress
 
@@ -71,6 +72,22 @@ class Disturbances:
             # An event saves the wait for the next sign of life of the node.
             wait_for("the end of the wait", lambda: self.q.put(f"{self.name}/b", "", ttl=LONG_TTL) and waiting.done())
             waiting.result()
+
+    def test_a_lock_watches_from_the_position_of_its_list(self):
+        """In a restored cluster, the index of a list is no position."""
+
+        def with_epoch(request):
+            if "kv-watch" in request.path:
+                return hang(request)
+            status, _, body = forward(request)
+            page = json.loads(body)
+            return status, {**NODE, "quorate-index": page["index"]}, json.dumps(page | {"since": "e2-0000000a-7"}).encode()
+
+        self.q.put(f"{self.name}/ahead", "", ttl=LONG_TTL)
+        proxy = self.proxy(with_epoch, picks=lambda request: request.path.startswith(("/v1/kv?", "/v1/kv-watch")))
+        self.connect(proxy).begin("lock", self.name, ttl=LONG_TTL)
+        watches = wait_for("the watch", lambda: [request.path for request in proxy.picked if "kv-watch" in request.path])
+        self.assertIn("since=e2-0000000a-7", watches[0])
 
     def test_a_watch_does_not_resume_in_another_history(self):
         before_restore = 200, {**NODE, "quorate-session": "v1.0000000a.1.1"}, b'id: 1.0\nevent: delete\ndata: {"key":"k"}\n\n'

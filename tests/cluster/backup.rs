@@ -240,7 +240,7 @@ fn a_backup_taken_under_load_becomes_a_new_cluster_that_has_what_it_says() {
     let moved: u64 = book.moved();
     for (id, amount) in &book.acked {
         let body = format!(
-            r#"{{"id":"{id}","debit_account":"debit","credit_account":"credit","amount":"{amount}","code":1}}"#
+            r#"{{"id":"{id}","debit_account":"debit","credit_account":"credit","amount_minor":"{amount}","code":1}}"#
         );
         write_until_done(&cluster, "POST", "/v1/transfers", &body);
     }

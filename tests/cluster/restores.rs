@@ -115,8 +115,13 @@ fn continuations(cluster: &Cluster) -> Vec<(String, String)> {
         let header = format!("last-event-id: {position}\r\n");
         requests.push((format!("GET {path}?since=0"), header));
     }
-    for list in ["kv", "accounts", "transfers", "accounts/debit/statement"] {
-        let first = format!("{list}?limit=1");
+    for list in [
+        "kv?",
+        "accounts?",
+        "transfers?account=debit&",
+        "accounts/debit/statement?",
+    ] {
+        let first = format!("{list}limit=1");
         let cursor = text(&first, "/next_cursor");
         requests.push((format!("GET {first}&cursor={cursor}"), String::new()));
     }

@@ -107,6 +107,11 @@ def new_copy():
     return Copy(RECIPE).create()
 
 
+def without_epoch(position: str) -> str:
+    """The tables have only the numbers of a position, also after the test that restores the node."""
+    return position.rpartition("-")[2]
+
+
 def released_copy(query="", file="released.sql"):
     """Returns tables as the released program leaves them. Their position is some entries after their last change."""
     for _ in range(3):
@@ -115,9 +120,9 @@ def released_copy(query="", file="released.sql"):
     while page["has_more"]:
         page = ask("GET", f"/v1/feed?since={page['since']}{query}")
         events += page["events"]
-    rows = (f"({event['id'].replace('.', ',')}, '{event['event']}', $json${json.dumps(event['data'])}$json$)" for event in events)
+    rows = (f"({without_epoch(event['id']).replace('.', ',')}, '{event['event']}', $json${json.dumps(event['data'])}$json$)" for event in events)
     schema = (HERE / file).read_text()
-    copy.sql(f"{schema} insert into quorate_events values {','.join(rows)}; update quorate_feed set position = {page['since']}")
+    copy.sql(f"{schema} insert into quorate_events values {','.join(rows)}; update quorate_feed set position = {without_epoch(page['since'])}")
     return copy
 
 
@@ -405,7 +410,7 @@ class Feed(unittest.TestCase):
         with upgraded.feeding() as running:
             wait_for("the feed", lambda: upgraded.reaches(end))
             NODE.kill()
-            run("quorate", "restore", "backup.tar", "--data-dir", "restored", "--member", NODE.member)
+            run("quorate", "restore", "backup.tar", "--tokens", "keep", "--data-dir", "restored", "--member", NODE.member)
             NODE.start(data=WORK / "restored").wait_for("/readyz")
             with self.subTest("a running feed"):
                 self.assertNotEqual(running.wait(PATIENCE), 0)
