@@ -32,7 +32,7 @@ class Tokens(Case):
         """Restores the target, and lets the commands ask the result. Returns the report of the restore."""
         self.node.kill()
         folder, done = self.restore(*flags)
-        self.node = self.restored.start("--require-tokens", *node_flags, data=folder, env=self.env).wait_for("/readyz")
+        self.node = self.restored.start(*node_flags, data=folder, env=self.env).wait_for("/readyz")
         self.env["QUORATE_ENDPOINTS"] = self.node.url
         return json.loads(done.stdout)
 
@@ -68,7 +68,7 @@ class Tokens(Case):
         self.moment()
         for index in (moment, self.before_tokens):
             new = Path(self.switch_to("--at-index", index)["admin_token_file"]).read_text().strip()
-            self.assertEqual(self.valid(operator=self.operator, successor=successor, new=new), ["new"])
+            self.assertEqual(self.valid(operator=self.operator, successor=successor, new=new, none=""), ["new"])
 
     def test_a_hole_in_the_later_log_demands_a_choice(self) -> None:
         leaked = self.create("leaked")

@@ -200,11 +200,6 @@ fn the_client_and_the_commands_follow_a_restored_cluster() {
     });
 }
 
-/// Lets the stopped or running `node` require tokens from its next start on.
-fn require_tokens(cluster: &mut Cluster, node: u64) {
-    cluster.set(node, vec![("QUORATE_REQUIRE_TOKENS", "true".to_owned())]);
-}
-
 /// Creates the tokens `operator` and `leaked` through node 1. Returns the header of each.
 fn create_tokens(cluster: &Cluster) -> [String; 2] {
     let token = |name: &str| json!({ "name": name, "scopes": ["admin"] }).to_string();
@@ -239,7 +234,6 @@ fn a_file_with_tokens_is_restored_only_with_a_choice_about_them() {
     let mut cluster = Cluster::without_elections(1);
     let tokens = create_tokens(&cluster);
     let file = save(&cluster, &tokens[0]);
-    require_tokens(&mut cluster, 1);
 
     let refused = restore(&mut cluster, &file, &[]);
     assert_eq!(refused.status.code(), Some(2), "{}", said(&refused));
@@ -298,7 +292,6 @@ fn a_node_that_has_missed_a_revocation_is_recovered_only_with_a_choice() {
             &dir,
         ));
     }
-    require_tokens(&mut cluster, behind);
     start(&mut cluster, behind);
     assert_only_new_admin(&cluster, behind, &tokens);
 
