@@ -1,6 +1,6 @@
 use quorate_machine::{AccountRef, Command, NewTransfer, testing};
 
-use super::scopes::SCOPES;
+use super::scopes::{SCOPES, scope_name};
 use super::*;
 
 #[test]
