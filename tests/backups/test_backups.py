@@ -215,9 +215,9 @@ class BadDeployment(Case):
         self.assertIn('"wrong"', self.run_command(BINARY, "log", "export").stdout)
         self.cluster.do("down")
         self.quorate("backup", "verify", self.target.location)
-        url = self.serve(self.restore("--at", bad[-2])[0])
-        self.assertEqual(request(url, "GET", "/v1/kv/fee"), b"good")
-        self.assertRaisesRegex(OSError, "404", get, url, "/v1/transfers/wrong")
+        self.env["QUORATE_ENDPOINTS"] = self.serve(self.restore("--at", bad[-2])[0])
+        self.assertEqual(self.run_command(BINARY, "kv", "get", "fee").stdout.strip(), "good")
+        self.assertIn("transfer_not_found", self.run_command(BINARY, "transfer", "show", "wrong", status=3).stderr)
 
 
 class AfterRestore(Case):

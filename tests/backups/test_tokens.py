@@ -56,8 +56,8 @@ class Tokens(Case):
         secrets["same_name"] = self.create("reused", "admin")
         self.moment()
         report = self.switch_to("--at-index", moment)
-        self.assertEqual([report["revoked_tokens"], report.get("admin_token_file")], [["reused", "revoked"], None])
         self.assertEqual(self.valid(operator=self.operator, **secrets), ["operator", "kept", "new_secret"])
+        self.assertEqual([report["revoked_tokens"], report.get("admin_token_file")], [["reused", "revoked"], None])
         self.switch_to("--at-index", moment, "--tokens", "keep")
         self.assertEqual(self.valid(**secrets), ["kept", "revoked", "rotated", "reused"])
 
