@@ -14,9 +14,7 @@ pub mod stream;
 mod tests;
 mod upgraded;
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -27,7 +25,6 @@ use openraft::metrics::RaftServerMetrics;
 use quorate_machine::mutants;
 use quorate_machine::mutants::Mutant;
 use quorate_storage::identity::{Boot, Identity};
-use quorate_storage::snapshot::state_dir;
 use quorate_storage::{Moment, now};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -418,7 +415,8 @@ impl Peer {
             }
             FetchRequest::Chunk { last, file, offset } => match snapshots.lent(header.from, last) {
                 Some(lent) => {
-                    FetchReply::Chunk(blocking::io(move || read(&lent, file, offset)).await?)
+                    let peer = header.from;
+                    FetchReply::Chunk(blocking::io(move || read(&lent, peer, file, offset)).await?)
                 }
                 None => FetchReply::NotYet,
             },
@@ -428,12 +426,9 @@ impl Peer {
 }
 
 /// Reads the bytes of a snapshot file from `offset` on, up to the maximum size of a chunk.
-fn read(lent: &SnapshotDir, file: u32, offset: u64) -> io::Result<Vec<u8>> {
+fn read(lent: &SnapshotDir, peer: u64, file: u32, offset: u64) -> io::Result<Vec<u8>> {
     let entry = lent.manifest.file_from(file, offset);
     let entry = entry.ok_or_else(|| io::Error::other("the requested bytes do not exist"))?;
-    let len = usize::try_from(entry.size - offset).unwrap_or(usize::MAX);
-    let mut bytes = vec![0; len.min(CHUNK_LEN_MAX)];
-    let path = state_dir(&lent.path).join(&entry.name);
-    File::open(path)?.read_exact_at(&mut bytes, offset)?;
-    Ok(bytes)
+    let len = (entry.size - offset).min(CHUNK_LEN_MAX as u64);
+    lent.read(peer, entry, offset, len)
 }

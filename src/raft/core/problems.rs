@@ -32,6 +32,8 @@ pub enum Cause {
     MajorityFull,
     /// This leader has found no state that a majority shares.
     StateDisputed,
+    /// This node cannot send its snapshot, and has not replaced it yet.
+    SnapshotDamaged,
     /// A cause that only a later version knows.
     #[serde(other)]
     Unknown,
@@ -50,6 +52,7 @@ impl Cause {
         Cause::DiskLow,
         Cause::MajorityFull,
         Cause::StateDisputed,
+        Cause::SnapshotDamaged,
     ];
 
     /// Returns the name of this cause in the API and in metrics.
@@ -65,6 +68,7 @@ impl Cause {
             Cause::DiskLow => "disk_low",
             Cause::MajorityFull => "majority_full",
             Cause::StateDisputed => "state_disputed",
+            Cause::SnapshotDamaged => "snapshot_damaged",
             Cause::Unknown => "unknown",
         }
     }
@@ -82,6 +86,7 @@ impl Cause {
             Cause::DiskLow => "has a nearly full disk",
             Cause::MajorityFull => "has no majority with free disk space",
             Cause::StateDisputed => "finds no state that a majority shares",
+            Cause::SnapshotDamaged => "cannot send its damaged snapshot, and has no new one yet",
             Cause::Unknown => "has a problem that this version does not know",
         }
     }
@@ -89,7 +94,10 @@ impl Cause {
     /// Returns whether a node with this problem cannot be trusted to serve any write that reaches it. A
     /// leader with such a problem serves no write for any node.
     pub fn stops_writes(self) -> bool {
-        !matches!(self, Cause::DiskLow | Cause::Unreachable | Cause::Unknown)
+        !matches!(
+            self,
+            Cause::DiskLow | Cause::Unreachable | Cause::SnapshotDamaged | Cause::Unknown
+        )
     }
 
     /// Returns whether a leader with this problem has stopped making progress.

@@ -99,6 +99,7 @@ impl ProgressWatch {
         } = &*self.context;
         let (stall, passed) = (times::stall(options), options.heartbeat);
         let mut causes: BTreeSet<Cause> = health.space.room().cause().into_iter().collect();
+        causes.extend(snapshots.damaged().map(|_| Cause::SnapshotDamaged));
         let committed = seen.local_committed.map(|id| id.index);
         let last_applied = *self.applied.borrow();
         let applied = last_applied.map(|id| id.index);
@@ -183,7 +184,10 @@ impl ProgressWatch {
             // The stall of a member that was away begins with its return.
             let answers =
                 contact::last_response(seen, *id).is_some_and(|ago| ago < times::stall(options));
-            let is_waiting = matched < seen.last_log_index && answers && !installs;
+            let is_waiting = matched < seen.last_log_index
+                && answers
+                && !installs
+                && !self.waits_for_new_snapshot(seen, *id);
             let done = (matched, snapshot.map_or(0, |snapshot| snapshot.done));
             let stall = stalls.replication.entry(*id).or_default();
             let facts = self.context.health.condition.lock();
@@ -195,6 +199,12 @@ impl ProgressWatch {
                 >= times::stall(options).max(explained)
         });
         self.context.health.condition.lock().lacking = watched;
+    }
+
+    /// Returns whether member `id` needs a snapshot while that of this leader is damaged. That is not the fault of the member.
+    fn waits_for_new_snapshot(&self, seen: &RaftMetrics, id: u64) -> bool {
+        contact::matched(seen, id) < seen.purged.map(|purged| purged.index)
+            && self.context.snapshots.damaged().is_some()
     }
 
     /// Returns the problems that only a leader can have.
@@ -239,7 +249,9 @@ impl ProgressWatch {
                 // A heartbeat that gets through now and then is no progress.
                 return contact::matched(seen, id).is_some();
             }
-            fitness.advances() && !mutants::on(Mutant::SnapshotIsStall)
+            fitness.advances()
+                && !self.waits_for_new_snapshot(seen, id)
+                && !mutants::on(Mutant::SnapshotIsStall)
         };
         // A voter that catches up fills its own link, so a failed test counts only if the commit does not need that voter.
         let counts = |id| id == seen.id || overview::fitness(&self.context, seen, id).counts();

@@ -2,7 +2,11 @@
 //! while other nodes still have an intact copy of the data. If the state is damaged, the node stops, and its next start restores
 //! the state ([`crate::recovery::repair`]). If the log is damaged, the node stops for good. If only a snapshot is damaged,
 //! a new one replaces it.
+//!
+//! A snapshot that fails on its way to a peer is replaced at once, without waiting for a round, because the peer may be needed for
+//! a majority. An extra round then checks the rest.
 
+use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,9 +15,10 @@ use quorate_machine::Fault;
 use quorate_storage::log::Log;
 use quorate_storage::metrics::{CounterFamily, IntCounter, Metrics, counter};
 use quorate_storage::now;
+use tokio::sync::Notify;
 
 use crate::core::{Faults, ScrubOptions, blocking, stops_for};
-use crate::store::{Snapshots, StateStore};
+use crate::store::{SnapshotDir, Snapshots, StateStore};
 
 /// Delay of the first round after the start of the node, unless the regular interval is shorter. The start itself already reads a
 /// lot of data.
@@ -21,6 +26,9 @@ const FIRST: Duration = Duration::from_secs(600);
 
 /// While the rate limit delays a round, the scrubber checks at least this often whether the node is stopping.
 const STOP_POLL: Duration = Duration::from_millis(250);
+
+/// Pause after a failed attempt to replace a damaged snapshot.
+const REPLACE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Counters of scrubbing. Clones share them.
 #[derive(Clone, Debug)]
@@ -74,33 +82,82 @@ pub struct Scrubber {
 }
 
 impl Scrubber {
-    /// Runs one round after another, for as long as the node runs. If a snapshot file that was sent to a peer turns out to be
-    /// damaged, an extra round begins immediately with that file, even if regular rounds are disabled.
+    /// Runs as long as the node.
     pub async fn run(mut self) {
         let is_regular = self.options.rate > 0;
         if !is_regular {
             self.options.rate = ScrubOptions::default().rate;
         }
+        let extra_round = Notify::new();
+        // A round can take hours, so the replacement of a snapshot runs beside it.
+        tokio::select! {
+            biased;
+            never = self.keep_replacing(&extra_round) => match never {},
+            never = self.keep_scrubbing(is_regular, &extra_round) => match never {},
+        }
+    }
+
+    /// Runs one round after another if they are regular, and one whenever `extra_round` asks for it.
+    async fn keep_scrubbing(&self, is_regular: bool, extra_round: &Notify) -> Infallible {
         let mut next = now() + self.options.every.min(FIRST);
         loop {
-            let doubted = tokio::select! {
+            tokio::select! {
                 biased;
-                () = tokio::time::sleep_until(next.into()), if is_regular => None,
-                file = self.snapshots.transfers().doubted() => Some(file),
-            };
+                () = tokio::time::sleep_until(next.into()), if is_regular => {}
+                () = extra_round.notified() => {}
+            }
             next = now() + self.options.every;
             let round = self.clone();
-            if let Err(error) = blocking::run(move || round.round(doubted.as_deref())).await {
+            if let Err(error) = blocking::run(move || round.round()).await {
                 self.faults.report(&error.to_string());
             }
         }
     }
 
-    /// Runs one round, which begins with file `first` of the snapshot. Reports a damaged state or log as a fault, and replaces a
-    /// damaged snapshot with a new one. Blocking.
-    pub fn round(&self, first: Option<&str>) {
+    /// Replaces the current snapshot whenever one of its files has failed on the way to a peer.
+    async fn keep_replacing(&self, extra_round: &Notify) -> Infallible {
+        loop {
+            self.snapshots.transfers().damage_noted().await;
+            let mut has_failed = false;
+            while let Some(damaged) = self.snapshots.damaged() {
+                if !has_failed && let Some((_, why)) = damaged.damage() {
+                    self.note_damaged_snapshot(why);
+                }
+                let this = self.clone();
+                if let Err(error) = blocking::io(move || this.replace(&damaged)).await {
+                    if !std::mem::replace(&mut has_failed, true) {
+                        tracing::error!("cannot replace the damaged snapshot yet: {error}");
+                    }
+                    tokio::time::sleep(REPLACE_PAUSE).await;
+                }
+            }
+            extra_round.notify_one();
+        }
+    }
+
+    /// Makes a snapshot in the place of the `damaged` one. Blocking.
+    fn replace(&self, damaged: &SnapshotDir) -> io::Result<()> {
+        // The new snapshot would have the same file if that belongs to the state.
+        if let Some((file, _)) = damaged.damage()
+            && let Err(fault) = self.state.check_shared(&damaged.path, file)
+        {
+            let why = reason_to_stop(fault);
+            self.faults.report(&why);
+            return Err(io::Error::other(why));
+        }
+        // The hashes of the other tables are taken over. That is fast, and they can still show damage.
+        self.snapshots.make(&*self.state).map(drop)
+    }
+
+    fn note_damaged_snapshot(&self, problem: &str) {
+        self.counters.findings.inc();
+        tracing::error!("the snapshot of this node is damaged and will be made again: {problem}");
+    }
+
+    /// Runs one round. Reports a damaged state or log as a fault, and replaces a damaged snapshot with a new one. Blocking.
+    pub fn round(&self) {
         let began = now();
-        if let Err(why) = self.state(first).and_then(|()| self.log()) {
+        if let Err(why) = self.state().and_then(|()| self.log()) {
             if !self.faults.is_stopping() {
                 self.counters.findings.inc();
                 self.faults.report(&why);
@@ -112,30 +169,17 @@ impl Scrubber {
         tracing::info!(seconds, "checked the state and the log: no damage found");
     }
 
-    fn state(&self, first: Option<&str>) -> Result<(), String> {
+    fn state(&self) -> Result<(), String> {
         let current = self.snapshots.current().map(|current| current.snapshot);
-        let manifest = current.as_ref().map(|held| {
-            let mut manifest = held.manifest.clone();
-            manifest
-                .files
-                .sort_by_key(|file| first != Some(file.name.as_str()));
-            manifest
-        });
+        let manifest = current.as_ref().map(|held| held.manifest.clone());
         // A round can take hours. It must not keep the files of the snapshot on the disk after a newer one has replaced it.
         let path = current.map(|held| held.path.clone());
         let snapshot = path.as_deref().zip(manifest.as_ref());
         let mut pace = self.pace(&self.counters.state_bytes);
         let scrubbed = self.state.scrub(snapshot, &mut pace);
-        let problems = match scrubbed {
-            Ok(problems) => problems,
-            Err(Fault::Corrupt(what)) => return Err(stops_for(&what)),
-            Err(Fault::Fatal(what)) => return Err(what),
-        };
+        let problems = scrubbed.map_err(reason_to_stop)?;
         for problem in &problems {
-            self.counters.findings.inc();
-            tracing::error!(
-                "the snapshot of this node is damaged and will be made again: {problem}"
-            );
+            self.note_damaged_snapshot(problem);
         }
         if problems.is_empty() {
             return Ok(());
@@ -175,6 +219,13 @@ impl Scrubber {
             }
             !self.faults.is_stopping()
         }
+    }
+}
+
+fn reason_to_stop(fault: Fault) -> String {
+    match fault {
+        Fault::Corrupt(what) => stops_for(&what),
+        Fault::Fatal(what) => what,
     }
 }
 

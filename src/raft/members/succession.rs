@@ -111,6 +111,8 @@ impl Succession {
             match worst {
                 // Another leader would have the same problem.
                 Some(Cause::MajorityFull | Cause::StateDisputed) => {}
+                // It is being replaced. If commits wait for it, they stall, which is the worse problem.
+                Some(Cause::SnapshotDamaged) => {}
                 Some(_) if mutants::on(Mutant::FailedLeaderStays) => {}
                 Some(cause) => self.escape(cause).await,
                 None => {

@@ -7,15 +7,11 @@
 //! A snapshot has only committed entries, so it stays valid under the next leader. A transfer therefore outlasts the leadership of
 //! its sender: see [`outlast`].
 
-use std::fs::File;
-use std::io;
-use std::os::unix::fs::FileExt;
-use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
+use bytes::Buf;
 use futures_util::StreamExt;
-use quorate_storage::{Vote, snapshot};
+use quorate_storage::Vote;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -24,7 +20,7 @@ use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 use crate::core::{SnapshotOptions, blocking};
 use crate::health::Condition;
 use crate::network::unary::CallError;
-use crate::store::{Sending, SnapshotDir};
+use crate::store::{Sending, SnapshotData};
 use crate::wire::{
     CHUNK_LEN_MAX, Header, PeerResponse, Segments, SnapshotMessage, SnapshotReply, rare,
 };
@@ -55,7 +51,7 @@ struct Pace {
 pub async fn send<Io: AsyncRead + AsyncWrite>(
     (frames, write): Halves<Io>,
     header: Header,
-    snapshot: &SnapshotDir,
+    snapshot: &SnapshotData,
     options: &SnapshotOptions,
 ) -> Result<Vote, CallError> {
     let sending = snapshot.transfers.send(header.to, &snapshot.manifest);
@@ -108,7 +104,7 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
     /// Offers `snapshot`, and sends what the peer wants of it.
     async fn offer(
         &mut self,
-        snapshot: &SnapshotDir,
+        snapshot: &SnapshotData,
         pace: &mut Pace,
         sending: &Sending,
     ) -> Result<Vote, CallError> {
@@ -144,7 +140,7 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
 
     async fn send_file(
         &mut self,
-        snapshot: &SnapshotDir,
+        snapshot: &SnapshotData,
         file: u32,
         mut offset: u64,
         pace: &mut Pace,
@@ -155,26 +151,11 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
                 "the peer requested file {file} from offset {offset}, which does not exist"
             ))
         })?;
-        let path = snapshot::state_dir(&snapshot.path).join(&entry.name);
-        let own = |error: io::Error| {
-            CallError::Lost(format!(
-                "cannot read {} on this node: {error}",
-                path.display()
-            ))
-        };
-        let opening = path.clone();
-        let source = Arc::new(
-            blocking::io(move || File::open(opening))
-                .await
-                .map_err(own)?,
-        );
-        let mut hasher = (offset == 0).then(blake3::Hasher::new);
         while offset < entry.size {
             let len = (entry.size - offset).min(pace.chunk_len());
-            let bytes = read(source.clone(), offset, len).await.map_err(own)?;
-            if let Some(hasher) = &mut hasher {
-                hasher.update(&bytes);
-            }
+            let (source, entry, peer) = (snapshot.clone(), entry.clone(), self.header.to);
+            let reading = blocking::io(move || source.read(peer, &entry, offset, len));
+            let bytes = reading.await?.into();
             pace.pass(len).await;
             let chunk = SnapshotMessage::Chunk {
                 file,
@@ -184,11 +165,6 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
             self.send(chunk).await?;
             offset += len;
             sending.sent(len);
-        }
-        // If the hash is wrong, the file is damaged on this node, and the peer refuses it. The next snapshot would contain the
-        // same file, and the peer would refuse it again. This node therefore reports the damage to its scrubber.
-        if hasher.is_some_and(|hasher| *hasher.finalize().as_bytes() != entry.hash) {
-            snapshot.transfers.doubt(&entry.name);
         }
         Ok(())
     }
@@ -231,15 +207,6 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
 
 fn too_large(len: usize) -> CallError {
     CallError::Refused(format!("a manifest of {len} bytes is too large to send"))
-}
-
-async fn read(source: Arc<File>, offset: u64, len: u64) -> io::Result<Bytes> {
-    blocking::io(move || {
-        let mut bytes = vec![0; usize::try_from(len).expect("a chunk is small")];
-        source.read_exact_at(&mut bytes, offset)?;
-        Ok(bytes.into())
-    })
-    .await
 }
 
 impl Pace {

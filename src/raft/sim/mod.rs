@@ -38,6 +38,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_storage::log::LogOptions;
+use quorate_storage::sim::STATE_FILE;
+use quorate_storage::snapshot::state_dir;
 
 use crate::core::{Health, Member, Options, Role, Status};
 use crate::handle::RaftHandle;
@@ -385,6 +387,22 @@ impl World {
     /// Breaks the connections between two nodes.
     pub fn reset(&self, a: u64, b: u64) {
         self.around.net.reset(a, b);
+    }
+
+    /// Damages the snapshot of a running node, in a way that the seed chooses. Returns whether the node has a snapshot.
+    pub fn damage_snapshot(&mut self, id: u64) -> bool {
+        let current = self.handle(id).and_then(|of| of.node.snapshots.current());
+        let Some(dir) = current.map(|current| current.snapshot.path.clone()) else {
+            return false;
+        };
+        let (kind, file) = (self.dice.below(3), state_dir(&dir).join(STATE_FILE));
+        self.trace.note("damage", &[id, kind]);
+        let damaged = match kind {
+            0 => std::fs::remove_file(file),
+            1 => std::fs::write(file, vec![0; SNAPSHOT_BYTES / 64]),
+            _ => std::fs::write(file, vec![0; SNAPSHOT_BYTES]),
+        };
+        damaged.is_ok()
     }
 
     /// Sends a request to a node, which answers within `patience` of its own time if it can. Returns `None` if the node is down.

@@ -6,6 +6,7 @@
 //! a crash has left behind.
 
 mod counters;
+mod outflow;
 pub mod transfers;
 
 pub use transfers::Transfers;
@@ -21,11 +22,12 @@ use parking_lot::Mutex;
 use quorate_machine::mutants::Mutant;
 use quorate_machine::{Fault, mutants};
 use quorate_storage::identity::DataDir;
-use quorate_storage::snapshot::{SnapshotManifest, Staging};
+use quorate_storage::snapshot::{FileEntry, SnapshotManifest, Staging};
 use quorate_storage::state::{Applied, PeriodFiles, State};
 use quorate_storage::{LogId, directory, now, snapshot};
 
 use self::counters::SnapshotCounters;
+use self::outflow::Outflow;
 use crate::core::{RaftSnapshotMeta, RaftStoredMembership, Types, blocking, convert};
 use crate::store::StateStore;
 
@@ -68,9 +70,28 @@ pub struct SnapshotDir {
     /// Record of this node's snapshot transfers.
     pub transfers: Transfers,
     keep: AtomicBool,
+    outflow: Outflow,
 }
 
 impl SnapshotDir {
+    /// Reads `len` bytes of the file `entry` for `peer`. Blocking.
+    ///
+    /// # Errors
+    /// If the file cannot be read. The snapshot then has [damage](SnapshotDir::damage), as it has after a wrong hash.
+    pub fn read(&self, peer: u64, entry: &FileEntry, offset: u64, len: u64) -> io::Result<Vec<u8>> {
+        let path = snapshot::state_dir(&self.path).join(&entry.name);
+        let read = self.outflow.read(peer, (&path, entry), offset, len);
+        if self.damage().is_some() {
+            self.transfers.note_damage();
+        }
+        read
+    }
+
+    /// Returns the first file that has failed on its way to a peer, with the reason.
+    pub fn damage(&self) -> Option<&(FileEntry, String)> {
+        self.outflow.damage()
+    }
+
     /// Keeps the directory on the disk when its last handle is dropped, until another snapshot replaces this one.
     pub fn keep(&self) {
         self.keep.store(true, Ordering::Relaxed);
@@ -157,6 +178,13 @@ impl Snapshots {
     /// Returns the current snapshot.
     pub fn current(&self) -> Option<RaftSnapshot> {
         self.inner.current.lock().clone()
+    }
+
+    /// Returns the current snapshot if it has [damage](SnapshotDir::damage).
+    pub fn damaged(&self) -> Option<SnapshotData> {
+        let current = self.inner.current.lock();
+        let current = &current.as_ref()?.snapshot;
+        current.damage().map(|_| current.clone())
     }
 
     /// Returns the last entry in the current snapshot.
@@ -275,6 +303,8 @@ impl Snapshots {
         path: &Path,
         believe: bool,
     ) -> io::Result<SnapshotManifest> {
+        // Somebody may have deleted the whole directory to free space.
+        directory::make_in_ours(&self.inner.dir)?;
         let known = self.current().filter(|_| believe);
         let known = known.as_ref().map(|known| &known.snapshot);
         let known = known.map(|known| (known.path.as_path(), &known.manifest));
@@ -369,6 +399,7 @@ impl Snapshots {
                 verified,
                 transfers: self.inner.transfers.clone(),
                 keep: AtomicBool::new(false),
+                outflow: Outflow::default(),
             }),
         })
     }

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use quorate_machine::{Fault, Reply};
-use quorate_storage::snapshot::SnapshotManifest;
+use quorate_storage::snapshot::{FileEntry, SnapshotManifest};
 use quorate_storage::state::{Applied, Pace, State};
 use quorate_storage::{LogEntry, LogId, watch};
 
@@ -82,6 +82,14 @@ pub trait StateStore: Send + Sync + 'static {
         pace: &mut Pace<'_>,
     ) -> Result<Vec<String>, Fault>;
 
+    /// Checks the file `entry` of the snapshot in `dir`, if the state uses the same file. Blocking.
+    ///
+    /// # Errors
+    /// If the state is damaged. The node must then stop.
+    fn check_shared(&self, _dir: &Path, _entry: &FileEntry) -> Result<(), Fault> {
+        Ok(())
+    }
+
     /// Returns a receiver that gets the fault as soon as the state becomes unusable for any reason.
     fn fault(&self) -> watch::Receiver<Option<Fault>>;
 
@@ -153,6 +161,10 @@ impl StateStore for State {
         pace: &mut Pace<'_>,
     ) -> Result<Vec<String>, Fault> {
         State::scrub(self, snapshot, pace)
+    }
+
+    fn check_shared(&self, dir: &Path, entry: &FileEntry) -> Result<(), Fault> {
+        State::check_shared(self, dir, entry)
     }
 
     fn fault(&self) -> watch::Receiver<Option<Fault>> {

@@ -60,7 +60,7 @@ pub(crate) fn files(dir: &Path, ending: &str) -> Vec<PathBuf> {
         .collect()
 }
 
-fn flip_in_the_middle(path: &Path) {
+pub(crate) fn flip_in_the_middle(path: &Path) {
     let mut bytes = fs::read(path).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -189,7 +189,7 @@ async fn scrub(cluster: &Cluster) -> ScrubCounters {
         counters: node.scrubbed.clone(),
     };
     let counters = scrubber.counters.clone();
-    tokio::task::spawn_blocking(move || scrubber.round(None))
+    tokio::task::spawn_blocking(move || scrubber.round())
         .await
         .unwrap();
     counters

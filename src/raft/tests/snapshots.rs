@@ -1,18 +1,21 @@
 //! Snapshots of nodes that run: the log stays short, and who is too far behind for it gets the state.
 
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use quorate_storage::snapshot;
 
-use crate::core::{DiskLevel, Options};
+use crate::core::{Cause, DiskLevel, Options};
 use crate::handle::RaftHandle;
+use crate::maintenance::scrub::ScrubCounters;
 use crate::store::Snapshots;
 use crate::tests::cluster::{
     Cluster, PATIENCE, TestNode, eventually, fast, put, put_by_any, short_log, soon, until,
 };
-use crate::tests::repair::{files, flip_each};
+use crate::tests::repair::{files, flip_each, flip_in_the_middle};
 
 const MIB: u64 = 1 << 20;
 
@@ -267,6 +270,61 @@ async fn a_leader_whose_snapshot_has_rotted_learns_of_it_when_it_sends_it() {
     cluster.start(3).await;
     let told = until("the leader stops", || cluster.faults().pop()).await;
     assert!(told.contains("sets this state aside"), "{told}");
+}
+
+/// Lets `damage` change the directory of the snapshot on nodes 1 and 2, and starts node 3, which needs one of them.
+async fn behind_damaged_snapshots(damage: fn(&Path)) -> Cluster {
+    let mut cluster = cluster().await;
+    leave_node_3_behind(&mut cluster).await;
+    for id in [1, 2] {
+        let held = cluster.nodes[&id].snapshots().current().unwrap();
+        damage(&held.snapshot.path);
+    }
+    cluster.start(3).await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_replaces_a_snapshot_that_it_cannot_send() {
+    let damages: [fn(&Path); 3] = [
+        |dir| fs::write(snapshot::state_dir(dir).join("CURRENT"), "M").unwrap(),
+        |dir| flip_in_the_middle(&files(&snapshot::state_dir(dir), "CURRENT")[0]),
+        |dir| fs::remove_dir_all(dir.parent().unwrap()).unwrap(),
+    ];
+    for damage in damages {
+        let cluster = behind_damaged_snapshots(damage).await;
+        wait_installed(&cluster).await;
+        eventually("the sender has checked the rest", || {
+            let counters = [1, 2].map(|id| &cluster.nodes[&id].handle.node.scrubbed);
+            let has_checked = |of: &&ScrubCounters| of.findings.get() > 0 && of.rounds.get() > 0;
+            counters.iter().any(has_checked)
+        })
+        .await;
+        assert_eq!(cluster.faults(), [""; 0]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_cannot_replace_its_snapshot_names_itself_and_tries_again() {
+    let cluster = behind_damaged_snapshots(|dir| {
+        let all = dir.parent().unwrap();
+        fs::remove_dir_all(all).unwrap();
+        fs::write(all, "no directory").unwrap();
+    })
+    .await;
+    eventually("the leader names itself, and no other node", || {
+        [1, 2].iter().any(|id| {
+            let problems = cluster.handle(*id).status_and_health().1.problems;
+            let named = problems.iter().map(|of| (of.node, of.cause));
+            named.eq([(*id, Cause::SnapshotDamaged)])
+        })
+    })
+    .await;
+    for id in [1, 2] {
+        fs::remove_file(cluster.dir(id).join("snapshots")).unwrap();
+    }
+    wait_installed(&cluster).await;
+    assert_eq!(cluster.faults(), [""; 0]);
 }
 
 /// Returns a cluster in which the snapshot from node 1 to node 3 waits in the middle of a chunk, and the log index of that snapshot.

@@ -1,6 +1,6 @@
 //! The names of the scenarios.
 
-use crate::{Play, distance, elections, scenario, succession};
+use crate::{Play, distance, elections, scenario, snapshots, succession};
 
 /// Every scenario: its name, its steps and its function.
 pub(super) const ALL: &[(&str, &str, Play)] = &[
@@ -139,5 +139,10 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         "slow-handshakes",
         "a dead leader is replaced without a new connection",
         distance::slow_handshakes,
+    ),
+    (
+        "unreadable-snapshot",
+        "the majority needs a voter that needs a snapshot, and that of the leader is damaged",
+        snapshots::unreadable_snapshot,
     ),
 ];

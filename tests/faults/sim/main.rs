@@ -26,6 +26,7 @@ mod promises;
 mod recovery;
 mod run;
 mod scenario;
+mod snapshots;
 mod stage;
 mod steps;
 mod succession;

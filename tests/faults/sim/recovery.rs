@@ -111,6 +111,7 @@ fn perform(stage: &mut Stage, kinds: &[Kind]) -> Result<(), String> {
     stage.world.set_tick_ms(5);
     let mut nemesis = cause_faults(stage, kinds)?;
     let majority = heal_a_majority(stage, &mut nemesis)?;
+    leave_damage(stage);
 
     stage.clients.iter_mut().for_each(Client::stop);
     stage.observers.start(100);
@@ -179,6 +180,19 @@ fn cause_faults(stage: &mut Stage, kinds: &[Kind]) -> Result<Nemesis, String> {
         stage.tick()?;
     }
     Ok(nemesis)
+}
+
+/// In some runs, the faults leave damage behind that no node has seen yet.
+fn leave_damage(stage: &mut Stage) {
+    let now_ms = stage.now_ms();
+    if stage.random.percent(25) {
+        for id in stage.world.ids() {
+            if stage.world.damage_snapshot(id) {
+                let sight = format_args!("the snapshot of node {id} is damaged");
+                stage.observers.note(now_ms, sight);
+            }
+        }
+    }
 }
 
 fn act_as_operator(stage: &mut Stage) {

@@ -66,9 +66,9 @@ pub(crate) fn default_options() -> Options {
     Options {
         // A node that stays is harder to bear than one that ends.
         flush_abort: Duration::from_secs(3600),
-        // It reads at a rate of the real clock, and a simulated state has no files.
+        // With a limit, a round would wait on the only thread, where no time passes.
         scrub: ScrubOptions {
-            rate: 0,
+            rate: u64::MAX,
             ..ScrubOptions::default()
         },
         ..Options::default()

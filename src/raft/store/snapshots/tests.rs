@@ -132,7 +132,7 @@ fn manifest() -> SnapshotManifest {
     SnapshotManifest {
         cluster: None,
         applied: Applied::default(),
-        files: vec![snapshot::FileEntry {
+        files: vec![FileEntry {
             name: "outdated.sst".to_owned(),
             size: 100,
             hash: [1; 32],

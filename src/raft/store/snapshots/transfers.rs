@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_storage::snapshot::SnapshotManifest;
-use quorate_storage::{Vote, now, watch};
-use tokio::sync::OwnedMutexGuard;
+use quorate_storage::{Vote, now};
+use tokio::sync::{Notify, OwnedMutexGuard};
 use tokio_util::sync::CancellationToken;
 
 use super::counters::TransferBytes;
@@ -34,8 +34,7 @@ struct Inner {
     /// Time of the first call of [`Transfers::quiet`] after the last incoming transfer ended.
     quiet: Mutex<Option<Instant>>,
     bytes: TransferBytes,
-    /// Last file that did not match the manifest when it was sent, until [`Transfers::doubted`] has returned it.
-    doubted: watch::Sender<Option<String>>,
+    damage: Notify,
 }
 
 #[derive(Debug)]
@@ -171,20 +170,14 @@ impl Transfers {
 }
 
 impl Transfers {
-    /// Reports that the content of `file`, which was sent to a peer, did not match the manifest.
-    pub fn doubt(&self, file: &str) {
-        self.inner.doubted.send_replace(Some(file.to_owned()));
+    /// Reports that a snapshot has [damage](super::SnapshotDir::damage).
+    pub fn note_damage(&self) {
+        self.inner.damage.notify_one();
     }
 
-    /// Waits until a file is reported with [`Transfers::doubt`], and returns its name. Only one task may call this.
-    pub async fn doubted(&self) -> String {
-        let doubted = &self.inner.doubted;
-        loop {
-            let _ = doubted.subscribe().wait_for(Option::is_some).await;
-            if let Some(file) = doubted.send_replace(None) {
-                return file;
-            }
-        }
+    /// Waits for a call of [`Transfers::note_damage`]. Only one task may call this.
+    pub async fn damage_noted(&self) {
+        self.inner.damage.notified().await;
     }
 }
 

@@ -17,8 +17,9 @@ use std::path::{Path, PathBuf};
 
 use quorate_machine::Fault;
 
-use crate::file_check::check_slowly;
-use crate::snapshot::SnapshotManifest;
+use crate::file_check::{check_file, check_slowly};
+use crate::snapshot::{FileEntry, SnapshotManifest};
+use crate::state::archive::periods::Period;
 use crate::state::core::Core;
 use crate::state::db::dirs::is_unreadable;
 use crate::state::db::{Range, Table, TableFile, table_check};
@@ -46,20 +47,11 @@ impl State {
         let mut problems = Vec::new();
         let (periods, mut seen) = (core.catalog.periods(), BTreeSet::new());
         for period in periods {
-            let path = core.catalog.folders.local(&period);
-            seen.insert(inode(&path));
-            match period.check(&path, pace) {
+            seen.insert(inode(&core.catalog.folders.local(&period)));
+            match core.check_period(&period, pace) {
                 Ok(true) => {}
                 Ok(false) => return Ok(problems),
-                // The operator may move the file at any time.
-                Err(_) if matches!(path.try_exists(), Ok(false)) => {}
-                Err(error) if is_unreadable(&error) => {
-                    // If this fails, the next scrub finds the file again.
-                    let _ = core.catalog.folders.set_aside(&period);
-                    problems.push(format!("{error}; copy this period file from another node"));
-                }
-                // The node needs no period file, so it goes on.
-                Err(error) => problems.push(format!("read of {}: {error}", path.display())),
+                Err(problem) => problems.push(problem),
             }
         }
         let mut hashed = Vec::new();
@@ -75,9 +67,7 @@ impl State {
                     Ok(false) => return Ok(problems),
                     Err(_) if snapshot::is_removed(dir) => break,
                     Err(error) if is_unreadable(&error) || entry.is_period() => {
-                        let shared =
-                            identity.is_some() && identity == inode(&core.path.join(&entry.name));
-                        if shared {
+                        if core.has_file(&path, entry) {
                             return Err(core.db.damaged_file(&error));
                         }
                         problems.push(error.to_string());
@@ -114,9 +104,52 @@ impl State {
         }
         Ok(problems)
     }
+
+    /// Checks the file `entry` of the snapshot in `dir` at full speed, if the next snapshot would get the same file. A damaged
+    /// period file is set aside. This call blocks the thread.
+    ///
+    /// # Errors
+    /// If it is a file of the state, and damaged.
+    pub fn check_shared(&self, dir: &Path, entry: &FileEntry) -> Result<(), Fault> {
+        let (core, path) = (self.core(), snapshot::state_dir(dir).join(&entry.name));
+        let mut periods = core.catalog.periods().into_iter();
+        if let Some(period) = periods.find(|period| period.file_name() == entry.name) {
+            if let Err(problem) = core.check_period(&period, &mut |_| true) {
+                tracing::error!("{problem}");
+            }
+        } else if core.has_file(&path, entry)
+            && let Err(error) = check_file(&path, entry)
+            && is_unreadable(&error)
+        {
+            return Err(core.db.damaged_file(&error));
+        }
+        Ok(())
+    }
 }
 
 impl Core {
+    /// Returns whether the file `entry` of a snapshot, which is at `path`, is a hard link to a file of the database.
+    fn has_file(&self, path: &PathBuf, entry: &FileEntry) -> bool {
+        inode(path).is_some_and(|identity| Some(identity) == inode(&self.path.join(&entry.name)))
+    }
+
+    /// Compares the file of `period` in the data directory with its hash, and sets a damaged one aside. Returns false if `pace` has
+    /// ended the check. An error describes the problem. The node needs no period file, so it goes on.
+    fn check_period(&self, period: &Period, pace: &mut Pace<'_>) -> Result<bool, String> {
+        let path = self.catalog.folders.local(period);
+        match period.check(&path, pace) {
+            Ok(is_complete) => Ok(is_complete),
+            // The operator may move the file at any time.
+            Err(_) if matches!(path.try_exists(), Ok(false)) => Ok(true),
+            Err(error) if is_unreadable(&error) => {
+                // If this fails, the next scrub finds the file again.
+                let _ = self.catalog.folders.set_aside(period);
+                Err(format!("{error}; copy this period file from another node"))
+            }
+            Err(error) => Err(format!("read of {}: {error}", path.display())),
+        }
+    }
+
     /// Compares the rows of `table` with its checksum, and transfer ids also with the filter. Returns false if `pace` has ended the scrub.
     fn check_rows(&self, table: Table, pace: &mut Pace<'_>) -> Result<bool, Fault> {
         // The node applies entries during the scrub. Rows and checksum therefore match only if both are read from the same
