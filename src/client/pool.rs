@@ -252,8 +252,16 @@ impl Pool {
                 Some(sender) => (sender, false),
                 None => (self.connect(address, deadline).await?, true),
             };
-            let sent = timeout_at(deadline.into(), sender.try_send_request(request)).await;
-            let response = match sent.map_err(|_| silent(address))? {
+            let began = Instant::now();
+            let sending = timeout_at(deadline.into(), sender.try_send_request(request));
+            let Ok(sent) = sending.await else {
+                // A firewall may have forgotten the other connections too, and each would cost another request.
+                if let Some(others) = self.idle.lock().get_mut(address) {
+                    others.retain(|other| other.since > began);
+                }
+                return Err(silent(address).into());
+            };
+            let response = match sent {
                 Ok(response) => response,
                 Err(mut failed) => {
                     let back = failed.take_message();

@@ -44,7 +44,7 @@ fn request(bytes: &[u8]) {
             let Ok(append) = Append::decode(&header, cursor) else {
                 return;
             };
-            append.clone().encode(&header, &mut out);
+            append.encode(&header, &mut out);
             assert_eq!(out.into_bytes(), message);
             let Ok(request) = translate::raft_append(header.vote, append.clone()) else {
                 return;

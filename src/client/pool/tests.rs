@@ -149,3 +149,27 @@ fn a_password_in_a_url_is_refused_and_not_shown() {
         );
     }
 }
+
+#[tokio::test]
+async fn after_a_timeout_no_connection_is_used_that_has_been_silent_for_as_long() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, pool) = (listener.local_addr().unwrap().to_string(), Pool::default());
+    let send = |deadline| pool.send(&address, request(), deadline);
+    let answer = async |count: usize| {
+        let mut streams = Vec::new();
+        for _ in 0..count {
+            streams.push(listener.accept().await.unwrap().0);
+        }
+        for stream in &mut streams {
+            read_request(stream).await;
+            let response = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
+            stream.write_all(response).await.unwrap();
+        }
+        streams
+    };
+    let (first, second, _silent) = tokio::join!(send(soon()), send(soon()), answer(2));
+    assert!(first.is_ok() && second.is_ok());
+    let lost = send(Instant::now() + Duration::from_millis(20)).await;
+    assert!(lost.is_err());
+    assert!(pool.take(&address).is_none());
+}

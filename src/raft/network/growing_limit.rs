@@ -1,8 +1,8 @@
 //! The time limit of the exchanges with one peer, with exponential backoff.
 //!
-//! A short limit replaces a dead connection soon. However, a peer whose link, disk or processor is
-//! slower than the limit would lose every connection before its first response, and each new try
-//! would cost more than the one before. Each timeout therefore doubles the limit for a while.
+//! A peer whose link, disk or processor is slower than a fixed limit would lose every connection
+//! before its first response, and each new try would cost more than the one before. Each timeout
+//! therefore doubles the limit for a while. A [dead connection](super::dead_connections) is found sooner.
 
 use std::time::{Duration, Instant};
 

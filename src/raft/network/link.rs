@@ -118,7 +118,9 @@ impl<C: Connect> Link<C> {
         let to = (SNAPSHOT_PATH, SNAPSHOT_PROTOCOL);
         let halves = upgraded(&pool, to, self.limit(&pool)).await?;
         let (snapshot, options) = (snapshot.clone(), self.shared.options.snapshots);
-        let transfer = async move { snapshot::send(halves, header, &snapshot, &options).await };
+        let dead = pool.dead.clone();
+        let transfer =
+            async move { snapshot::send(halves, dead, header, &snapshot, &options).await };
         snapshot::outlast(transfer, &self.shared.health.condition).await
     }
 

@@ -6,7 +6,8 @@
 //!
 //! Only the lease decides whether a peer is too slow. No exchange is given up sooner than a lease, and the limit grows after each
 //! timeout (`growing_limit`). All links and calls of a node share its connections (`pool`), and a voter keeps spare ones to each
-//! other voter, so that an election waits for no handshake.
+//! other voter, so that an election waits for no handshake. A dead connection does not get the time of a slow peer
+//! (`dead_connections`).
 //!
 //! The kind of an error tells openraft when to try again. `Unreachable` means that the peer is not available now: it accepts no
 //! connection, makes no progress on a stream, or refuses the request. Openraft then pauses before the next attempt. `Network`
@@ -23,6 +24,7 @@
 mod caller;
 mod commit_notices;
 pub mod connect;
+mod dead_connections;
 pub mod factory;
 mod growing_limit;
 mod heartbeats;

@@ -11,13 +11,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_storage::now;
 use tokio::sync::oneshot;
-use tokio::time::{timeout, timeout_at};
+use tokio::time::{sleep, timeout, timeout_at};
 
 use crate::core::times::CALL_LIMIT_MIN;
 use crate::network::connect::{Connect, Lane};
+use crate::network::dead_connections::DeadConnections;
 use crate::network::growing_limit::GrowingLimit;
 use crate::network::unary::{CallError, Connection};
 use crate::wire::Call;
@@ -26,6 +29,9 @@ use crate::wire::Call;
 const TESTED_AFTER: Duration = Duration::from_secs(10);
 /// Any other connection is closed after this time without use.
 const CLOSED_AFTER: Duration = Duration::from_secs(30);
+/// After the response to a hedge, the first request gets another lease divided by this number. A peer that wakes from a pause
+/// answers both at once, in any order.
+const LAST_CHANCE_PART: u32 = 8;
 
 /// The time limits of one call.
 #[derive(Clone, Copy, Debug)]
@@ -75,10 +81,16 @@ impl<C: Connect> Pools<C> {
 
     /// Returns the connections for `lane` to node `id` at `addr`.
     pub fn get(&self, id: u64, addr: &str, lane: Lane) -> Arc<Pool<C>> {
-        let create = || Pool::new(self.connect.only_to(id), addr, lane, self.lease);
         let mut pools = self.pools.lock();
-        let pool = pools.entry((id, addr.to_owned(), lane));
-        Arc::clone(pool.or_insert_with(create))
+        let key = (id, addr.to_owned(), lane);
+        if let Some(pool) = pools.get(&key) {
+            return Arc::clone(pool);
+        }
+        let sibling = pools.iter().find(|(of, _)| of.0 == id && of.1 == addr);
+        let dead = sibling.map(|(_, pool)| pool.dead.clone());
+        let connect = self.connect.only_to(id);
+        let pool = Pool::new(connect, addr, lane, self.lease, dead.unwrap_or_default());
+        Arc::clone(pools.entry(key).or_insert(pool))
     }
 
     /// Closes the connections that are no longer used, and forgets the empty pools.
@@ -93,6 +105,8 @@ pub struct Pool<C> {
     addr: String,
     lane: Lane,
     lease: Duration,
+    /// All pools of a peer share this.
+    pub dead: DeadConnections,
     /// Blocking lock, never held across an await.
     state: Mutex<State>,
 }
@@ -112,20 +126,28 @@ struct Idle {
 }
 
 /// A connection that a caller has got.
-struct Taken {
-    connection: Connection,
-    /// Set if it was made just now. The peer may have closed any other one in the meantime.
-    is_new: bool,
+pub struct Taken {
+    pub connection: Connection,
+    /// Set if it was made just now. The peer may have closed any other one in the meantime. A new one is not hedged,
+    /// because a peer that hangs would then get twice as many.
+    pub is_new: bool,
 }
 
 impl<C: Connect> Pool<C> {
     /// Creates an empty pool. `connect` must connect only to the peer at `addr`.
-    pub fn new(connect: C, addr: &str, lane: Lane, lease: Duration) -> Arc<Pool<C>> {
+    pub fn new(
+        connect: C,
+        addr: &str,
+        lane: Lane,
+        lease: Duration,
+        dead: DeadConnections,
+    ) -> Arc<Pool<C>> {
         Arc::new(Pool {
             connect,
             addr: addr.to_owned(),
             lane,
             lease,
+            dead,
             state: Mutex::new(State {
                 idle: Vec::new(),
                 waiting: VecDeque::new(),
@@ -137,6 +159,11 @@ impl<C: Connect> Pool<C> {
 
     pub fn addr(&self) -> &str {
         &self.addr
+    }
+
+    /// Returns how long a request may be without a response before it is [hedged](Pool::hedge).
+    pub fn hedge_after(&self) -> Duration {
+        self.lease
     }
 
     /// Returns the present time limit for a step of an exchange: a lease, or more after timeouts.
@@ -158,9 +185,9 @@ impl<C: Connect> Pool<C> {
     ) -> Result<Answer, CallError> {
         let deadline = now() + limits.connection;
         loop {
-            let Taken { connection, is_new } = self.take_until(deadline).await?;
-            let exchange =
-                Arc::clone(self).exchange(connection, call, body.clone(), limits.response);
+            let taken = self.take_until(deadline).await?;
+            let is_new = taken.is_new;
+            let exchange = Arc::clone(self).exchange(taken, call, body.clone(), limits.response);
             let ended = tokio::spawn(exchange).await;
             match ended.map_err(|stopped| CallError::Lost(stopped.to_string()))? {
                 // The repetition is safe, because a peer gives the same response to it as to the first call.
@@ -171,14 +198,14 @@ impl<C: Connect> Pool<C> {
     }
 
     /// Takes a connection out of the pool for good. Waits for one for at most `limit`.
-    pub async fn take(self: &Arc<Self>, limit: Duration) -> Result<Connection, CallError> {
-        Ok(self.take_until(now() + limit).await?.connection)
+    pub async fn take(self: &Arc<Self>, limit: Duration) -> Result<Taken, CallError> {
+        self.take_until(now() + limit).await
     }
 
     /// Keeps `spares` connections ready. `test` is a request without an effect.
     pub fn keep_spares(self: &Arc<Self>, spares: usize, test: (Call, &Bytes)) {
         let mut state = self.state.lock();
-        state.idle.retain(|idle| idle.connection.is_open());
+        state.idle.retain(|idle| self.is_usable(&idle.connection));
         for _ in state.idle.len() + state.attempts.len()..spares {
             self.begin_attempt(&mut state);
         }
@@ -188,7 +215,9 @@ impl<C: Connect> Pool<C> {
             let (is_spare, age) = (number >= surplus, now() - idle.since);
             if is_spare && age >= TESTED_AFTER {
                 let (call, body) = (test.0, test.1.clone());
-                tokio::spawn(Arc::clone(self).exchange(idle.connection, call, body, limit));
+                let (connection, is_new) = (idle.connection, false);
+                let taken = Taken { connection, is_new };
+                tokio::spawn(Arc::clone(self).exchange(taken, call, body, limit));
             } else {
                 state.idle.push(idle);
             }
@@ -198,9 +227,65 @@ impl<C: Connect> Pool<C> {
     /// Closes the connections that are no longer used. Returns whether the pool still has anything that a new one would lack.
     pub fn close_unused(&self) -> bool {
         let mut state = self.state.lock();
-        let is_kept = |idle: &Idle| idle.connection.is_open() && now() - idle.since < CLOSED_AFTER;
+        let is_kept =
+            |idle: &Idle| self.is_usable(&idle.connection) && now() - idle.since < CLOSED_AFTER;
         state.idle.retain(is_kept);
         !state.idle.is_empty() || state.limit.get() > self.lease
+    }
+
+    /// Runs `exchange` on `connection`, and [hedges](Pool::hedge) it after a lease if it `is_hedged`. Fails as soon as the
+    /// connection counts as dead.
+    pub async fn run<T, F: Future<Output = Result<T, CallError>>>(
+        &self,
+        connection: Connection,
+        is_hedged: bool,
+        exchange: impl Fn(Connection) -> F,
+    ) -> Result<T, CallError> {
+        let heard = connection.heard;
+        let hedging = async {
+            sleep(self.hedge_after()).await;
+            Box::pin(self.hedge(|new| exchange(new).map(Result::ok))).await
+        };
+        tokio::select! {
+            biased;
+            ended = exchange(connection) => ended,
+            answer = hedging, if is_hedged => Ok(answer),
+            dead = self.dead.wait_for(heard) => Err(dead),
+        }
+    }
+
+    /// Lets `exchange` repeat a request on a new connection. If that succeeds, declares the silent connections
+    /// [dead](super::dead_connections). Otherwise, it never returns. The caller must drop this call when the first request gets
+    /// its response.
+    pub async fn hedge<T, F: Future<Output = Option<T>>>(
+        &self,
+        exchange: impl FnOnce(Connection) -> F,
+    ) -> T {
+        let began = now();
+        if let Ok(connection) = self.open_new().await
+            && let Some(answer) = exchange(connection).await
+        {
+            sleep(self.lease / LAST_CHANCE_PART).await;
+            tracing::debug!(addr = self.addr, "only a new connection answers");
+            self.dead.declare(began);
+            return answer;
+        }
+        std::future::pending().await
+    }
+
+    /// Makes a connection that no other caller gets. An attempt that hangs gets a further one beside it after each lease.
+    async fn open_new(&self) -> Result<Connection, CallError> {
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            attempts.push(Connection::open(&self.connect, &self.addr, self.lane));
+            if let Ok(Some(opened)) = timeout(self.lease, attempts.next()).await {
+                return opened;
+            }
+        }
+    }
+
+    fn is_usable(&self, connection: &Connection) -> bool {
+        connection.is_open() && !self.dead.contain(connection.heard)
     }
 
     /// Returns an idle connection, or else the next one that is made or becomes free.
@@ -209,7 +294,7 @@ impl<C: Connect> Pool<C> {
         {
             let mut state = self.state.lock();
             while let Some(Idle { connection, .. }) = state.idle.pop() {
-                if connection.is_open() {
+                if self.is_usable(&connection) {
                     let is_new = false;
                     return Ok(Taken { connection, is_new });
                 }
@@ -271,20 +356,27 @@ impl<C: Connect> Pool<C> {
     /// be mistaken for the response to the next call.
     async fn exchange(
         self: Arc<Self>,
-        mut connection: Connection,
+        Taken { connection, is_new }: Taken,
         call: Call,
         body: Bytes,
         limit: Duration,
     ) -> Result<Answer, CallError> {
         let sent = now();
-        let Ok(answered) = timeout(limit, connection.call(&self.addr, call, body)).await else {
+        // The next heartbeat replaces this one, and a late copy would prolong the lease. A piece of a snapshot is too large.
+        let is_hedged = !is_new && !matches!(call, Call::Append | Call::Fetch);
+        let (addr, body) = (&self.addr, &body);
+        let ask = |mut connection: Connection| async move {
+            match connection.call(addr, call, body.clone()).await {
+                Err(lost @ CallError::Lost(_)) => Err(lost),
+                answered => Ok((connection, answered)),
+            }
+        };
+        let Ok(ended) = timeout(limit, self.run(connection, is_hedged, ask)).await else {
             self.note_timeout(limit);
             return Err(CallError::Timeout(limit));
         };
-        if !matches!(answered, Err(CallError::Lost(_))) {
-            let is_new = false;
-            self.state.lock().give(Taken { connection, is_new });
-        }
+        let ((connection, answered), is_new) = (ended?, false);
+        self.state.lock().give(Taken { connection, is_new });
         answered.map(|body| Answer { sent, body })
     }
 

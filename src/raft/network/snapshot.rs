@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Buf;
 use futures_util::StreamExt;
-use quorate_storage::Vote;
+use quorate_storage::{Vote, now};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -19,6 +19,7 @@ use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::core::{SnapshotOptions, blocking};
 use crate::health::Condition;
+use crate::network::dead_connections::DeadConnections;
 use crate::network::unary::CallError;
 use crate::store::{Sending, SnapshotData};
 use crate::wire::{
@@ -38,6 +39,9 @@ struct Line<Io> {
     /// Header of the next frame.
     header: Header,
     stall: Duration,
+    dead: DeadConnections,
+    /// When the connection was opened, or has last brought a response.
+    heard: std::time::Instant,
 }
 
 /// CallLimits the rate of a transfer.
@@ -50,6 +54,7 @@ struct Pace {
 /// not higher than the sender's, the receiver now has the snapshot or did not need it.
 pub async fn send<Io: AsyncRead + AsyncWrite>(
     (frames, write): Halves<Io>,
+    dead: DeadConnections,
     header: Header,
     snapshot: &SnapshotData,
     options: &SnapshotOptions,
@@ -60,6 +65,8 @@ pub async fn send<Io: AsyncRead + AsyncWrite>(
         write,
         header,
         stall: options.stall,
+        dead,
+        heard: now(),
     };
     let mut pace = Pace {
         rate: options.rate,
@@ -124,11 +131,15 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
     }
 
     async fn hear(&mut self) -> Result<SnapshotReply, CallError> {
-        let frame = match timeout(self.stall, self.frames.next()).await {
-            Ok(Some(frame)) => frame?,
-            Ok(None) => return Err(CallError::Lost("the peer closed the connection".to_owned())),
-            Err(_) => return Err(CallError::Timeout(self.stall)),
-        };
+        let next = within(
+            self.stall,
+            self.dead.wait_for(self.heard),
+            self.frames.next(),
+        )
+        .await?;
+        let closed = || CallError::Lost("the peer closed the connection".to_owned());
+        let frame = next.ok_or_else(closed)??;
+        self.heard = now();
         match PeerResponse::decode(frame.freeze())?.response {
             PeerResponse::Rare(asked) => Ok(rare::decode(&asked)?),
             PeerResponse::Refused(reason) => Err(CallError::Refused(reason)),
@@ -177,10 +188,10 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
         sent.encode(&self.header, &mut message);
         self.header.seq += 1;
         while message.has_remaining() {
-            match timeout(self.stall, self.write.write_buf(&mut message)).await {
-                Ok(Ok(taken)) if taken > 0 => {}
-                Err(_) => return Err(CallError::Timeout(self.stall)),
-                Ok(written) => {
+            let writing = self.write.write_buf(&mut message);
+            match within(self.stall, self.dead.wait_for(self.heard), writing).await? {
+                Ok(taken) if taken > 0 => {}
+                written => {
                     let lost = written.map_or_else(
                         |error| error.to_string(),
                         |_| "the peer closed the connection".to_owned(),
@@ -189,8 +200,8 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
                 }
             }
         }
-        let flushed = timeout(self.stall, self.write.flush()).await;
-        Ok(flushed.map_err(|_| CallError::Timeout(self.stall))??)
+        let flushing = self.write.flush();
+        Ok(within(self.stall, self.dead.wait_for(self.heard), flushing).await??)
     }
 
     /// Reads the remaining responses of the peer. Returns the peer's refusal, if there is one.
@@ -202,6 +213,19 @@ impl<Io: AsyncRead + AsyncWrite> Line<Io> {
                 Err(_) => return None,
             }
         }
+    }
+}
+
+/// Waits for a `step` of a transfer, but not beyond the time `stall` or the `death` of its connection.
+async fn within<T>(
+    stall: Duration,
+    death: impl Future<Output = CallError>,
+    step: impl Future<Output = T>,
+) -> Result<T, CallError> {
+    tokio::select! {
+        biased;
+        done = timeout(stall, step) => done.map_err(|_| CallError::Timeout(stall)),
+        dead = death => Err(dead),
     }
 }
 

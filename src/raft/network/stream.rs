@@ -7,13 +7,15 @@
 //! The amount of data in flight is limited ([`Window`]). While requests are in flight, the connection must make progress. If the
 //! peer has neither accepted a byte nor sent a response for a lease, the connection is closed, and openraft is
 //! told that the peer is unreachable. Permanent replicas have more time, and so has a peer after a timeout.
+//! Meanwhile, the oldest request is [hedged](super::dead_connections).
 //!
 //! Openraft polls the stream of responses. Writing the requests is part of that stream, not a task of its own. When openraft drops
 //! a session, its source of requests is therefore dropped immediately. This is necessary because openraft feeds the requests of
 //! all sessions from one shared state. If an old source still existed, it would take requests away from the next session.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
 use futures_util::{Stream, StreamExt};
@@ -23,11 +25,13 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf};
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::core::Types;
+use crate::health::PeerHealth;
 use crate::network::commit_notices::Requests;
 use crate::network::connect::{Connect, Lane};
+use crate::network::dead_connections::dead_connection;
 use crate::network::link::{BoxFuture, Link, RpcError, unreachable};
 use crate::network::pool::Pool;
-use crate::network::unary::CallError;
+use crate::network::unary::{CallError, Connection};
 use crate::network::upgrade::{Outbound, StreamLink, upgraded};
 use crate::network::window::{InFlight, Window};
 use crate::wire::{ASKS_FOR_PROMISE, Call, STREAM_PATH, STREAM_PROTOCOL, Segments, translate};
@@ -59,6 +63,8 @@ struct Running<Io> {
     /// Result of `writer`, once it has ended.
     written: Option<Written<Io>>,
     window: Arc<Window>,
+    /// See [`StreamLink::heard`].
+    heard: Instant,
 }
 
 type Written<Io> = Result<Outbound<Io>, CallError>;
@@ -67,7 +73,7 @@ type Written<Io> = Result<Outbound<Io>, CallError>;
 enum Event<Io> {
     Response(Option<Result<BytesMut, std::io::Error>>),
     Written(Written<Io>),
-    Stuck,
+    Failed(CallError),
 }
 
 impl<'s, C, S> Session<'s, C, S>
@@ -139,6 +145,7 @@ where
             writer: Some(Box::pin(writer)),
             written: None,
             window,
+            heard: kept.heard,
         })
     }
 
@@ -147,7 +154,14 @@ where
         &mut self,
         mut running: Running<C::Io>,
     ) -> Result<Option<AppendResult<Types>>, CallError> {
-        let idle_max = self.link.limit(&self.pool);
+        let (idle_max, heard) = (self.link.limit(&self.pool), running.heard);
+        let (pool, window) = (&*self.pool, Arc::clone(&running.window));
+        let health = &self.link.shared.health;
+        let mut failure = pin!(async {
+            // Nearly all responses come sooner, and so cost only this one timer.
+            window.silent(pool.hedge_after().min(idle_max)).await;
+            Box::pin(judge_silence(pool, &window, health, heard, idle_max)).await
+        });
         loop {
             if running.window.is_empty()
                 && let Some(written) = running.written.take()
@@ -155,14 +169,12 @@ where
                 self.link.kept = Some(StreamLink {
                     frames: running.frames,
                     out: written?,
+                    heard,
                 });
                 return Ok(None);
             }
-            match running.event(idle_max).await {
-                Event::Stuck => {
-                    self.pool.note_timeout(idle_max);
-                    return Err(CallError::Timeout(idle_max));
-                }
+            match running.event(&mut failure).await {
+                Event::Failed(error) => return Err(error),
                 Event::Written(written) => {
                     // A peer that refuses a request closes the connection while this node is still writing. The peer's response can
                     // still be read, and explains more than the failed write.
@@ -171,6 +183,7 @@ where
                 }
                 Event::Response(frame) => {
                     let result = running.window.answered(frame)?;
+                    running.heard = now();
                     if result.is_ok() {
                         self.phase = Phase::Running(running);
                     }
@@ -181,8 +194,38 @@ where
     }
 }
 
+/// Waits until the silent stream with this `window` is dead or stuck, and returns the error. It was last `heard` at that time.
+async fn judge_silence<C: Connect>(
+    pool: &Pool<C>,
+    window: &Window,
+    health: &PeerHealth,
+    heard: Instant,
+    idle_max: Duration,
+) -> CallError {
+    let oldest = window.oldest();
+    let is_hedged = oldest.is_some();
+    // The response is ignored. The next session sends the entries again.
+    let repeat = |mut connection: Connection| async move {
+        // A leader that lets the others elect must not renew its lease.
+        let (header, append) = oldest.filter(|_| !health.silence.is_on())?;
+        let mut message = Segments::default();
+        append.encode(&header, &mut message);
+        let calling = connection.call(pool.addr(), Call::Append, message.into_bytes());
+        calling.await.ok()
+    };
+    tokio::select! {
+        biased;
+        () = window.stuck(idle_max) => {
+            pool.note_timeout(idle_max);
+            CallError::Timeout(idle_max)
+        }
+        dead = pool.dead.wait_for(heard) => dead,
+        _ = pool.hedge(repeat), if is_hedged => dead_connection(),
+    }
+}
+
 impl<Io: AsyncRead + Send> Running<Io> {
-    async fn event(&mut self, idle_max: Duration) -> Event<Io> {
+    async fn event(&mut self, failure: impl Future<Output = CallError>) -> Event<Io> {
         let writer = async {
             match &mut self.writer {
                 Some(writer) => writer.await,
@@ -193,7 +236,7 @@ impl<Io: AsyncRead + Send> Running<Io> {
             biased;
             frame = self.frames.next() => Event::Response(frame),
             written = writer => Event::Written(written),
-            () = self.window.stuck(idle_max) => Event::Stuck,
+            error = failure => Event::Failed(error),
         }
     }
 }
@@ -214,6 +257,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin + Send + 'static> StreamLink<Io> {
         Ok(StreamLink {
             frames,
             out: Outbound { write, header },
+            heard: now(),
         })
     }
 }
@@ -247,6 +291,7 @@ where
             let len = u32::try_from(in_flight.len).expect("frames are bounded to 8 MiB");
             message.put_u32(len);
             frame.encode(&out.header, &mut message);
+            window.keep((out.header, frame));
             assert_eq!(
                 message.len(),
                 in_flight.len + 4,

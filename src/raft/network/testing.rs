@@ -68,7 +68,13 @@ fn patient_options() -> Options {
 
 /// Sends one call to the node at `addr`, within the time limit of the default options.
 pub async fn unary_call(addr: &str, call: Call, body: Bytes) -> Result<Bytes, CallError> {
-    let pool = Pool::new(Tcp::default(), addr, Lane::Unary, times::lease(&options()));
+    let pool = Pool::new(
+        Tcp::default(),
+        addr,
+        Lane::Unary,
+        times::lease(&options()),
+        Default::default(),
+    );
     let limits = CallLimits::both(call_limit(&options(), call));
     Ok(pool.call(call, body, limits).await?.body)
 }

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -13,6 +13,7 @@ use hyper::header::HOST;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use quorate_net::tls::connector::CertificateFault;
+use quorate_storage::now;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::network::connect::{Connect, Lane};
@@ -57,6 +58,8 @@ impl From<io::Error> for CallError {
 #[derive(Debug)]
 pub struct Connection {
     pub sender: SendRequest<Full<Bytes>>,
+    /// When the connection was made, or has last brought a response.
+    pub heard: Instant,
     /// Task that reads from the connection and writes to it.
     _driver: AbortOnDropHandle<()>,
 }
@@ -82,6 +85,7 @@ impl Connection {
         });
         Ok(Connection {
             sender,
+            heard: now(),
             _driver: AbortOnDropHandle::new(driver),
         })
     }
@@ -102,6 +106,7 @@ impl Connection {
         let response = self.sender.send_request(request).await.map_err(lost)?;
         let status = response.status();
         let body = read_body(response, call.response_len_max()).await?;
+        self.heard = now();
         match status {
             StatusCode::OK => Ok(body),
             status => Err(refusal(status, &body)),

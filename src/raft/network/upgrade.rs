@@ -1,7 +1,7 @@
 //! Connections to a peer that are upgraded from HTTP to a stream of frames.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use crate::network::connect::Connect;
-use crate::network::pool::Pool;
+use crate::network::pool::{Pool, Taken};
 use crate::network::snapshot::Halves;
 use crate::network::unary::{CallError, Connection, read_body, refusal};
 use crate::wire;
@@ -23,6 +23,8 @@ use crate::wire::{Header, RESPONSE_LEN_MAX};
 pub struct StreamLink<Io> {
     pub(super) frames: FramedRead<ReadHalf<Io>, LengthDelimitedCodec>,
     pub(super) out: Outbound<Io>,
+    /// When the stream was opened, or has last brought a response.
+    pub(super) heard: Instant,
 }
 
 /// Writing half of an append stream.
@@ -38,8 +40,9 @@ pub async fn upgraded<C: Connect>(
     (path, protocol): (&str, &'static str),
     step_max: Duration,
 ) -> Result<Halves<C::Io>, CallError> {
-    let connection = pool.take(step_max).await?;
-    let upgrading = upgrade::<C::Io>(connection, pool.addr(), path, protocol);
+    let Taken { connection, is_new } = pool.take(step_max).await?;
+    let exchange = |connection| upgrade::<C::Io>(connection, pool.addr(), path, protocol);
+    let upgrading = pool.run(connection, !is_new, exchange);
     timeout(step_max, upgrading).await.unwrap_or_else(|_| {
         pool.note_timeout(step_max);
         let why = CallError::Timeout(step_max);

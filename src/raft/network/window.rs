@@ -14,13 +14,16 @@ use tokio::time::Instant;
 use crate::core::{Line, Types};
 use crate::health::{Ack, PeerHealth};
 use crate::network::unary::CallError;
-use crate::wire::{PeerResponse, check_response, translate};
+use crate::wire::{Append, Header, PeerResponse, check_response, translate};
 
 /// Maximum number of frames in flight. Openraft accepts the same number of requests on the receiving side before it has answered
 /// the first one.
 const IN_FLIGHT_MAX: usize = 64;
 /// Maximum number of bytes in flight (16 MiB). A frame that is larger than this is sent only while no other frame is in flight.
 const IN_FLIGHT_BYTES_MAX: usize = 16 << 20;
+/// Maximum size of a frame that is [hedged](super::dead_connections). On a narrow link, the copy of a larger one would take too
+/// much from the stream.
+const HEDGED_BYTES_MAX: usize = 64 << 10;
 
 /// The frames of one replication session that are in flight.
 pub struct Window {
@@ -35,10 +38,13 @@ pub struct Window {
 }
 
 struct WindowState {
-    in_flight: VecDeque<InFlight>,
+    /// Each small frame has its content, for a hedge.
+    in_flight: VecDeque<(InFlight, Option<(Header, Append)>)>,
     bytes: usize,
     /// Time when the connection last made progress.
     moved: Instant,
+    /// Time since when the response to the oldest frame is the next one to come.
+    awaited: Instant,
 }
 
 /// A frame that has no response yet. This node may still be writing the frame.
@@ -63,6 +69,7 @@ impl Window {
                 in_flight: VecDeque::new(),
                 bytes: 0,
                 moved: Instant::now(),
+                awaited: Instant::now(),
             }),
             room: Notify::new(),
         }
@@ -86,10 +93,11 @@ impl Window {
                 if state.in_flight.is_empty() || (fits && state.in_flight.len() < IN_FLIGHT_MAX) {
                     if state.in_flight.is_empty() {
                         state.moved = Instant::now();
+                        state.awaited = state.moved;
                     }
                     frame.sent = now();
                     state.bytes += frame.len;
-                    state.in_flight.push_back(frame);
+                    state.in_flight.push_back((frame, None));
                     self.line.sent(frame.len);
                     return;
                 }
@@ -98,16 +106,39 @@ impl Window {
         }
     }
 
+    /// Keeps the `content` of the frame that has just entered, if it is small.
+    pub fn keep(&self, content: (Header, Append)) {
+        if let Some((frame, kept)) = self.state.lock().in_flight.back_mut()
+            && frame.len <= HEDGED_BYTES_MAX
+        {
+            *kept = Some(content);
+        }
+    }
+
+    /// Returns the content of the oldest frame, if it was kept.
+    pub fn oldest(&self) -> Option<(Header, Append)> {
+        self.state.lock().in_flight.front()?.1.clone()
+    }
+
     /// Returns once there has been no progress for `idle_max` although frames are in flight.
     pub async fn stuck(&self, idle_max: Duration) {
+        self.wait(idle_max, |state| state.moved).await;
+    }
+
+    /// Returns once a response has been awaited for `time`. A dead connection still takes bytes, so these do not count.
+    pub async fn silent(&self, time: Duration) {
+        self.wait(time, |state| state.awaited).await;
+    }
+
+    async fn wait(&self, time: Duration, since: fn(&WindowState) -> Instant) {
         loop {
             let deadline = {
                 let state = self.state.lock();
                 let from = match state.in_flight.is_empty() {
                     true => Instant::now(),
-                    false => state.moved,
+                    false => since(&state),
                 };
-                from + idle_max
+                from + time
             };
             if deadline <= Instant::now() {
                 return;
@@ -130,9 +161,10 @@ impl Window {
         }
         let asked = {
             let mut state = self.state.lock();
-            let asked = state.in_flight.pop_front();
+            let asked = state.in_flight.pop_front().map(|(frame, _)| frame);
             state.bytes -= asked.map_or(0, |asked| asked.len);
             state.moved = Instant::now();
+            state.awaited = state.moved;
             asked
         };
         self.room.notify_one();

@@ -389,6 +389,11 @@ impl World {
         self.around.net.reset(a, b);
     }
 
+    /// Lets each connection between the nodes die without a sign, with the probability `percent`. New connections work.
+    pub fn drop_connections(&self, percent: u64) {
+        self.around.net.drop_connections(percent);
+    }
+
     /// Damages the snapshot of a running node, in a way that the seed chooses. Returns whether the node has a snapshot.
     pub fn damage_snapshot(&mut self, id: u64) -> bool {
         let current = self.handle(id).and_then(|of| of.node.snapshots.current());

@@ -4,6 +4,7 @@
 //! different connections overtake each other. Bytes sent on a blocked path are held, and arrive once the partition is healed, because TCP
 //! sends them again. The other end does not learn in the meantime that a connection was closed. A killed process closes its
 //! connections. A machine without power sends nothing until it is back. A new connection costs two round trips, as with TLS.
+//! A connection that a firewall has forgotten carries nothing ever again, not even its end.
 
 pub(crate) mod clients;
 pub(crate) mod io;
@@ -114,6 +115,8 @@ struct Pipe {
     reset: Option<u64>,
     /// True if the reader is gone, so that nothing needs to arrive.
     is_unread: bool,
+    /// True if a firewall has forgotten the connection.
+    is_dead: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -145,7 +148,7 @@ impl Net {
         let mut inner = self.lock();
         inner.now_ns = now_ns;
         let mut wake = std::mem::take(&mut inner.dialing);
-        for pipe in inner.pipes.values_mut() {
+        for pipe in inner.pipes.values_mut().filter(|pipe| !pipe.is_dead) {
             let first = pipe.pieces.front().map(|(at, _)| *at).or(pipe.closed);
             if first.is_some_and(|at| at <= now_ns) {
                 wake.extend(pipe.reader.take());
@@ -185,6 +188,22 @@ impl Net {
             pipe.pieces.clear();
             pipe.bytes = 0;
             (pipe.closed, pipe.reset) = (Some(now_ns), Some(now_ns));
+        }
+    }
+
+    /// Lets each connection die without a sign, with the probability `percent`.
+    pub(crate) fn drop_connections(&self, percent: u64) {
+        let Inner {
+            pipes, dice, trace, ..
+        } = &mut *self.lock();
+        let mut dies = false;
+        for (id, pipe) in pipes {
+            // The two directions of a connection have adjacent ids.
+            if id.is_multiple_of(2) {
+                dies = dice.percent(percent);
+                trace.note("drop", &[*id, u64::from(dies)]);
+            }
+            pipe.is_dead |= dies;
         }
     }
 
@@ -301,6 +320,7 @@ impl Inner {
             closed: None,
             reset: None,
             is_unread: false,
+            is_dead: false,
             reader: None,
             writer: None,
         };

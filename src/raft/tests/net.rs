@@ -311,7 +311,9 @@ impl Connection {
         let (read, write) = tokio::io::split(near);
         let halves = (FramedRead::new(read, wire::codec()), write);
         let (snapshot, options) = (snapshot.clone(), here.options.snapshots);
-        let transfer = async move { send_snapshot(halves, header, &snapshot, &options).await };
+        let transfer = async move {
+            send_snapshot(halves, Default::default(), header, &snapshot, &options).await
+        };
         let sent = outlast(transfer, &here.health.condition);
         sent.await.map_err(|error| error.to_string())
     }

@@ -99,7 +99,7 @@ impl Append {
     }
 
     /// Appends the encoded request to `out`. Large bodies are not copied.
-    pub fn encode(self, header: &Header, out: &mut Segments) {
+    pub fn encode(&self, header: &Header, out: &mut Segments) {
         header.encode(out);
         let flags = u32::from(self.prev.is_some()) | u32::from(self.commit.is_some()) << 1;
         out.put_u32(flags);
@@ -112,8 +112,8 @@ impl Append {
             out.put(&[0; 3]);
             out.put_u32(u32::try_from(entry.body.len()).expect("an entry fits in a frame"));
         }
-        for entry in self.entries {
-            out.put_body(entry.body);
+        for entry in &self.entries {
+            out.put_body(entry.body.clone());
         }
     }
 

@@ -1,6 +1,6 @@
 //! The names of the scenarios.
 
-use crate::{Play, distance, elections, scenario, snapshots, succession};
+use crate::{Play, connections, distance, elections, scenario, snapshots, succession};
 
 /// Every scenario: its name, its steps and its function.
 pub(super) const ALL: &[(&str, &str, Play)] = &[
@@ -144,5 +144,10 @@ pub(super) const ALL: &[(&str, &str, Play)] = &[
         "unreadable-snapshot",
         "the majority needs a voter that needs a snapshot, and that of the leader is damaged",
         snapshots::unreadable_snapshot,
+    ),
+    (
+        "dead-connections",
+        "after earlier timeouts, a firewall forgets some or all connections, and a node may die at the same time",
+        connections::dead_connections,
     ),
 ];

@@ -8,7 +8,7 @@ use quorate_checkers::availability::LEADER_CHANGES_MAX;
 /// The default times are chosen to replace a failed leader within this time.
 pub(crate) const FAILOVER_MS: u64 = 5_000;
 /// Writes resume within this time, and no probe is wrong for longer. A leader behind narrow links makes some progress, so it is found later.
-const PROMISED_MS: u64 = 5_500;
+pub(crate) const PROMISED_MS: u64 = 5_500;
 /// A run goes on up to this multiple of a limit, so that a late recovery can be told from none.
 const PATIENCE_FACTOR: u64 = 3;
 

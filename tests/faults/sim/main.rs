@@ -15,6 +15,7 @@
 mod catalog;
 mod clients;
 mod climate;
+mod connections;
 mod distance;
 mod elections;
 mod extremes;

@@ -193,6 +193,12 @@ fn leave_damage(stage: &mut Stage) {
             }
         }
     }
+    if stage.random.percent(25) {
+        let share = *stage.random.pick(&[50, 100]);
+        stage.world.drop_connections(share);
+        let sight = format_args!("{share} % of the connections are dead");
+        stage.observers.note(now_ms, sight);
+    }
 }
 
 fn act_as_operator(stage: &mut Stage) {

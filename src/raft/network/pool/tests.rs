@@ -2,7 +2,6 @@
 
 use std::io;
 
-use futures_util::FutureExt as _;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::sync::mpsc;
 
@@ -41,7 +40,13 @@ impl Peer {
 
 fn pool_with(lease: Duration) -> (Arc<Pool<Scripted>>, Peer) {
     let (sender, attempts) = mpsc::unbounded_channel();
-    let pool = Pool::new(Scripted(sender), "peer:1", Lane::Unary, lease);
+    let pool = Pool::new(
+        Scripted(sender),
+        "peer:1",
+        Lane::Unary,
+        lease,
+        DeadConnections::default(),
+    );
     (pool, Peer(attempts))
 }
 
@@ -187,4 +192,63 @@ async fn spares_are_opened_and_tested_and_other_idle_connections_are_closed() {
     let rest = timeout(PATIENCE, surplus.read_to_end(&mut Vec::new())).await;
     assert_eq!(rest.unwrap().unwrap(), 0);
     assert!(peer.0.is_empty());
+}
+
+/// Returns pools with a short lease, and the peer of all their lanes.
+fn hedging_pools() -> (Pools<Scripted>, Peer) {
+    let (sender, attempts) = mpsc::unbounded_channel();
+    let pools = Pools::new(Scripted(sender), Duration::from_millis(50));
+    (pools, Peer(attempts))
+}
+
+/// Gives `pool` a spare connection, and returns the end of the peer.
+async fn spare(pool: &Arc<Pool<Scripted>>, peer: &mut Peer) -> DuplexStream {
+    pool.keep_spares(1, (Call::Level, &Bytes::new()));
+    let connection = peer.accept().await;
+    wait_for_idle(pool, 1).await;
+    connection
+}
+
+#[tokio::test]
+async fn a_new_connection_that_answers_first_closes_the_silent_ones_of_all_lanes() {
+    let (pools, mut peer) = hedging_pools();
+    let [calls, streams] = [Lane::Unary, Lane::Stream].map(|lane| pools.get(2, "peer:1", lane));
+    let of_another_peer = pools.get(3, "peer:2", Lane::Unary);
+    let dead = [
+        spare(&calls, &mut peer).await,
+        spare(&streams, &mut peer).await,
+    ];
+    let _alive = spare(&of_another_peer, &mut peer).await;
+    let answering = async {
+        let mut new = peer.accept().await;
+        answer(&mut new, "a").await;
+        new
+    };
+    let (response, _open) = tokio::join!(call(&calls), answering);
+    assert_eq!(response.unwrap(), "a");
+    pools.close_unused();
+    for mut connection in dead {
+        let closed = timeout(PATIENCE, connection.read_to_end(&mut Vec::new())).await;
+        assert!(closed.is_ok());
+    }
+    let idle = [calls, streams, of_another_peer].map(|pool| pool.state.lock().idle.len());
+    assert_eq!(idle, [1, 0, 1]);
+}
+
+#[tokio::test]
+async fn a_slow_peer_keeps_its_connections() {
+    let (pools, mut peer) = hedging_pools();
+    let pool = pools.get(2, "peer:1", Lane::Unary);
+    let mut slow = spare(&pool, &mut peer).await;
+    let began = now();
+    let answering = async {
+        let mut new = peer.accept().await;
+        read_request(&mut new).await;
+        answer(&mut slow, "a").await;
+        new
+    };
+    let (response, _open) = tokio::join!(call(&pool), answering);
+    assert_eq!(response.unwrap(), "a");
+    assert!(!pool.dead.contain(began));
+    wait_for_idle(&pool, 1).await;
 }

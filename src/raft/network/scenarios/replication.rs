@@ -131,7 +131,8 @@ pub async fn a_hung_stream_is_given_up_and_the_next_one_works(serve: Serve) {
         drop(responses);
         faults.set(&node.addr, Lane::Stream, Fault::None);
     }
-    assert_eq!(faults.connected(), 2);
+    // Each stream has one connection, and its hedge another one if it has begun before the timeout.
+    assert!((2..=4).contains(&faults.connected()));
 }
 
 pub async fn a_conflict_ends_the_stream_and_the_next_starts_anew(serve: Serve) {

@@ -49,6 +49,9 @@ impl AsyncRead for Io {
         let Some(pipe) = inner.pipes.get_mut(&self.into) else {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         };
+        if pipe.is_dead {
+            return Poll::Pending;
+        }
         let mut taken = 0;
         while let Some((at, bytes)) = pipe.pieces.front_mut()
             && *at <= now_ns
@@ -89,7 +92,8 @@ impl AsyncWrite for Io {
         let Some(pipe) = inner.pipes.get_mut(&self.out) else {
             return broken;
         };
-        if pipe.reset.is_some_and(|at| at <= now_ns) || pipe.closed.is_some() {
+        let is_reset = pipe.reset.is_some_and(|at| at <= now_ns) && !pipe.is_dead;
+        if is_reset || pipe.closed.is_some() {
             return broken;
         }
         if pipe.is_unread {
