@@ -227,6 +227,7 @@ where
         log: parts.log.clone(),
         marks,
         snapshots: snapshots.clone(),
+        filter_bytes_max: parts.state.filter_bytes_max(),
     });
     let applied = machine.watch_applied();
     let raft = Raft::build(

@@ -48,6 +48,8 @@ pub struct PeerContext {
     pub marks: Marks,
     /// Snapshots of this node. The files of incoming snapshots are staged beside them.
     pub snapshots: Snapshots,
+    /// Size of the largest filter of ids that this node takes from a snapshot, in bytes.
+    pub filter_bytes_max: usize,
 }
 
 impl PeerContext {

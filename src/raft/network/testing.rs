@@ -120,6 +120,7 @@ impl Node {
             log: log.clone(),
             marks,
             snapshots,
+            filter_bytes_max: state.filter_bytes_max(),
         });
         assert!(context.raft.set(raft.clone()).is_ok());
         let peer = Peer::new(context.clone());

@@ -345,9 +345,10 @@ impl Transfer<'_> {
     async fn install(mut self) -> Result<Vote, Refusal> {
         let staging = self.staging.take().expect("it is there between two steps");
         let snapshots = self.server.context.snapshots.clone();
-        let assembled = self
-            .line
-            .busy(blocking::io(move || assemble(&snapshots, &staging)));
+        let filter_bytes_max = self.server.context.filter_bytes_max;
+        let assembled = self.line.busy(blocking::io(move || {
+            assemble(&snapshots, &staging, filter_bytes_max)
+        }));
         let snapshot = assembled.await??;
         loop {
             let vote = self.vote_of_leader().await?;
@@ -392,9 +393,13 @@ fn stalled() -> Refusal {
     Refusal::new("stalled", "the sender sends no data")
 }
 
-fn assemble(snapshots: &Snapshots, staging: &Staging) -> io::Result<RaftSnapshot> {
+fn assemble(
+    snapshots: &Snapshots,
+    staging: &Staging,
+    filter_bytes_max: usize,
+) -> io::Result<RaftSnapshot> {
     let path = snapshots.new_path();
-    staging.assemble(&path)?;
+    staging.assemble(&path, filter_bytes_max)?;
     snapshots.hold(path, staging.manifest().clone(), true)
 }
 

@@ -534,7 +534,12 @@ impl Source<'_> {
         let path = fresh_path(&dir)?;
         let to = path.clone();
         let staged = dir.join(INCOMING);
-        blocking::io(move || staging.assemble(&to).and_then(|()| Staging::clear(&staged))).await?;
+        let filter_bytes_max = self.opening.state.filter_bytes_max();
+        blocking::io(move || {
+            staging.assemble(&to, filter_bytes_max)?;
+            Staging::clear(&staged)
+        })
+        .await?;
         Ok((path, manifest))
     }
 

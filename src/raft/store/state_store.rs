@@ -65,6 +65,11 @@ pub trait StateStore: Send + Sync + 'static {
         false
     }
 
+    /// Returns the size of the largest filter of ids that the state takes from a copy, in bytes.
+    fn filter_bytes_max(&self) -> usize {
+        0
+    }
+
     /// Replaces the state with the copy in `dir`. Blocking.
     ///
     /// # Errors
@@ -149,6 +154,10 @@ impl StateStore for State {
 
     fn is_freeing_files(&self) -> bool {
         State::is_freeing_files(self)
+    }
+
+    fn filter_bytes_max(&self) -> usize {
+        State::filter_bytes_max(self)
     }
 
     fn install(&self, dir: &Path) -> Result<(), Fault> {

@@ -207,6 +207,7 @@ fn second_watch(cluster: &Cluster, options: &Options, log: &Log, faults: &Faults
         log: log.clone(),
         marks: Default::default(),
         snapshots: node.snapshots.clone(),
+        filter_bytes_max: 0,
     };
     ProgressWatch {
         context: Arc::new(context),

@@ -128,15 +128,22 @@ pub fn check_inside(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
     check_checkpoint(dir, manifest, State::count_checkpoint)
 }
 
-/// Does the same as [`check_inside`], and also tests the filter of ids, which only the receiver of a snapshot uses.
-pub(super) fn check_received(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
-    check_checkpoint(dir, manifest, State::count_checkpoint_and_test_filter)
+/// Does the same as [`check_inside`], and also tests the filter of ids, which only the receiver of a snapshot uses, and only up to
+/// `filter_bytes_max`.
+pub(super) fn check_received(
+    dir: &Path,
+    manifest: &SnapshotManifest,
+    filter_bytes_max: usize,
+) -> io::Result<()> {
+    check_checkpoint(dir, manifest, |at| {
+        State::count_checkpoint_and_test_filter(at, filter_bytes_max)
+    })
 }
 
 fn check_checkpoint(
     dir: &Path,
     manifest: &SnapshotManifest,
-    check_rows: fn(&Path) -> Result<(), Fault>,
+    check_rows: impl FnOnce(&Path) -> Result<(), Fault>,
 ) -> io::Result<()> {
     #[cfg(feature = "simulation")]
     if manifest.find(crate::sim::STATE_FILE).is_some() {

@@ -168,24 +168,25 @@ impl Staging {
 
     /// Creates the snapshot in the directory `to`, which must not exist, by linking the staged files there. On return, the
     /// snapshot is durable and matches its manifest. The staged files are kept until [`Staging::clear`] is called.
+    /// `filter_bytes_max` is the limit of this node for its filter of ids.
     ///
     /// # Errors
     /// If the disk fails, or the checkpoint does not match the manifest. An incomplete snapshot is deleted.
-    pub fn assemble(&self, to: &Path) -> io::Result<()> {
+    pub fn assemble(&self, to: &Path, filter_bytes_max: usize) -> io::Result<()> {
         fs::create_dir(to)?;
-        self.fill(to).inspect_err(|_| {
+        self.fill(to, filter_bytes_max).inspect_err(|_| {
             let _ = fs::remove_dir_all(to);
         })
     }
 
-    fn fill(&self, to: &Path) -> io::Result<()> {
+    fn fill(&self, to: &Path, filter_bytes_max: usize) -> io::Result<()> {
         let at = state_dir(to);
         fs::create_dir(&at)?;
         for entry in &self.manifest.files {
             fs::hard_link(self.dir.join(staged_name(entry)), at.join(&entry.name))?;
         }
         check_listing(to, &self.manifest)?;
-        check_received(to, &self.manifest)?;
+        check_received(to, &self.manifest, filter_bytes_max)?;
         crash::at("staging:linked");
         finish(to, &self.manifest)
     }

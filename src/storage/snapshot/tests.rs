@@ -262,7 +262,7 @@ fn a_transfer_that_was_cut_off_goes_on_where_it_was() {
     };
     assert!(rounds > 2, "it was not cut off");
     let arrived = root.path().join("arrived");
-    staging.assemble(&arrived).unwrap();
+    staging.assemble(&arrived, usize::MAX).unwrap();
     assert_eq!(read(&arrived).unwrap(), manifest);
     verify(&arrived, &manifest).unwrap();
     Staging::clear(&incoming).unwrap();
@@ -356,7 +356,9 @@ fn files_of_the_nodes_own_snapshot_are_not_sent_and_never_written_to() {
         Staging::begin(&incoming, manifest.clone(), Some((&own, &mine))).unwrap();
     send(&mut staging, &missing, &theirs, 1 << 20, usize::MAX);
     assert_eq!(fs::read(&short).unwrap().len(), bytes.len() / 2);
-    staging.assemble(&root.path().join("arrived")).unwrap();
+    staging
+        .assemble(&root.path().join("arrived"), usize::MAX)
+        .unwrap();
 }
 
 #[test]

@@ -113,8 +113,6 @@ pub struct Loaded {
     pub cluster_version: u8,
     pub applied: Applied,
     pub writer: ApplierState,
-    /// Size of the part of the journal that was replayed when the database was opened, in bytes.
-    pub rolled_bytes: u64,
 }
 
 impl Core {
@@ -129,13 +127,11 @@ impl Core {
     ) -> Core {
         let seed = loaded.live.seed;
         let log_id = loaded.applied.log_id;
-        let counters = Counters::default();
-        counters.rolled_bytes.add(loaded.rolled_bytes);
         Core {
             db,
             tuning,
             path: path.to_owned(),
-            counters,
+            counters: Counters::default(),
             names: Mutex::new(BoundedCache::new(seed, tuning.names_max, |_, _| 1)),
             ledger_pauses: Mutex::new(Gaps::new()),
             pair_gaps: Mutex::new(Gaps::new()),
@@ -143,7 +139,7 @@ impl Core {
             shown: Mutex::default(),
             key_counts: Mutex::new(KeyCounts::new(seed)),
             written: Mutex::new(log_id),
-            index: AtomicU64::new(loaded.live.index),
+            index: AtomicU64::new(log_id.map_or(0, |id| id.index)),
             cluster_version: AtomicU8::new(loaded.cluster_version),
             live: RwLock::new(loaded.live),
             applied: Mutex::new(loaded.applied),

@@ -35,7 +35,7 @@ use super::archive::periods::Folders;
 use super::core::{Core, Hook};
 use super::db::table_checksum::Seed;
 use super::db::{Access, Db, meta};
-use super::load::{Stamps, joined, load};
+use super::load::{Replay, Stamps, joined, load_stored};
 use super::memory::cache::{BoundedCache, CachedKey};
 use super::memory::filter::Filter;
 use super::memory::lease_rows::LeaseRows;
@@ -43,7 +43,7 @@ use super::memory::old_values::OldValues;
 use super::memory::stored_rows::StoredRows;
 use super::options::Tuning;
 use super::write::filter_file::FilterFile;
-use super::write::index_flush::Flusher;
+use super::write::index_flush::{Flusher, Overflow};
 
 /// A [`Core`] and the parts that maintain it. The core knows none of them.
 pub struct Engine {
@@ -105,9 +105,14 @@ impl Engine {
         // The filter does not depend on the journal, so a second thread reads it meanwhile.
         let (loaded, (filter_file, bloom)) = std::thread::scope(|scope| {
             let filter = scope.spawn(|| FilterFile::open(path, seed, ids, tuning.filter.bytes_max));
-            (load(&db, &tuning), joined(filter))
+            let loaded =
+                load_stored(&db, &tuning).and_then(|(mut loaded, mut state, mut replay)| {
+                    let overflow = replay.advance(&db, &mut loaded.live, &mut state)?;
+                    Ok((loaded, state, replay, overflow))
+                });
+            (loaded, joined(filter))
         });
-        let (mut loaded, flush_state) = loaded?;
+        let (mut loaded, flush_state, replay, overflow) = loaded?;
         let live = &mut loaded.live;
         if let Some(bloom) = bloom {
             live.filter = Filter::of(bloom);
@@ -118,12 +123,27 @@ impl Engine {
         let core = Arc::new(Core::new(db, path, tuning, loaded, catalog, hook));
         let flusher = Arc::new(Flusher::new(Arc::clone(&core), flush_state, filter_file));
         let archiver = Archiver::new(Arc::clone(&core), Arc::clone(&flusher));
-        Ok(Engine {
+        let engine = Engine {
             core,
             flusher,
             archiver,
             scanned: Mutex::default(),
-        })
+        };
+        let ended = engine.end_replay(replay, overflow);
+        ended.inspect_err(|_| engine.halt()).map(|()| engine)
+    }
+
+    /// Alternates between index flushes and the rest of the `replay`, if that has ended with an `overflow`.
+    fn end_replay(&self, mut replay: Replay, mut overflow: Option<Overflow>) -> Result<(), Fault> {
+        let core = &self.core;
+        while let Some(due) = overflow {
+            self.flusher.flush_replayed(due)?;
+            let mut flush_state = self.flusher.flush_state.lock();
+            overflow = replay.advance(&core.db, &mut *core.write()?, &mut flush_state)?;
+        }
+        core.writer.lock().journal_bytes = replay.unflushed_bytes;
+        core.counters.rolled_bytes.add(replay.bytes);
+        Ok(())
     }
 
     /// Stops a running index flush at its next crash point, and waits for its thread. After this

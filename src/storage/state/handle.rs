@@ -180,6 +180,11 @@ impl State {
         self.core().tuning.filter.bytes_for(u64::MAX) as u64
     }
 
+    /// Returns [`StateOptions::filter_bytes_max`] of the settings of this state.
+    pub fn filter_bytes_max(&self) -> usize {
+        self.root.tuning.filter.bytes_max
+    }
+
     /// Returns whether the filter of transfer ids would grow if the settings permitted it.
     pub fn is_id_filter_full(&self) -> Result<bool, Fault> {
         let core = self.core();

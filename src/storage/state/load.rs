@@ -1,5 +1,9 @@
 //! Loads the state into memory when a database is opened: reads the stored balances, then replays the later part of
 //! the journal.
+//!
+//! That part was limited by the settings of its writer, which may have had far more memory: the sender of a snapshot, the source
+//! of a backup, or this node before a change of its settings. The [`Replay`] therefore pauses for an index flush whenever it has
+//! more in memory than this node would ever collect itself.
 
 use std::panic::resume_unwind;
 use std::sync::mpsc;
@@ -34,7 +38,8 @@ use super::memory::holds::Holds;
 use super::memory::live::{LedgerState, Live};
 use super::memory::old_values::OldValues;
 use super::options::Tuning;
-use super::write::index_flush::{BalancePages, FlushState};
+use super::write::index_flush::{BalancePages, FlushState, Overflow};
+use super::write::pacing::Backlog;
 use crate::Applied;
 
 /// Rows of the table `meta`: metadata of the database, such as its format version and the last applied entry.
@@ -95,8 +100,21 @@ impl Stamps {
     }
 }
 
-/// Loads the state from `db` into memory. First reads the stored balances, then replays the later entries of the journal.
-pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
+/// Loads the whole state from `db` into memory, however much that takes, and writes nothing.
+pub fn load(db: &Db, tuning: &Tuning) -> Result<Loaded, Fault> {
+    let tuning = Tuning {
+        index_flush_recents_bytes: usize::MAX,
+        accounts_bytes: u64::MAX,
+        ..*tuning
+    };
+    let (mut loaded, mut flush_state, mut replay) = load_stored(db, &tuning)?;
+    let overflow = replay.advance(db, &mut loaded.live, &mut flush_state)?;
+    assert!(overflow.is_none(), "there is no limit");
+    Ok(loaded)
+}
+
+/// Loads what the tables of `db` have as of the last index flush. The state can be used once the [`Replay`] has ended.
+pub fn load_stored(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState, Replay), Fault> {
     let stamps = Stamps::read(db)?;
     let mut live = Live::new(stamps.origin.seed, tuning.accounts_bytes);
     live.balanced = stamps.indexed.balances.index;
@@ -123,8 +141,8 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
     live.indexed = stamps.indexed.transfers.index;
     let IdsTally(ids) = meta::get(db)?.unwrap_or_default();
     live.indexed_ids = ids.rows();
-    let mut flush_state = FlushState::new(stamps.indexed, pages, ids);
-    let mut loaded = Loaded {
+    let flush_state = FlushState::new(stamps.indexed, pages, ids);
+    let loaded = Loaded {
         live,
         cluster_version: stamps.cluster_version,
         applied: stamps.applied(),
@@ -132,17 +150,8 @@ pub fn load(db: &Db, tuning: &Tuning) -> Result<(Loaded, FlushState), Fault> {
             tallies: meta::get(db)?.unwrap_or_default(),
             ..ApplierState::default()
         },
-        rolled_bytes: 0,
     };
-    roll_forward(db, &stamps, &mut loaded, &mut flush_state)?;
-    load_marks(db, &mut loaded.live)?;
-    loaded.live.index = applied;
-    loaded.live.old = OldValues::new(loaded.live.index, tuning.old_values_bytes);
-    loaded.live.access = load_access(db)?;
-    check(db, &loaded.live)?;
-    let BalancesTally(wanted) = meta::get(db)?.unwrap_or_default();
-    table_check::compare(db, Table::Balances, flush_state.balances_checksum(), wanted)?;
-    Ok((loaded, flush_state))
+    Ok((loaded, flush_state, Replay::new(stamps, *tuning)))
 }
 
 /// Returns the modification index of [`ACCESS_KEY`], if the key exists.
@@ -216,19 +225,24 @@ fn load_ledgers(db: &Db, flush_point: &FlushPoint, live: &mut Live) -> Result<()
 }
 
 /// Returns one bit for each account that existed at `flush_point`. The bit is set if the journal
-/// after `flush_point` changes the balance.
-fn changed_after(db: &Db, flush_point: &FlushPoint) -> Result<Vec<u64>, Fault> {
+/// after `flush_point` changes the balance. The search ends when it has found about `found_max` accounts.
+fn changed_after(db: &Db, flush_point: &FlushPoint, found_max: usize) -> Result<Vec<u64>, Fault> {
     let count = flush_point.progress.accounts;
     let mut changed = vec![0; as_index(count.div_ceil(64))];
     let from = journal_key(flush_point.index + 1, 0);
     let mut rows = db.rows(Table::Journal, Range::whole(&from), None);
-    while let Some((key, value)) = rows.next()? {
+    let mut found = 0;
+    while found < found_max
+        && let Some((key, value)) = rows.next()?
+    {
         // The replay reports damaged records.
         let records = Chunk::read(db, key, value)?.records();
         let sides = records.filter_map(|(_, bytes)| Record::decode(bytes).ok()?.sides());
         let numbers = sides.flatten().map(|side| side.account);
         for place in numbers.filter(|of| (1..=count).contains(of)).map(slot) {
-            changed[place / 64] |= 1 << (place % 64);
+            let (word, bit) = (&mut changed[place / 64], 1 << (place % 64));
+            found += usize::from(*word & bit == 0);
+            *word |= bit;
         }
     }
     Ok(changed)
@@ -252,8 +266,9 @@ fn load_balances(
     std::thread::scope(|scope| {
         let (sender, parts) = mpsc::sync_channel(PARTS_AHEAD);
         let scan = scope.spawn(move || scan_balances(db, count, seed, ledgers, &sender));
-        let changed =
-            (!accounts.has_room(count)).then(|| scope.spawn(|| changed_after(db, flush_point)));
+        let pinned_max = accounts.pinned_max();
+        let changed = (!accounts.has_room(count))
+            .then(|| scope.spawn(move || changed_after(db, flush_point, pinned_max)));
         let mut stored = parts.into_iter().flatten();
         while accounts.has_room(accounts.count() + 1)
             && let Some(account) = stored.next()
@@ -332,46 +347,102 @@ fn scan_balances(
     Ok(pages)
 }
 
-/// Replays the part of the journal that the stored balances do not include. If a crash has
-/// interrupted an index flush, prepares to repeat it with the same transfers.
-fn roll_forward(
-    db: &Db,
-    stamps: &Stamps,
-    loaded: &mut Loaded,
-    flush_state: &mut FlushState,
-) -> Result<(), Fault> {
-    let Indexed {
-        transfers,
-        balances,
-        ..
-    } = stamps.indexed;
-    let damaged = |what: String| db.damaged(Table::Journal, what);
-    let last = stamps.applied.log_id.map_or(0, |id| id.index);
-    let mut again = stamps.indexing.map(|indexing| indexing.to);
-    let mut trail = Trail::after(balances.progress.time_ns, balances.progress.digest);
-    let from = journal_key(balances.index + 1, 0);
-    let mut rows = db.rows(Table::Journal, Range::whole(&from), None);
-    while let Some((key, value)) = rows.next()? {
-        let chunk = Chunk::read(db, key, value)?;
+/// The replay of the part of the journal that the stored balances do not include.
+pub struct Replay {
+    stamps: Stamps,
+    tuning: Tuning,
+    trail: Trail,
+    /// Log index of the last entry that has been replayed.
+    index: u64,
+    /// The end of an index flush that a crash has interrupted, until the replay has reached it.
+    interrupted: Option<u64>,
+    /// Size of the replayed journal, in bytes.
+    pub bytes: u64,
+    /// The part of this size that no index flush covers.
+    pub unflushed_bytes: u64,
+}
+
+impl Replay {
+    fn new(stamps: Stamps, tuning: Tuning) -> Replay {
+        let FlushPoint { index, progress } = stamps.indexed.balances;
+        Replay {
+            trail: Trail::after(progress.time_ns, progress.digest),
+            index,
+            interrupted: stamps.indexing.map(|indexing| indexing.to),
+            bytes: 0,
+            unflushed_bytes: 0,
+            stamps,
+            tuning,
+        }
+    }
+
+    /// Replays the journal up to its end, and completes `live`. If the memory is full before that, returns the index flush that the
+    /// caller must make before it calls again.
+    ///
+    /// If a crash has interrupted an index flush, prepares to repeat it with the same transfers, unless they are too many.
+    pub fn advance(
+        &mut self,
+        db: &Db,
+        live: &mut Live,
+        flush_state: &mut FlushState,
+    ) -> Result<Option<Overflow>, Fault> {
+        let (from, resumed_at) = (journal_key(self.index + 1, 0), self.index);
+        // The tables already have the transfers up to this entry, and each call must make progress.
+        let no_flush_until = resumed_at.max(self.stamps.indexed.transfers.index);
+        let mut rows = db.rows(Table::Journal, Range::whole(&from), None);
+        while let Some((key, value)) = rows.next()? {
+            let chunk = Chunk::read(db, key, value)?;
+            if let Some(to) = self.interrupted.take_if(|to| chunk.index > *to) {
+                let flush_point = self.cut(live, to);
+                flush_state.prepare_repeat(live, flush_point);
+            } else if self.index > no_flush_until && self.is_full(live) && self.trail.end().is_ok()
+            {
+                return Ok(Some(Overflow {
+                    flush_point: self.cut(live, self.index),
+                    splits_interrupted: self.interrupted.take().is_some(),
+                }));
+            }
+            self.derive(db, live, &chunk, (key.len() + value.len()) as u64)?;
+        }
+        self.finish(db, live, flush_state).map(|()| None)
+    }
+
+    fn is_full(&self, live: &Live) -> bool {
+        Backlog::of_recents(live, &self.tuning) >= Backlog::FOREIGN || live.accounts.is_overfull()
+    }
+
+    /// Returns the flush point after the entry at `index`. No later entry may have been replayed.
+    fn cut(&mut self, live: &Live, index: u64) -> FlushPoint {
+        self.unflushed_bytes = 0;
+        let progress = live.progress(self.trail.time_ns, self.trail.digest);
+        FlushPoint { index, progress }
+    }
+
+    fn last_applied(&self) -> u64 {
+        self.stamps.applied.log_id.map_or(0, |id| id.index)
+    }
+
+    /// Replays one `chunk`, whose row has this number of `bytes`.
+    fn derive(
+        &mut self,
+        db: &Db,
+        live: &mut Live,
+        chunk: &Chunk<'_>,
+        bytes: u64,
+    ) -> Result<(), Fault> {
+        let damaged = |what: String| db.damaged(Table::Journal, what);
+        let (last, indexed) = (self.last_applied(), self.stamps.indexed.transfers.index);
         if chunk.index > last {
             return Err(damaged(format!(
                 "entry {} is after the last applied entry, {last}",
                 chunk.index
             )));
         }
-        if again.is_some_and(|to| chunk.index > to) {
-            freeze_again(
-                loaded,
-                flush_state,
-                &trail,
-                again.take().expect("it is some"),
-            );
-        }
-        trail.follow(&chunk).map_err(damaged)?;
+        self.trail.follow(chunk).map_err(damaged)?;
         let reach = Reach {
             rows: false,
             auxiliary_rows: false,
-            transfer_index: chunk.index > transfers.index,
+            transfer_index: chunk.index > indexed,
             exact: false,
         };
         let mut records = Vec::with_capacity(CHUNK_RECORDS);
@@ -381,40 +452,46 @@ fn roll_forward(
         // The accounts are far apart in memory. The processor waits for several of them at once if they are read together.
         let sides = records.iter().filter_map(|(_, record)| record.sides());
         let numbers: Vec<u64> = sides.flatten().map(|side| side.account).collect();
-        loaded.live.accounts.fetch(db, numbers.into_iter())?;
+        live.accounts.fetch(db, numbers.into_iter())?;
         for (at, record) in &records {
-            loaded.live.derive(db, record, *at, reach)?;
-            replay_hold(&mut loaded.live, record, *at, transfers.index);
+            live.derive(db, record, *at, reach)?;
+            replay_hold(live, record, *at, indexed);
         }
-        let bytes = (key.len() + value.len()) as u64;
-        loaded.rolled_bytes += bytes;
-        loaded.writer.journal_bytes += if reach.transfer_index { bytes } else { 0 };
-        loaded.live.end_entry(chunk.index, chunk.time_ns);
+        self.bytes += bytes;
+        self.unflushed_bytes += if reach.transfer_index { bytes } else { 0 };
+        self.index = chunk.index;
+        live.end_entry(chunk.index, chunk.time_ns);
+        Ok(())
     }
-    trail.end().map_err(damaged)?;
-    if let Some(to) = again {
-        freeze_again(loaded, flush_state, &trail, to);
-    }
-    let (found, wanted) = (
-        loaded.live.progress(trail.time_ns, trail.digest),
-        stamps.applied.progress,
-    );
-    if found != wanted {
-        return Err(damaged(format!(
-            "it does not match the state at entry {last}: {found:?} instead of {wanted:?}"
-        )));
-    }
-    Ok(())
-}
 
-fn freeze_again(loaded: &mut Loaded, flush_state: &mut FlushState, trail: &Trail, to: u64) {
-    let live = &mut loaded.live;
-    let flush_point = FlushPoint {
-        index: to,
-        progress: live.progress(trail.time_ns, trail.digest),
-    };
-    flush_state.prepare_repeat(live, flush_point);
-    loaded.writer.journal_bytes = 0;
+    /// Checks the result of the replay, and loads what depends on it.
+    fn finish(
+        &mut self,
+        db: &Db,
+        live: &mut Live,
+        flush_state: &mut FlushState,
+    ) -> Result<(), Fault> {
+        let damaged = |what: String| db.damaged(Table::Journal, what);
+        self.trail.end().map_err(damaged)?;
+        if let Some(to) = self.interrupted.take() {
+            let flush_point = self.cut(live, to);
+            flush_state.prepare_repeat(live, flush_point);
+        }
+        let found = live.progress(self.trail.time_ns, self.trail.digest);
+        let (wanted, last) = (self.stamps.applied.progress, self.last_applied());
+        if found != wanted {
+            return Err(damaged(format!(
+                "it does not match the state at entry {last}: {found:?} instead of {wanted:?}"
+            )));
+        }
+        load_marks(db, live)?;
+        live.index = last;
+        live.old = OldValues::new(last, self.tuning.old_values_bytes);
+        live.access = load_access(db)?;
+        check(db, live)?;
+        let BalancesTally(wanted) = meta::get(db)?.unwrap_or_default();
+        table_check::compare(db, Table::Balances, flush_state.balances_checksum(), wanted)
+    }
 }
 
 /// Checks that total debits and total credits are equal in every ledger. This check must succeed before the node uses the state.

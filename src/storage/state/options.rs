@@ -11,6 +11,9 @@ use super::memory::pending_sums::SUMS_BYTES;
 /// [`Catalog`](super::archive::catalog::Catalog) keeps, in bytes.
 pub const MARK_BYTES: u64 = 4 << 20;
 
+/// The first filter of ids has room for a full index flush.
+const FILTER_BYTES_MIN: usize = 8 << 20;
+
 /// Settings of the state database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateOptions {
@@ -44,6 +47,11 @@ impl StateOptions {
     /// reaches its size first, but a transfer with many short pairs of metadata is larger in memory than in the journal.
     pub fn recents_bytes(&self) -> u64 {
         (self.seal_journal_bytes / 4 * 3).clamp(12 << 20, 384 << 20)
+    }
+
+    /// Returns the size of the largest filter of ids that the node loads or builds, in bytes.
+    pub fn filter_bytes_max(&self) -> usize {
+        as_index(self.id_filter_bytes).max(FILTER_BYTES_MIN)
     }
 }
 
@@ -115,8 +123,6 @@ pub struct Tuning {
 impl Tuning {
     /// Returns the settings for production.
     pub fn new(options: StateOptions) -> Tuning {
-        /// The first filter of ids has room for a full index flush.
-        const FILTER_BYTES_MIN: usize = 8 << 20;
         /// Approximate memory that a cached account id takes, in bytes.
         const NAME_BYTES: u64 = 64;
         /// With less, a single large batch would replace all old values, and no list could be read beside such batches.
@@ -145,7 +151,7 @@ impl Tuning {
             list_row_max: 1024,
             filter: Sizes {
                 bytes_min: FILTER_BYTES_MIN,
-                bytes_max: as_index(options.id_filter_bytes).max(FILTER_BYTES_MIN),
+                bytes_max: options.filter_bytes_max(),
             },
             filter_part_rows: 4 << 20,
             filter_file_ids_min: 100_000,

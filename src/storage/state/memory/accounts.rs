@@ -114,6 +114,17 @@ impl Accounts {
         self.spilled.len() > self.capacity / SLOTS_PER_SPILLED_MIN
     }
 
+    /// Returns whether the hash table has far more accounts than entries may add to it. Only the journal of a node with a larger
+    /// cache leads there.
+    pub fn is_overfull(&self) -> bool {
+        self.spilled.len() > 2 * self.capacity / SLOTS_PER_SPILLED_MIN
+    }
+
+    /// Returns a number of pinned accounts with which the hash table is [full](Accounts::is_full) under an even load, but not overfull.
+    pub fn pinned_max(&self) -> usize {
+        self.capacity / 3 * 2
+    }
+
     #[inline]
     fn home(&self, number: u64) -> usize {
         match as_index(number.wrapping_sub(1)) {

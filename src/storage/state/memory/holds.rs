@@ -85,7 +85,8 @@ impl Holds {
 
     /// Drops what an index flush up to the log entry `to` has written.
     pub fn end_flush(&mut self, to: u64) {
-        (self.frozen, self.stored_to) = (None, to);
+        // During a replay, the pages can be ahead of the index flush.
+        (self.frozen, self.stored_to) = (None, self.stored_to.max(to));
         self.pending.unpin();
     }
 

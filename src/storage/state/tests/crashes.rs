@@ -30,7 +30,7 @@ fn drive(state: &State, entries: &[LogEntry]) {
 }
 
 /// A hook that crashes at the `at`-th point whose name begins with `prefix`, and notes the names of these points up to there.
-fn crash_at(
+pub(super) fn crash_at(
     at: u64,
     crash: Crash,
     prefix: &'static str,
@@ -86,7 +86,13 @@ fn crash_everywhere(
 }
 
 /// That a state on the disk is one the entries lead to, and that the rest of them leads on from it.
-fn check_restart(root: &Path, tuning: Tuning, entries: &[LogEntry], last: &str, what: &str) {
+pub(super) fn check_restart(
+    root: &Path,
+    tuning: Tuning,
+    entries: &[LogEntry],
+    last: &str,
+    what: &str,
+) {
     let report = State::verify(root).unwrap();
     assert_eq!(report.problems, [""; 0], "{what}");
     let state = open(root, tuning, None);

@@ -38,6 +38,7 @@ mod pages;
 mod present;
 mod readings;
 mod reads;
+mod smaller_memory;
 mod sources;
 mod steps;
 mod table_checksum;

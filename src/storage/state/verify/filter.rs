@@ -13,11 +13,15 @@ use crate::state::write::filter_file::{self, FilterFile};
 
 impl State {
     /// Does the same as [`State::count_checkpoint`], and tests each id against the filter that a node would load from the checkpoint.
-    /// The checksums of that file cannot show a bit that was lost in the memory of its writer.
-    pub(crate) fn count_checkpoint_and_test_filter(dir: &Path) -> Result<(), Fault> {
+    /// The checksums of that file cannot show a bit that was lost in the memory of its writer. A filter of more than `bytes_max`
+    /// is not read, because the node will not use it.
+    pub(crate) fn count_checkpoint_and_test_filter(
+        dir: &Path,
+        bytes_max: usize,
+    ) -> Result<(), Fault> {
         let db = Db::read_only(dir)?;
         let IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
-        let bloom = FilterFile::inspect(dir, Stamps::read(&db)?.origin.seed, ids);
+        let bloom = FilterFile::inspect(dir, Stamps::read(&db)?.origin.seed, ids, bytes_max);
         let mut missing = 0u64;
         for table in Table::ALL {
             let bloom = bloom.as_ref().filter(|_| table == Table::Ids);
@@ -37,7 +41,7 @@ impl State {
 /// Returns a problem if a node would load a filter that lacks ids. A damaged or outdated file is none, because the node ignores it.
 pub fn check(db: &Db, stamps: &Stamps) -> Result<Option<String>, Fault> {
     let IdsTally(ids) = meta::get(db)?.unwrap_or_default();
-    let Some(bloom) = FilterFile::inspect(db.path(), stamps.origin.seed, ids) else {
+    let Some(bloom) = FilterFile::inspect(db.path(), stamps.origin.seed, ids, usize::MAX) else {
         return Ok(None);
     };
     let (mut rows, mut missing) = (db.all(Table::Ids), 0u64);

@@ -179,10 +179,8 @@ impl State {
 
 fn verify(db: &Db, folders: &Folders) -> Result<VerifyReport, Fault> {
     let stamps = Stamps::read(db)?;
-    let mut tuning = Tuning::new(StateOptions::default());
-    tuning.accounts_bytes = u64::MAX;
     // This is the state in memory that a node would use after a start.
-    let loaded = load(db, &tuning).map(|(loaded, _)| loaded);
+    let loaded = load(db, &Tuning::new(StateOptions::default()));
     let mut rebuilt = Rebuilt::new(db, &stamps, loaded.as_ref().ok(), IdKeyRule::read(db)?);
     if let Err(fault) = &loaded {
         let what = format!("the state cannot be opened: {fault}");

@@ -86,9 +86,9 @@ impl FilterFile {
         (file, bloom)
     }
 
-    /// Returns the filter that [`FilterFile::open`] would return without a limit, and changes no file.
-    pub fn inspect(dir: &Path, seed: Seed, ids: TableChecksum) -> Option<Bloom> {
-        let (bloom, ..) = read(&dir.join(NAME), seed, ids, usize::MAX).ok()?;
+    /// Returns the filter that [`FilterFile::open`] would return, and changes no file.
+    pub fn inspect(dir: &Path, seed: Seed, ids: TableChecksum, bytes_max: usize) -> Option<Bloom> {
+        let (bloom, ..) = read(&dir.join(NAME), seed, ids, bytes_max).ok()?;
         Some(bloom)
     }
 

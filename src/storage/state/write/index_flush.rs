@@ -44,6 +44,7 @@ use super::filter_builder::FilterBuilder;
 use super::filter_file::FilterFile;
 use super::hold_flush::{write_holds, write_pending};
 use super::ids::{RecentKeys, write_ids};
+use super::interrupted::remove_rows_after;
 use super::lists::write_transfer_lists;
 use super::pacing::Backlog;
 use super::sort_space::SortSpace;
@@ -66,7 +67,7 @@ const REST_FACTOR: u32 = 19;
 pub struct Flusher {
     core: Arc<Core>,
     /// Held during a whole index flush.
-    flush_state: Mutex<FlushState>,
+    pub flush_state: Mutex<FlushState>,
     /// Thread of the running index flush, or of the last one.
     thread: Mutex<Option<JoinHandle<()>>>,
     /// Held while a caller waits for the thread. A second caller would otherwise find no thread, and
@@ -134,11 +135,7 @@ impl Flusher {
     pub fn backlog(&self, writer: &ApplierState, live: &Live) -> Backlog {
         let tuning = &self.core.tuning;
         let journal = Backlog::of(writer.journal_bytes, tuning.index_flush_journal_bytes);
-        let recents = (live.transfer_index.bytes() + live.holds.recent_bytes()) as u64;
-        journal.max(Backlog::of(
-            recents,
-            tuning.index_flush_recents_bytes as u64,
-        ))
+        journal.max(Backlog::of_recents(live, tuning))
     }
 
     /// Waits for the time `pause`, but only while an index flush is running.
@@ -192,6 +189,34 @@ impl Flusher {
         self.filter_builder.start_if_due(&self.core, 0)?;
         let again = self.flush_state.lock().again.take();
         again.map_or(Ok(()), |job| self.spawn(job))
+    }
+
+    /// Makes an index flush in the middle of the replay of the journal, and waits for it.
+    ///
+    /// The tables may already have balances, pending sums and holds of later entries. The first two are overwritten, and the rest
+    /// of the replay corrects them, as after step 5. The replay leaves the holds up to their stamp alone.
+    pub fn flush_replayed(self: &Arc<Flusher>, overflow: Overflow) -> Result<(), Fault> {
+        let (again, indexed) = {
+            let mut flush_state = self.flush_state.lock();
+            (flush_state.again.take(), flush_state.indexed)
+        };
+        if overflow.splits_interrupted {
+            remove_rows_after(&self.core, indexed.transfers.index)?;
+        }
+        if let Some(job) = again {
+            self.spawn(job)?;
+            self.join()?;
+        }
+        let job = {
+            let mut flush_state = self.flush_state.lock();
+            freeze(
+                &mut *self.core.write()?,
+                &mut flush_state,
+                overflow.flush_point,
+            )
+        };
+        self.spawn(job)?;
+        self.join()
     }
 
     /// Waits until the running index flush has finished, if there is one.
@@ -334,6 +359,14 @@ impl Flusher {
         }
         Ok(())
     }
+}
+
+/// An index flush that must interrupt the replay of the journal, because the memory is full.
+#[derive(Clone, Copy, Debug)]
+pub struct Overflow {
+    pub flush_point: FlushPoint,
+    /// Set if it ends before an index flush that a crash has interrupted, and so replaces that one.
+    pub splits_interrupted: bool,
 }
 
 /// Data that is kept in memory from one index flush to the next.

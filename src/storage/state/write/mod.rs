@@ -12,6 +12,7 @@
 //! | `index_flush.rs` | writes recent transfers and balances to the tables in the background |
 //! | `ids.rs`, `lists.rs` | sort and write the ids and the transfer lists of an index flush |
 //! | `hold_flush.rs` | writes the holds and the pending sums of an index flush |
+//! | `interrupted.rs` | takes back an interrupted index flush that is too large to repeat |
 //! | `id_files.rs` | divides ascending ids into files that need no compaction |
 //! | `sort_space.rs` | the memory for these sorts |
 //! | `sink.rs` | writes sorted rows to files or to the memtables |
@@ -27,9 +28,10 @@ mod hold_flush;
 mod id_files;
 mod ids;
 pub mod index_flush;
+mod interrupted;
 pub mod key_scan;
 mod lists;
 mod old_ids;
-mod pacing;
+pub mod pacing;
 pub mod sink;
 mod sort_space;

@@ -7,6 +7,9 @@
 
 use std::time::Duration;
 
+use crate::state::memory::live::Live;
+use crate::state::options::Tuning;
+
 /// The sum of the pauses before the limit, if none of them is cut to [`PAUSE_MAX`].
 const PAUSES_TOTAL: Duration = Duration::from_secs(30);
 /// A longer pause would look like a state that hangs.
@@ -23,10 +26,18 @@ impl Backlog {
     const BEHIND: Backlog = Backlog(1500);
     /// The state must wait until the running index flush has ended.
     pub const LIMIT: Backlog = Backlog(2000);
+    /// Only a node with more memory collects this much. A single entry can take the backlog beyond the limit, but not so far.
+    pub const FOREIGN: Backlog = Backlog(2500);
 
     /// Returns the backlog of `bytes`, if `amount` bytes start an index flush.
     pub fn of(bytes: u64, amount: u64) -> Backlog {
         Backlog(bytes.saturating_mul(Backlog::DUE.0) / amount.max(1))
+    }
+
+    /// Returns the backlog of the recent transfers and holds in `live`.
+    pub fn of_recents(live: &Live, tuning: &Tuning) -> Backlog {
+        let bytes = live.transfer_index.bytes() + live.holds.recent_bytes();
+        Backlog::of(bytes as u64, tuning.index_flush_recents_bytes as u64)
     }
 
     /// Returns the pause for entries that have raised the backlog from `before` to this one.

@@ -24,6 +24,15 @@ fn send(
     model: &Model,
     checkpoint: impl FnOnce(&Path) -> crate::Applied,
 ) -> io::Result<(State, bool)> {
+    send_to(by_hand(), model, checkpoint)
+}
+
+/// Does the same as [`send`], to a node with this `tuning`.
+fn send_to(
+    tuning: Tuning,
+    model: &Model,
+    checkpoint: impl FnOnce(&Path) -> crate::Applied,
+) -> io::Result<(State, bool)> {
     let dir = tempfile::tempdir_in(model.dir.path())?.keep();
     let (sent, received) = (dir.join("sent"), dir.join("received"));
     let manifest = snapshot::make(|at| Ok(checkpoint(at)), &sent, None, None)?;
@@ -32,14 +41,14 @@ fn send(
         let bytes = fs::read(snapshot::state_dir(&sent).join(&manifest.files[file].name))?;
         staging.put(file, offset, &bytes)?;
     }
-    staging.assemble(&received)?;
+    staging.assemble(&received, tuning.filter.bytes_max)?;
     let scans = Arc::new(AtomicUsize::new(0));
     let noted = Arc::clone(&scans);
     let hook: Hook = Arc::new(move |name| {
         noted.fetch_add(usize::from(name == "filter:begun"), Ordering::SeqCst);
         None
     });
-    let state = open(&dir.join("state"), by_hand(), Some(hook));
+    let state = open(&dir.join("state"), tuning, Some(hook));
     state.install(&snapshot::state_dir(&received)).unwrap();
     assert!(filter_bytes(&state).is_some());
     Ok((state, scans.load(Ordering::SeqCst) > 0))
@@ -112,6 +121,15 @@ fn a_filter_that_has_lost_a_bit_reaches_no_other_node_and_no_repaired_state() {
     engine.flusher.filter_builder.file.replace(&core).unwrap();
     let refused = send(&model, |at| state.checkpoint(at).unwrap()).unwrap_err();
     assert!(refused.to_string().contains("filter lacks"), "{refused}");
+    // A node for which the filter is too large does not even read it.
+    let mut small = by_hand();
+    small.filter.bytes_max /= 2;
+    let (receiver, has_scanned) =
+        send_to(small, &model, |at| state.checkpoint(at).unwrap()).unwrap();
+    assert!(has_scanned);
+    let memory = model.memory.clone();
+    model.post(&receiver, &ids);
+    model.memory = memory;
 
     let own = model.dir.path().join("own");
     let manifest = snapshot::make(|at| state.checkpoint(at), &own, None, None).unwrap();
