@@ -27,7 +27,8 @@ use tokio::time::Instant;
 
 use crate::core::audit_queue::AuditQueue;
 use crate::core::{
-    FaultAction, Faults, Member, Options, RaftMetrics, RaftStoredMembership, Types, faults, times,
+    FaultAction, Faults, Member, Options, RaftMetrics, RaftStoredMembership, Types, blocking,
+    faults, times,
 };
 use crate::handle::{Node, RaftHandle};
 use crate::health::disk_space::wait_for_start;
@@ -85,7 +86,9 @@ pub async fn start(
     let space = Space::of_dir(options.space, dir.path());
     let health = PeerHealth::new(Clocks::system(), space, BootHistory::kept(&dir));
     stage.send_replace("it waits for free disk space");
-    wait_for_start(&health.space).await;
+    let state_dir = dir.state_dir();
+    let unwritten = blocking::run(move || State::room_needed(&state_dir)).await?;
+    wait_for_start(&health.space, unwritten).await;
     stage.send_replace("it reads its log");
     let connect = Tcp::new(tls).through(options.laboratory.clone());
     let net = Network::with_connect(dir.clone(), &options, health.clone(), connect);

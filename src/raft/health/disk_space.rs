@@ -252,9 +252,9 @@ fn room(options: &SpaceOptions, free: &FreeSpace, before: DiskLevel) -> DiskLeve
     }
 }
 
-/// Waits until enough disk space is free to open the log and the state. Without this wait, the start would fail, and a supervisor
-/// would restart the node again and again.
-pub async fn wait_for_start(space: &Space) {
+/// Waits until enough disk space is free to open the log and the state, and to write the `unwritten` bytes for which the last
+/// process had no room. Without this wait, the start would fail, and a supervisor would restart the node again and again.
+pub async fn wait_for_start(space: &Space, unwritten: u64) {
     let mut said: Option<Instant> = None;
     loop {
         let looking = space.clone();
@@ -262,7 +262,7 @@ pub async fn wait_for_start(space: &Space) {
         let Ok(FreeSpace { bytes, size, files }) = seen else {
             return; // Opening the log reports the problem.
         };
-        let need = marks(&space.inner.options, size).full_bytes / START_PART;
+        let need = marks(&space.inner.options, size).full_bytes / START_PART + unwritten;
         if bytes >= need && files >= START_FILES {
             return;
         }
@@ -386,6 +386,20 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_start_waits_for_room_for_what_the_last_process_could_not_write() {
+        let growing = AtomicU64::new(20 * MIB);
+        let measure = move || {
+            Ok(FreeSpace {
+                files: START_FILES,
+                ..free(growing.fetch_add(20 * MIB, Relaxed))
+            })
+        };
+        let space = Space::new(OPTIONS, Arc::new(measure));
+        wait_for_start(&space, 30 * MIB).await;
+        assert_eq!(space.get().free, 40 * MIB);
+    }
+
+    #[tokio::test]
     async fn a_start_waits_for_free_inodes() {
         let files = Arc::new(AtomicU64::new(0));
         let free = files.clone();
@@ -396,7 +410,7 @@ mod tests {
                 files: free.fetch_add(START_FILES, Relaxed),
             })
         };
-        wait_for_start(&Space::new(SpaceOptions::default(), Arc::new(measure))).await;
+        wait_for_start(&Space::new(SpaceOptions::default(), Arc::new(measure)), 0).await;
         assert_eq!(files.load(Relaxed), 2 * START_FILES, "it measured twice");
     }
 }

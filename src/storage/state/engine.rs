@@ -34,7 +34,7 @@ use super::archive::catalog::Catalog;
 use super::archive::periods::Folders;
 use super::core::{Core, Hook};
 use super::db::table_checksum::Seed;
-use super::db::{Access, Db, meta};
+use super::db::{Access, Db, meta, room};
 use super::load::{Replay, Stamps, joined, load_stored};
 use super::memory::cache::{BoundedCache, CachedKey};
 use super::memory::filter::Filter;
@@ -69,6 +69,7 @@ impl Engine {
         folders: Arc<Folders>,
     ) -> Result<Engine, Fault> {
         let db = Db::open_scaled(path, Access::Existing, tuning.cache_bytes, tuning.scale)?;
+        room::forget(path);
         Engine::load(db, path, tuning, hook, folders)
     }
 

@@ -14,7 +14,7 @@ use super::archive::periods::{Folders, Period, PeriodFiles};
 use super::core::{Core, Hook};
 use super::db::dirs::{Alarm, Unusable};
 use super::db::layout::REPLIES_END;
-use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, table_check};
+use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, room, table_check};
 use super::engine::Engine;
 use super::load::Stamps;
 use super::options::{StateOptions, Tuning};
@@ -42,6 +42,14 @@ impl State {
     /// replaced from one that may be intact, and its message says how to proceed.
     pub fn open(dir: &Path, options: StateOptions) -> Result<State, Unusable> {
         State::open_tuned(dir, Tuning::new(options), None)
+    }
+
+    /// Returns how many bytes the state in `dir` could not write when its last process ended for lack of space, and otherwise 0.
+    /// This call blocks the thread.
+    pub fn room_needed(dir: &Path) -> u64 {
+        // Opening the state reports any problem.
+        let current = dirs::inspect(dir).ok().flatten();
+        current.map_or(0, |path| room::needed(&path))
     }
 
     /// Moves a damaged state out of the way: renames `dir` within its parent directory, and marks the state as damaged for the

@@ -32,6 +32,7 @@ pub mod meta;
 pub mod old_data;
 pub mod own_days;
 mod range;
+pub mod room;
 pub mod table_check;
 pub mod table_checksum;
 mod tables;
@@ -196,8 +197,18 @@ impl Db {
         fault
     }
 
+    /// If the disk is the reason for `fault`, makes the next start wait for [`room`] for the memtables and `other_bytes`.
+    pub fn note_lack_of_space(&self, fault: &Fault, other_bytes: u64) {
+        if lacks_space(fault) {
+            let tables = Table::ALL.into_iter();
+            let unflushed = tables.filter_map(|table| self.unflushed_bytes(table).ok());
+            room::note(&self.path, unflushed.sum::<u64>() + other_bytes);
+        }
+    }
+
     /// Raises the alarm, if one is set, because this database can no longer be used.
     pub fn raise(&self, fault: &Fault) {
+        self.note_lack_of_space(fault, 0);
         let alarm = self.alarm.lock();
         if let Some(alarm) = &*alarm {
             alarm.raise(fault);

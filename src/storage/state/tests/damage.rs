@@ -374,3 +374,20 @@ fn a_type_that_no_record_of_the_manifest_has_is_damage_and_not_an_opening_withou
     fs::write(&manifest, &whole).unwrap();
     assert!(State::verify(&root).unwrap().is_ok());
 }
+
+#[test]
+fn the_next_start_learns_what_a_full_disk_has_kept_from_being_written() {
+    let dir = tempfile::tempdir().unwrap();
+    for (what, is_for_space) in [
+        ("Input/output error", false),
+        ("No space left on device", true),
+    ] {
+        let state = open(dir.path(), tuning(false), None);
+        state.apply(&Workload::new(21).entries(3)).unwrap();
+        state.core().fail(Fault::new(what));
+        drop(state);
+        assert_eq!(State::room_needed(dir.path()) > 0, is_for_space);
+    }
+    drop(open(dir.path(), tuning(false), None));
+    assert_eq!(State::room_needed(dir.path()), 0);
+}

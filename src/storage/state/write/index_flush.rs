@@ -269,7 +269,12 @@ impl Flusher {
                     flusher.flush_state.lock().spare = spare_of(job.transfer_index);
                     core.counters.index_flushes.add(1);
                 }
-                Err(fault) => drop(core.fail(fault)),
+                Err(fault) => {
+                    // The rows take about as much as their index in memory.
+                    let bytes = job.transfer_index.bytes() + job.holds.bytes();
+                    core.db.note_lack_of_space(&fault, bytes as u64);
+                    core.fail(fault);
+                }
             }
             let end = core.counters.index_flush_ns.since(start);
             *flusher.rested_at.lock() = end + (end - start) * REST_FACTOR;
