@@ -23,6 +23,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::core::Budget;
 use crate::listener::batched::Batched;
 use crate::listener::limit::ConnectionLimit;
+use crate::listener::notice::Notice;
 use crate::listener::reserve::is_probe;
 use crate::listener::stream::{PRESSED, TICK};
 use crate::listener::{ConnectionLimits, Phase};
@@ -170,14 +171,14 @@ pub async fn first_byte_overdue(idle: Duration, door: &ConnectionLimit) {
 
 /// Answers the requests of a connection until its client neglects it, or this node stops. A [visitor](super::reserve) gets answers only to
 /// probes, and is soon asked to leave.
-pub async fn connection(
+pub(super) async fn connection(
     (stream, certified): (MaybeTls, Option<Certified>),
-    is_visitor: bool,
+    notice: &Notice,
     answer: Box<dyn Fn(Request<Incoming>) -> BoxFuture<'static, Response> + Send>,
     (limits, door): (ConnectionLimits, &ConnectionLimit),
     mut phase: watch::Receiver<Phase>,
 ) {
-    let connection = Arc::new(Connection::default());
+    let (connection, is_visitor) = (Arc::new(Connection::default()), notice.is_for_visitor());
     let shared = Arc::clone(&connection);
     let owner = certified.as_ref().map(|certified| certified.owner.clone());
     let service = service_fn(move |mut request: Request<Incoming>| {
@@ -224,6 +225,7 @@ pub async fn connection(
             () = ended => return,
             () = tokio::time::sleep(TICK) => false,
             _ = phase.wait_for(|phase| *phase >= Phase::Closing), if !is_told => true,
+            () = notice.given(), if !is_told => true,
         };
         let is_due = connection.is_neglected(limits.idle, door.is_pressed())
             || *phase.borrow() == Phase::Closed

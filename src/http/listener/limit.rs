@@ -18,8 +18,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tokio_util::either::Either;
 
-/// Maximum time for sending the reason to a refused client.
-const PARTING: Duration = Duration::from_secs(1);
+use crate::listener::notice::{Notice, SILENCE_MAX};
+
+/// Maximum time for sending the reason to a refused client, and for the response to a visitor that has notice.
+pub(super) const PARTING: Duration = Duration::from_secs(1);
 /// Maximum number of bytes that the node reads from a refused client before it closes the connection. If bytes were left unread,
 /// closing the connection would reset it, and the client might not receive the reason.
 pub(crate) const PARTING_LEN_MAX: usize = 2 << 20;
@@ -140,7 +142,12 @@ impl ConnectionLimit {
 }
 
 /// Sends the reason `refused` to the client of `stream`, if the listener has a way to `refuse`.
-pub(crate) async fn turn_away(mut stream: MaybeTls, refused: Refused, refuse: Option<&Refuse>) {
+pub(super) async fn turn_away(
+    mut stream: MaybeTls,
+    refused: Refused,
+    refuse: Option<&Refuse>,
+    notice: &Notice,
+) {
     let Some(refuse) = refuse else {
         return;
     };
@@ -148,7 +155,9 @@ pub(crate) async fn turn_away(mut stream: MaybeTls, refused: Refused, refuse: Op
         stream.write_all(&refuse(refused)).await?;
         stream.shutdown().await?;
         let mut rest = stream.take(PARTING_LEN_MAX as u64);
-        tokio::io::copy(&mut rest, &mut tokio::io::sink()).await
+        let mut scratch = vec![0; 8 << 10];
+        while let Some(Ok(1..)) = notice.allows(SILENCE_MAX, rest.read(&mut scratch)).await {}
+        Ok::<(), Error>(())
     };
     // An error is ignored, because the client may have disconnected.
     let _ = timeout(PARTING, farewell).await;
@@ -214,7 +223,13 @@ pub(crate) async fn accept(
             Some((Either::Left(stream), None))
         }
         Ok(Ok(Accepted::Plain(stream))) => {
-            turn_away(Either::Left(stream), Refused::NotEncrypted, refuse).await;
+            turn_away(
+                Either::Left(stream),
+                Refused::NotEncrypted,
+                refuse,
+                &Notice::default(),
+            )
+            .await;
             None
         }
         Ok(Err(error)) => {

@@ -12,6 +12,7 @@
 mod batched;
 mod http2;
 pub(crate) mod limit;
+mod notice;
 mod phase;
 mod reserve;
 mod stream;
@@ -20,17 +21,19 @@ pub(crate) use http2::{CALLS_MAX, Connection, InUse};
 pub use limit::{ConnectionLimits, Encryption, Refuse, Refused};
 pub use phase::Phase;
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::io;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::response::Response;
 use bytes::Bytes;
-use futures_util::future::{AbortHandle, Abortable, BoxFuture};
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hyper::body::Incoming;
@@ -46,14 +49,16 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval_at};
 
-use crate::listener::limit::{ConnectionLimit, Slot, accept, turn_away};
-use crate::listener::reserve::{Reception, Reserve, Visitor};
+use crate::core::headers::FORWARDED_HEADER;
+use crate::listener::limit::{ConnectionLimit, PARTING, Slot, accept, turn_away};
+use crate::listener::notice::{Notice, SILENCE_MAX};
+use crate::listener::reserve::{Reception, Reserve, Visitor, is_of_node};
 use crate::listener::stream::{ANSWERED, Activity, BUSY, IDLE, TICK, Verdict, Watched, Watcher};
 
 /// Maximum number of new connections that wait in the kernel until the node accepts them. The usual value of 128 is too small if
 /// many clients reconnect after a failover. The kernel drops the connections above the maximum, and their clients try again only
-/// after a second.
-const QUEUED_MAX: u32 = 1024;
+/// after a second. A forwarded write or a probe would then fail although this node works. Linux allows no more by default.
+const QUEUED_MAX: u32 = 4096;
 
 /// Listens at `address`.
 ///
@@ -81,6 +86,15 @@ pub(crate) struct ConnectionPlace(Arc<Place>);
 enum Place {
     Admitted(Slot),
     Visiting(Visitor),
+}
+
+impl Place {
+    fn notice(&self) -> Notice {
+        match self {
+            Place::Admitted(_) => Notice::default(),
+            Place::Visiting(visitor) => visitor.notice.clone(),
+        }
+    }
 }
 
 /// Marks a response whose body may never end. Its connection is active as long as the client takes any bytes, and is cut instead of
@@ -111,28 +125,17 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
     refuse: Option<Refuse>,
     phase: watch::Receiver<Phase>,
 ) {
-    let reserve = Reserve::new(&limits);
     // Every connection holds the sender, so the channel closes when the last connection has ended.
     let (alive, mut all_gone) = mpsc::channel::<()>(1);
     let entrance = Arc::new(Entrance {
         clients: ConnectionLimit::new(limits.connections_max, limits.per_address_max),
+        reserve: Reserve::new(&limits),
         limits,
         encryption,
         refuse,
         phase: phase.clone(),
         _alive: alive,
     });
-    let start = move |stream: TcpStream, from: SocketAddr| {
-        let attend = |place| Arc::clone(&entrance).attend((stream, from), place, answer.clone());
-        match entrance.clients.enter(from.ip()) {
-            Ok(slot) => drop(tokio::spawn(attend(Place::Admitted(slot)))),
-            Err(refused) => {
-                let (task, displaced) = AbortHandle::new_pair();
-                let visitor = reserve.visit(from.ip(), refused, task);
-                tokio::spawn(Abortable::new(attend(Place::Visiting(visitor)), displaced));
-            }
-        }
-    };
     let mut stopping = phase.clone();
     loop {
         let accepted = tokio::select! {
@@ -140,7 +143,7 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
             _ = stopping.wait_for(|phase| *phase >= Phase::Closing) => break,
         };
         match accepted {
-            Ok((stream, from)) => start(stream, from),
+            Ok(accepted) => entrance.start(accepted, answer.clone()).await,
             Err(error) => {
                 // One possible cause is too many open files. New connections then wait in the kernel's queue until some files are
                 // closed.
@@ -149,13 +152,17 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
             }
         }
     }
-    accept_queued(listener, start);
+    for accepted in accept_queued(listener) {
+        entrance.start(accepted, answer.clone()).await;
+    }
+    drop(entrance);
     while all_gone.recv().await.is_some() {}
 }
 
 /// What the connections of one listener share.
 struct Entrance {
     clients: Arc<ConnectionLimit>,
+    reserve: Arc<Reserve>,
     limits: ConnectionLimits,
     encryption: Option<Encryption>,
     refuse: Option<Refuse>,
@@ -164,6 +171,19 @@ struct Entrance {
 }
 
 impl Entrance {
+    /// Finds a place for a new connection, and starts its task. Waits while even the places for visitors are taken.
+    async fn start<A: Future<Output = Response> + Send + 'static>(
+        self: &Arc<Entrance>,
+        (stream, from): (TcpStream, SocketAddr),
+        answer: impl Fn(Remote, Request<Incoming>) -> A + Send + 'static,
+    ) {
+        let place = match self.clients.enter(from.ip()) {
+            Ok(slot) => Place::Admitted(slot),
+            Err(refused) => Place::Visiting(self.reserve.visit(from.ip(), refused).await),
+        };
+        tokio::spawn(Arc::clone(self).attend((stream, from), place, answer));
+    }
+
     /// Serves a new connection until it ends.
     async fn attend<A: Future<Output = Response> + Send + 'static>(
         self: Arc<Entrance>,
@@ -183,17 +203,24 @@ impl Entrance {
             address: from,
             is_encrypted: matches!(opened.stream, MaybeTls::Right(_)),
         };
+        let notice = opened.place.notice();
         if opened.is_http2 {
             let serving = http2::connection(
                 (opened.stream, opened.certified),
-                matches!(opened.place, Place::Visiting(_)),
+                &notice,
                 Box::new(move |request| answer(remote, request).boxed()),
                 (self.limits, &self.clients),
                 phase,
             );
-            return Box::pin(serving).await;
+            notice.allows(SILENCE_MAX, Box::pin(serving)).await;
+            return;
         }
-        connection(opened, move |request| answer(remote, request), &self).await;
+        let serving = pin!(connection(
+            opened,
+            move |request| answer(remote, request),
+            &self
+        ));
+        notice.allows(PARTING, serving).await;
     }
 
     /// Encrypts a new connection, finds its protocol, and decides about a visitor. Returns `None` if the connection has ended.
@@ -205,21 +232,32 @@ impl Entrance {
         }
         let encryption = self.encryption.clone();
         let accepting = accept((stream, from), encryption, limits.head, clients, refuse);
-        let (mut stream, certified) = accepting.await?;
-        let is_http2 = limits.has_http2
-            && tokio::select! {
-                is_spoken = http2::is_spoken(&stream) => is_spoken,
+        let notice = place.notice();
+        let (mut stream, certified) = notice.allows(SILENCE_MAX, accepting).await??;
+        let is_http2 = if limits.has_http2 {
+            tokio::select! {
+                biased;
+                is_spoken = notice.allows(SILENCE_MAX, http2::is_spoken(&stream)) => is_spoken,
                 () = http2::first_byte_overdue(limits.idle, clients) => return None,
-            };
+            }
+        } else {
+            Some(false)
+        };
         let (place, unread) = match place {
-            Place::Visiting(visitor) if !is_http2 => {
+            Place::Visiting(visitor) if is_http2 != Some(true) => {
                 let owner = certified.as_ref().map(|certified| &certified.owner);
-                match visitor.receive((&mut stream, owner), clients, limits).await {
+                let refused = visitor.refused;
+                let received = match is_http2 {
+                    Some(_) => visitor.receive((&mut stream, owner), clients, limits).await,
+                    // Its request may be on the way, so it learns that nothing was done.
+                    None => (Reception::Refused(visitor, refused), Bytes::new()),
+                };
+                match received {
                     (Reception::Admitted(slot), read) => (Place::Admitted(slot), read),
                     (Reception::Probe(visitor), read) => (Place::Visiting(visitor), read),
                     (Reception::Refused(_until_told, refused), _) => {
                         tracing::debug!(%from, ?refused, "a connection was refused");
-                        turn_away(stream, refused, refuse).await;
+                        turn_away(stream, refused, refuse, &notice).await;
                         return None;
                     }
                 }
@@ -231,7 +269,7 @@ impl Entrance {
             unread,
             certified,
             place,
-            is_http2,
+            is_http2: is_http2 == Some(true),
         })
     }
 }
@@ -265,9 +303,10 @@ pub async fn serve_boxed(
 /// already open, and closing the listener first would reset them. This function accepts the connections without the async
 /// runtime, because the runtime would interrupt the task after a certain number of operations, possibly before the queue is
 /// empty.
-fn accept_queued(listener: TcpListener, start: impl Fn(TcpStream, SocketAddr)) {
+fn accept_queued(listener: TcpListener) -> Vec<(TcpStream, SocketAddr)> {
+    let mut queued = Vec::new();
     let Ok(listener) = listener.into_std() else {
-        return;
+        return queued;
     };
     loop {
         let accepted = listener.accept().and_then(|(stream, from)| {
@@ -275,11 +314,11 @@ fn accept_queued(listener: TcpListener, start: impl Fn(TcpStream, SocketAddr)) {
             Ok((TcpStream::from_std(stream)?, from))
         });
         match accepted {
-            Ok((stream, from)) => start(stream, from),
+            Ok(accepted) => queued.push(accepted),
             // The client closed this connection while it was in the queue. The next one may be fine.
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(_) => return,
+            Err(_) => return queued,
         }
     }
 }
@@ -306,8 +345,14 @@ async fn connection<A: Future<Output = Response> + Send>(
     ));
     let marks = activity.clone();
     let owner = certified.as_ref().map(|certified| certified.owner.clone());
-    let upgraded_phase = phase.clone();
+    let (upgraded_phase, is_first) = (phase.clone(), Cell::new(true));
     let service = service_fn(move |mut request: Request<Incoming>| {
+        // Only the first request counts, so that the others cost no look-up.
+        if is_first.replace(false) {
+            let is_forwarded = request.headers().contains_key(FORWARDED_HEADER);
+            let is_of_node = is_of_node(is_encrypted, owner.as_ref(), is_forwarded);
+            marks.is_of_node.store(is_of_node, Ordering::Relaxed);
+        }
         marks.set(BUSY);
         if request.headers().contains_key(UPGRADE) {
             request.extensions_mut().insert(place.clone());
@@ -339,7 +384,7 @@ async fn connection<A: Future<Output = Response> + Send>(
         .header_read_timeout(None)
         .max_headers(limits.headers_max)
         .max_header_size(limits.head_len_max);
-    let mut serving = std::pin::pin!(builder.serve_connection(io, service).with_upgrades());
+    let mut serving = pin!(builder.serve_connection(io, service).with_upgrades());
     let supervisor = Supervisor::new(activity, limits, door, certified, phase);
     // A set polls a future only after this future was woken. Without the set, each request would also poll the timer and the phase.
     let mut orders = FuturesUnordered::from_iter([supervisor.next()]);

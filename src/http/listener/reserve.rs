@@ -4,8 +4,9 @@
 //! request has arrived. A probe then gets its response, another node gets one of the places that are reserved for nodes, and any other client
 //! gets the reason for the refusal.
 //!
-//! The number of visitors is limited too. A further one displaces the oldest visitor from the address that has the most. If the newest one
-//! were refused instead, silent connections could keep the probes out.
+//! The number of visitors is limited too. Once half of their places are taken, a further one gives [notice](super::notice) to the oldest
+//! visitor from the address that has the most. If the newest one were refused instead, silent connections could keep the probes out. While
+//! all places are taken, the listener accepts nothing, and new connections wait in the kernel.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -13,17 +14,18 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use futures_util::future::AbortHandle;
 use httparse::Status;
 use parking_lot::Mutex;
 use quorate_net::tls::MaybeTls;
 use quorate_net::tls::names::Owner;
 use tokio::io::AsyncReadExt;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use crate::core::headers::FORWARDED_HEADER;
 use crate::listener::ConnectionLimits;
 use crate::listener::limit::{ConnectionLimit, Refused, Slot, network};
+use crate::listener::notice::{Notice, SILENCE_MAX};
 
 /// Minimum number of visitors, and of places for other nodes.
 pub(super) const PLACES_MIN: usize = 128;
@@ -45,20 +47,33 @@ pub(super) fn is_probe(method: &str, target: &str) -> bool {
         || path == quorate_etcd::HEALTH_CHECK
 }
 
+/// Returns whether a request comes from another node. `owner` is that of the certificate. Without encryption, a node has no proof but the
+/// header of a forwarded request.
+pub(super) fn is_of_node(is_encrypted: bool, owner: Option<&Owner>, is_forwarded: bool) -> bool {
+    if is_encrypted {
+        matches!(owner, Some(Owner::Node(_)))
+    } else {
+        is_forwarded
+    }
+}
+
 /// The places of a listener beyond its limits.
 #[derive(Debug)]
 pub(super) struct Reserve {
     nodes: Arc<ConnectionLimit>,
-    visitors_max: usize,
+    places: Arc<Semaphore>,
+    /// Maximum number of visitors without notice.
+    staying_max: usize,
     visitors: Mutex<Visitors>,
 }
 
+/// The visitors without notice.
 #[derive(Debug, Default)]
 struct Visitors {
     arrivals: u64,
     count: usize,
-    /// The tasks that serve the visitors from each address, in the order of their arrival.
-    tasks: HashMap<IpAddr, BTreeMap<u64, AbortHandle>>,
+    /// Those from each address, in the order of their arrival.
+    by_address: HashMap<IpAddr, BTreeMap<u64, Notice>>,
 }
 
 /// Counts a connection as a visitor until this value is dropped.
@@ -68,7 +83,9 @@ pub(super) struct Visitor {
     address: IpAddr,
     number: u64,
     /// The limit that the connection has met.
-    refused: Refused,
+    pub(super) refused: Refused,
+    pub(super) notice: Notice,
+    _place: OwnedSemaphorePermit,
 }
 
 /// What a visitor gets for its first request.
@@ -92,60 +109,60 @@ enum Sender {
 impl Reserve {
     pub(super) fn new(limits: &ConnectionLimits) -> Arc<Reserve> {
         let nodes_max = (limits.connections_max / 4).max(PLACES_MIN);
+        let visitors_max = (limits.connections_max / 8).max(PLACES_MIN);
         Arc::new(Reserve {
             nodes: ConnectionLimit::new(nodes_max, nodes_max),
-            visitors_max: (limits.connections_max / 8).max(PLACES_MIN),
+            places: Arc::new(Semaphore::new(visitors_max)),
+            staying_max: visitors_max / 2,
             visitors: Mutex::default(),
         })
     }
 
-    /// Counts a visitor from `address`. If it must make room later, `task` is aborted.
-    pub(super) fn visit(
-        self: &Arc<Reserve>,
-        address: IpAddr,
-        refused: Refused,
-        task: AbortHandle,
-    ) -> Visitor {
-        let address = network(address);
+    /// Waits for a place, and counts a visitor from `address`.
+    pub(super) async fn visit(self: &Arc<Reserve>, address: IpAddr, refused: Refused) -> Visitor {
+        let place = Arc::clone(&self.places).acquire_owned().await;
+        let (address, notice) = (network(address), Notice::for_visitor());
         let mut visitors = self.visitors.lock();
-        if visitors.count >= self.visitors_max {
+        if visitors.count >= self.staying_max {
             visitors.displace();
         }
         visitors.arrivals += 1;
         visitors.count += 1;
         let number = visitors.arrivals;
-        let tasks = visitors.tasks.entry(address).or_default();
-        tasks.insert(number, task);
+        let from_there = visitors.by_address.entry(address).or_default();
+        from_there.insert(number, notice.clone());
         Visitor {
             reserve: Arc::clone(self),
             address,
             number,
             refused,
+            notice,
+            _place: place.expect("nobody closes the places"),
         }
     }
 }
 
 impl Visitors {
     fn displace(&mut self) {
-        let oldest = self.tasks.iter().filter_map(|(address, tasks)| {
-            let (number, _) = tasks.first_key_value()?;
-            Some((tasks.len(), Reverse(*number), *address))
+        let oldest = self.by_address.iter().filter_map(|(address, from_there)| {
+            let (number, _) = from_there.first_key_value()?;
+            Some((from_there.len(), Reverse(*number), *address))
         });
         if let Some((_, Reverse(number), address)) = oldest.max()
-            && let Some(task) = self.remove(address, number)
+            && let Some(notice) = self.remove(address, number)
         {
-            task.abort();
+            notice.give();
         }
     }
 
-    fn remove(&mut self, address: IpAddr, number: u64) -> Option<AbortHandle> {
-        let tasks = self.tasks.get_mut(&address)?;
-        let task = tasks.remove(&number)?;
-        if tasks.is_empty() {
-            self.tasks.remove(&address);
+    fn remove(&mut self, address: IpAddr, number: u64) -> Option<Notice> {
+        let from_there = self.by_address.get_mut(&address)?;
+        let notice = from_there.remove(&number)?;
+        if from_there.is_empty() {
+            self.by_address.remove(&address);
         }
         self.count -= 1;
-        Some(task)
+        Some(notice)
     }
 }
 
@@ -167,7 +184,10 @@ impl Visitor {
     ) -> (Reception, Bytes) {
         let mut read = BytesMut::new();
         let reading = read_sender((stream, owner), &mut read, limits);
-        let Ok(Some(sender)) = timeout(limits.head, reading).await else {
+        let reading = self
+            .notice
+            .allows(SILENCE_MAX, timeout(limits.head, reading));
+        let Some(Ok(Some(sender))) = reading.await else {
             let refused = self.refused;
             return (Reception::Refused(self, refused), Bytes::new());
         };
@@ -201,16 +221,12 @@ async fn read_sender(
         if head.parse(read).ok()? == Status::Partial {
             continue;
         }
-        // Without encryption, a node has no proof. A client that claims to be one takes no place from the probes.
-        let is_node = if is_encrypted {
-            matches!(owner, Some(Owner::Node(_)))
-        } else {
-            let mut names = head.headers.iter().map(|header| header.name);
-            names.any(|name| name.eq_ignore_ascii_case(FORWARDED_HEADER))
-        };
+        let mut names = head.headers.iter().map(|header| header.name);
+        let is_forwarded = names.any(|name| name.eq_ignore_ascii_case(FORWARDED_HEADER));
+        // A client that claims to be a node takes no place from the probes.
         return Some(if is_probe(head.method?, head.path?) {
             Sender::Probe
-        } else if is_node {
+        } else if is_of_node(is_encrypted, owner, is_forwarded) {
             Sender::Node
         } else {
             Sender::Client
@@ -221,24 +237,31 @@ async fn read_sender(
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
 
     #[test]
     fn a_crowd_from_one_address_displaces_only_its_own_oldest_visitors() {
         let reserve = Reserve::new(&ConnectionLimits::peers());
         let visit = |last: u8| {
-            let (task, _) = AbortHandle::new_pair();
-            let address = [10, 0, 0, last].into();
-            let visitor = reserve.visit(address, Refused::Connections(1), task.clone());
-            (visitor, task)
+            let visiting = reserve.visit([10, 0, 0, last].into(), Refused::Connections(1));
+            visiting.now_or_never()
         };
-        let probe = visit(1);
-        let crowd: Vec<_> = (0..PLACES_MIN + 9).map(|_| visit(2)).collect();
-        assert!(!probe.1.is_aborted());
-        let displaced = crowd.iter().map(|(_, task)| task.is_aborted());
-        assert!(displaced.eq((0..crowd.len()).map(|place| place < 10)));
+        let has_notice = |visitor: &Visitor| visitor.notice.given().now_or_never().is_some();
+        let probe = visit(1).unwrap();
+        let mut crowd: Vec<_> = (1..PLACES_MIN).map(|_| visit(2).unwrap()).collect();
+        assert!(!has_notice(&probe));
+        let displaced = crowd.iter().map(has_notice);
+        assert!(displaced.eq((0..crowd.len()).map(|place| place < PLACES_MIN / 2)));
+        assert!(
+            visit(3).is_none(),
+            "no place is free before one of them has left"
+        );
+        crowd.remove(0);
+        assert!(visit(3).is_some());
         drop((probe, crowd));
         let visitors = reserve.visitors.lock();
-        assert_eq!((visitors.count, visitors.tasks.len()), (0, 0));
+        assert_eq!((visitors.count, visitors.by_address.len()), (0, 0));
     }
 }

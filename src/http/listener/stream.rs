@@ -45,6 +45,8 @@ pub(crate) struct Activity {
     counted: AtomicU32,
     /// Set while the last answer is [`Endless`](super::Endless).
     pub(crate) is_endless: AtomicBool,
+    /// Set if another node forwards requests on this connection.
+    pub(crate) is_of_node: AtomicBool,
 }
 
 impl Activity {
@@ -95,8 +97,10 @@ impl Watcher {
         limits: &ConnectionLimits,
         pressed: bool,
     ) -> Verdict {
-        // The pauses of an endless answer are longer than the short limit.
-        let (head, idle) = match pressed && !activity.is_endless() {
+        // The pauses of an endless answer are longer than the short limit. A node does not expect that limit: it could send a write
+        // just as the connection closes, and would never learn the outcome.
+        let is_spared = activity.is_endless() || activity.is_of_node.load(Ordering::Relaxed);
+        let (head, idle) = match pressed && !is_spared {
             true => (limits.head.min(PRESSED), limits.idle.min(PRESSED)),
             false => (limits.head, limits.idle),
         };
@@ -372,6 +376,17 @@ mod tests {
                 last,
                 "state {state}"
             );
+        }
+    }
+
+    #[test]
+    fn the_idle_connection_of_a_node_stays_while_places_are_few() {
+        let (activity, mut watcher) = (Activity::default(), Watcher::default());
+        activity.is_of_node.store(true, Ordering::Relaxed);
+        activity.set(ANSWERED);
+        for _ in 0..20 {
+            let verdict = watcher.look(&activity, &ConnectionLimits::default(), true);
+            assert_eq!(verdict, Verdict::Fine);
         }
     }
 

@@ -428,8 +428,33 @@ async fn neither_silent_connections_nor_those_of_nodes_keep_a_probe_out() {
     }
     let probed = last_words(connect().await, PROBE).await;
     assert!(probed.ends_with("answer"), "{probed}");
-    let displaced = tokio::time::timeout(PATIENCE, silent[0].read_u8()).await;
-    assert!(displaced.expect("the oldest one is closed").is_err());
+    let displaced = tokio::time::timeout(PATIENCE, last_words(&mut silent[0], b"")).await;
+    let told = displaced.expect("the oldest one is closed");
+    assert_eq!(told, "refused: Connections(1)");
+}
+
+#[tokio::test]
+async fn a_full_listener_responds_to_every_request_of_a_burst() {
+    for has_http2 in [false, true] {
+        let (address, _holder, _phase) = start_full(None, has_http2).await;
+        // These calls block the only thread, so all requests wait in the kernel before the listener sees the first one.
+        let requests = [FORWARDED, PROBE, REQUEST].into_iter().cycle();
+        let burst = Vec::from_iter(requests.take(3 * reserve::PLACES_MIN).map(|request| {
+            let mut stream = std::net::TcpStream::connect(address).unwrap();
+            io::Write::write_all(&mut stream, request).unwrap();
+            stream.set_nonblocking(true).unwrap();
+            (request, TcpStream::from_std(stream).unwrap())
+        }));
+        let mut open = Vec::new();
+        for (request, mut stream) in burst {
+            if request == REQUEST {
+                assert_eq!(last_words(stream, b"").await, "refused: Connections(1)");
+            } else {
+                read_answer(&mut stream).await;
+                open.push(stream);
+            }
+        }
+    }
 }
 
 #[tokio::test]
