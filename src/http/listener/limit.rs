@@ -43,6 +43,8 @@ pub struct ConnectionLimits {
     pub head_len_max: usize,
     /// Set if clients can use HTTP/2, too.
     pub has_http2: bool,
+    /// Set if only other nodes connect, with calls that they can repeat. Closing an idle connection then does no harm.
+    pub is_for_peers: bool,
 }
 
 impl ConnectionLimits {
@@ -51,6 +53,7 @@ impl ConnectionLimits {
         ConnectionLimits {
             connections_max: 512,
             per_address_max: 256,
+            is_for_peers: true,
             ..ConnectionLimits::default()
         }
     }
@@ -66,6 +69,7 @@ impl Default for ConnectionLimits {
             headers_max: 64,
             head_len_max: 32 << 10,
             has_http2: false,
+            is_for_peers: false,
         }
     }
 }
@@ -138,6 +142,12 @@ impl ConnectionLimit {
     /// Returns whether the listener is nearly full. Idle and slow connections are then closed sooner.
     pub(crate) fn is_pressed(&self) -> bool {
         self.free.available_permits() < self.max.div_ceil(8)
+    }
+
+    /// Returns whether `address` has more than half of the connections that it may have.
+    pub(crate) fn is_crowded_by(&self, address: IpAddr) -> bool {
+        let count = self.here.lock().get(&network(address)).copied();
+        count.unwrap_or(0) > self.address_max / 2
     }
 }
 

@@ -25,7 +25,7 @@ use std::cell::Cell;
 use std::convert::Infallible;
 use std::io;
 use std::io::ErrorKind;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -269,6 +269,7 @@ impl Entrance {
             unread,
             certified,
             place,
+            from: from.ip(),
             is_http2: is_http2 == Some(true),
         })
     }
@@ -281,6 +282,7 @@ struct Opened {
     unread: Bytes,
     certified: Option<Certified>,
     place: Place,
+    from: IpAddr,
     is_http2: bool,
 }
 
@@ -348,7 +350,7 @@ async fn connection<A: Future<Output = Response> + Send>(
     let (upgraded_phase, is_first) = (phase.clone(), Cell::new(true));
     let service = service_fn(move |mut request: Request<Incoming>| {
         // Only the first request counts, so that the others cost no look-up.
-        if is_first.replace(false) {
+        if is_first.replace(false) && !limits.is_for_peers {
             let is_forwarded = request.headers().contains_key(FORWARDED_HEADER);
             let is_of_node = is_of_node(is_encrypted, owner.as_ref(), is_forwarded);
             marks.is_of_node.store(is_of_node, Ordering::Relaxed);
@@ -385,7 +387,7 @@ async fn connection<A: Future<Output = Response> + Send>(
         .max_headers(limits.headers_max)
         .max_header_size(limits.head_len_max);
     let mut serving = pin!(builder.serve_connection(io, service).with_upgrades());
-    let supervisor = Supervisor::new(activity, limits, door, certified, phase);
+    let supervisor = Supervisor::new(activity, limits, (door, opened.from), certified, phase);
     // A set polls a future only after this future was woken. Without the set, each request would also poll the timer and the phase.
     let mut orders = FuturesUnordered::from_iter([supervisor.next()]);
     loop {
@@ -429,6 +431,7 @@ struct Supervisor {
     tick: Interval,
     limits: ConnectionLimits,
     door: Arc<ConnectionLimit>,
+    from: IpAddr,
     certified: Option<Certified>,
     phase: watch::Receiver<Phase>,
     /// Set after the connection was told that the node stops.
@@ -439,7 +442,7 @@ impl Supervisor {
     fn new(
         activity: Arc<Activity>,
         limits: ConnectionLimits,
-        door: Arc<ConnectionLimit>,
+        (door, from): (Arc<ConnectionLimit>, IpAddr),
         certified: Option<Certified>,
         phase: watch::Receiver<Phase>,
     ) -> Supervisor {
@@ -452,6 +455,7 @@ impl Supervisor {
             tick,
             limits,
             door,
+            from,
             certified,
             phase,
             is_told: false,
@@ -470,7 +474,9 @@ impl Supervisor {
                 _ = self.tick.tick() => {
                     // A late check would otherwise leave the pulse for good.
                     self.tick.reset_at((next_pulse(PULSE) + (TICK - PULSE)).into());
-                    let is_pressed = self.door.is_pressed();
+                    // The end of a dead connection never arrives. Those of a peer must not keep its new ones out.
+                    let is_pressed = self.door.is_pressed()
+                        || (self.limits.is_for_peers && self.door.is_crowded_by(self.from));
                     match self.watcher.look(&self.activity, &self.limits, is_pressed) {
                         // The client can connect again with a new certificate.
                         Verdict::Fine if self.certified.as_ref().is_some_and(Certified::has_ended) => {

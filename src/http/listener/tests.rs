@@ -279,6 +279,31 @@ async fn a_dribbled_head_is_cut_off_and_an_idle_connection_is_not() {
     read_answer(&mut idle).await;
 }
 
+#[tokio::test]
+async fn dead_connections_of_a_peer_make_room_for_its_new_ones() {
+    let limits = ConnectionLimits {
+        per_address_max: 4,
+        idle: PATIENCE * 2,
+        ..ConnectionLimits::peers()
+    };
+    let (address, _phase, _serving) = start(limits);
+    let connect = async || {
+        let mut stream = TcpStream::connect(&address).await.unwrap();
+        stream.write_all(REQUEST).await.unwrap();
+        read_answer(&mut stream).await;
+        stream
+    };
+    let mut dead = [
+        connect().await,
+        connect().await,
+        connect().await,
+        connect().await,
+    ];
+    let ends = dead.iter_mut().map(|stream| Box::pin(stream.read_u8()));
+    let first = tokio::time::timeout(PATIENCE, futures_util::future::select_all(ends)).await;
+    assert!(first.expect("one of them is closed").0.is_err());
+}
+
 /// Length of a piece of a long answer, in bytes. Taking one piece counts as progress of the client.
 const PIECE: usize = 64 << 10;
 
