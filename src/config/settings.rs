@@ -262,7 +262,7 @@ settings! {
     BACKUPS: backup_target, Text("DIR|s3://BUCKET/FOLDER"), backup.target, unset "no continuous backups";
         "Existing directory or bucket for continuous backups, the same for all nodes; a bucket needs the variables AWS_*"
     BACKUPS: backup_key_file, Text("FILE"), backup.key_file, unset "backups are not encrypted";
-        "File of `quorate backup new-key`, whose newest key encrypts the backups; a new key needs no restart"
+        "File of `quorate backup new-key`, whose newest key encrypts the backups and their downloads; a new key needs no restart"
     BACKUPS: backup_log_every, Time(100, 60 * SEC), backup.log_every;
         "Interval between uploads of the log; if all nodes are lost, the writes of about this time are lost too"
     BACKUPS: backup_full_every, Time(SEC, 365 * 24 * 3600 * SEC), backup.full_every;
