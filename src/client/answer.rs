@@ -159,7 +159,7 @@ impl<T> Written<Created<T>> {
 /// The reason why a call failed. The variant of the error tells whether the change may have been applied.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// The request was refused and certainly not applied. A retry would get the same response.
+    /// The request was refused and certainly not applied. [`Problem::is_final`] tells whether it could succeed later.
     #[error(transparent)]
     Rejection(Box<Rejection>),
     /// No node could execute the request in time. The request was certainly not applied, and a later attempt may
@@ -193,6 +193,8 @@ pub struct Problem {
     pub outcome: String,
     /// Set if a retry of the request may succeed.
     pub retryable: bool,
+    /// Set if no copy of the request can ever succeed. Only this settles an earlier call whose outcome was unknown.
+    pub is_final: bool,
     /// Id of the request. If the node logs requests, its log output contains the same id.
     pub request_id: String,
     /// All errors found in the request.
@@ -223,6 +225,7 @@ impl From<ProblemBody<'_, ProblemExtra>> for Problem {
             detail: body.detail.into_owned(),
             outcome: body.outcome.into_owned(),
             retryable: body.retryable,
+            is_final: body.is_final,
             request_id: body.request_id.into_owned(),
             errors: body.errors,
             index: body.extra.index,

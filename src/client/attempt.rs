@@ -8,6 +8,7 @@ use hyper::{Response, StatusCode};
 use super::answer::{Error, OF_A_NODE, Problem, Rejection, Unavailable, Unknown, parsed};
 use super::pool::{Content, Lost, SendError, url};
 use super::request::{Ask, Key, Repeat};
+use crate::api::batch::{BatchResult, BatchResults};
 use crate::api::problem::Outcome;
 
 /// The error code for a server that refuses the certificate of this client.
@@ -18,7 +19,7 @@ const CERTIFICATE_REFUSED: &str = "certificate_refused";
 pub enum Attempt {
     /// The request was executed.
     Done(Response<Content>),
-    /// The request was refused and changed nothing. A retry would also be refused.
+    /// The request was refused and changed nothing. A retry at once would not help.
     Refused(Problem),
     /// The request changed nothing, but a retry may succeed.
     NotNow(NotNow),
@@ -214,7 +215,7 @@ impl Fate {
     pub fn add(&mut self, ask: &Ask, attempt: Attempt) -> Step {
         self.attempts += 1;
         match attempt {
-            Attempt::Done(response) => Step::Over(Ok(response)),
+            Attempt::Done(response) => Step::Over(self.done(ask, response)),
             Attempt::Refused(problem) => Step::Over(Err(self.refused(ask, problem))),
             Attempt::NotNow(why) => {
                 // No earlier attempt can have been applied, so a single attempt without a key cannot execute the write
@@ -277,9 +278,35 @@ impl Fate {
         }))
     }
 
+    /// The response to a batch is a success even if it has refusals, for which the rule of [`Fate::refused`] holds.
+    fn done(&self, ask: &Ask, response: Response<Content>) -> Result<Response<Content>, Error> {
+        let is_partial = response.status() == StatusCode::MULTI_STATUS;
+        // With an idempotency key, each attempt gets the same results.
+        let Some(doubt) = self
+            .doubt
+            .as_ref()
+            .filter(|_| is_partial && ask.key().is_none())
+        else {
+            return Ok(response);
+        };
+        let is_open = |row: &BatchResult<'_>| row.code.is_some() && row.is_final != Some(true);
+        let batch: Result<BatchResults, _> = serde_json::from_slice(&response.body().whole());
+        match batch
+            .ok()
+            .and_then(|batch| batch.results.into_iter().find(is_open))
+        {
+            Some(BatchResult { id, detail, .. }) => {
+                let why = format!("{}; then {id}: {}", doubt.why, detail.unwrap_or_default());
+                Err(self.unknown(ask, why, None))
+            }
+            None => Ok(response),
+        }
+    }
+
+    /// An earlier attempt may still be on its way, so after a doubt only the node can say that a refusal holds for that one too.
     fn refused(&self, ask: &Ask, problem: Problem) -> Error {
         match &self.doubt {
-            Some(doubt) if !is_proof(ask, &problem) => {
+            Some(doubt) if !problem.is_final => {
                 let why = format!("{}; then {problem}", doubt.why);
                 self.unknown(ask, why, doubt.check.clone())
             }
@@ -309,21 +336,6 @@ fn is(why: &NotNow, code: &str) -> bool {
     why.problem
         .as_ref()
         .is_some_and(|problem| problem.code == code)
-}
-
-/// Returns true if the refusal `problem` proves that no earlier attempt was applied, and that none can still be applied
-/// later.
-///
-/// A refusal by the replicated state is proof, because the state remembers it under the id of the transfer or the
-/// idempotency key. A refusal by a single node is no proof, because a node of another version may accept the same
-/// request.
-fn is_proof(ask: &Ask, problem: &Problem) -> bool {
-    match ask.repeat() {
-        // A freeze leaves the id free, so a delayed copy of the request can be posted after it.
-        Repeat::ById if problem.code == "account_frozen" => false,
-        Repeat::ById | Repeat::ByKey(_) => problem.index.is_some(),
-        Repeat::Read | Repeat::Never => false,
-    }
 }
 
 #[cfg(test)]

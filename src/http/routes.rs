@@ -7,7 +7,6 @@ use std::pin::Pin;
 use axum::http::{HeaderValue, Method, header};
 
 use crate::app::Shared;
-use crate::core::request::IDEMPOTENCY_KEY;
 use crate::core::{ClientRequest, Matched, Repeat, Result, Rules, choose_media};
 use crate::input::check_content;
 use crate::meter::Meter;
@@ -196,7 +195,7 @@ impl Router {
         if repeat != Repeat::Read {
             check_content(&call.headers)?;
         }
-        if repeat.knows_keys() && call.headers.contains_key(IDEMPOTENCY_KEY) {
+        if call.is_keyed() {
             Box::pin(find_quoted_key(app, call)).await?;
         }
         let answer = handler.call(app, call).await?;

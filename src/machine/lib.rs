@@ -63,5 +63,5 @@ pub use commands::*;
 pub use idempotency::{ForgottenRecord, KeyedCommand, ReplyRecord};
 pub use memory::Memory;
 pub use record::{Position, Record};
-pub use reply::{Exceeded, Rejection, Replayed, Reply, TransferResult};
+pub use reply::{Exceeded, Permanence, Rejection, Replayed, Reply, TransferResult};
 pub use store::{Account, AuxiliaryRow, Fault, Ledger, OldReply, RowChange, Store, StoredReply};

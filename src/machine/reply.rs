@@ -273,6 +273,17 @@ pub enum Rejection {
     FixedPartRepeated,
 }
 
+/// For how long a refusal holds, if the request is sent again without an idempotency key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Permanence {
+    /// The request can succeed once the state has changed.
+    Passing,
+    /// The posting is never accepted. Its transaction can still succeed if the posting may be skipped.
+    OfPosting,
+    /// The request never succeeds.
+    OfRequest,
+}
+
 /// The reason why the refund of a payment must not return only its parts. From cluster version 8 on, it is always the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Obstacle {
@@ -380,10 +391,28 @@ impl Rejection {
         None
     }
 
+    /// Returns for how long this refusal holds. Clients report only a permanent one as certain, so the list names what is known to be
+    /// permanent, and a new refusal is passing.
+    pub fn permanence(&self) -> Permanence {
+        match self {
+            _ if self.remembered_as().is_some() => Permanence::OfRequest,
+            // No id becomes free again, and no hold opens again.
+            Rejection::ExistsWithDifferentFields { .. }
+            | Rejection::ChainOpen
+            | Rejection::HoldEnded { .. }
+            | Rejection::LedgerLeftOut { .. } => Permanence::OfRequest,
+            // Accounts keep their ledger, transfers their kind, and days their close.
+            Rejection::AmountMustNotBeZero
+            | Rejection::AccountsMustDiffer
+            | Rejection::LedgerMismatch
+            | Rejection::WrongKind
+            | Rejection::DateClosed { .. } => Permanence::OfPosting,
+            _ => Permanence::Passing,
+        }
+    }
+
     /// Returns the number of this refusal in the record of a transfer (see [`refusal`]), or `None` if the refusal is
-    /// not stored in the journal. A refusal that depends on the current state is stored, because a retry could
-    /// otherwise get another result. The other refusals of a transfer are not stored, because a retry gets them again
-    /// anyway. [`Rejection::ChainFailed`] depends on other transfers. It is stored only for the first posting of a transaction.
+    /// not stored in the journal, so that the id stays free. [`Rejection::ChainFailed`] depends on other transfers. It is stored only for the first posting of a transaction.
     pub fn remembered_as(&self) -> Option<u16> {
         match self {
             Rejection::DebitAccountNotFound => Some(refusal::DEBIT_ACCOUNT_NOT_FOUND),

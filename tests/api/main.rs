@@ -30,6 +30,7 @@ mod events;
 mod facts;
 mod files;
 mod filters;
+mod finality;
 mod freshness;
 mod full;
 mod headers;

@@ -273,6 +273,14 @@ class ProxiedPayments:
             forward(proxy.picked[0])
         self.assertEqual(self.balance(), "95.00")
 
+    def test_a_refusal_that_can_end_settles_no_unknown_outcome(self):
+        late = self.proxy(None, forward)
+        self.q.transaction(self.tid, [self.posting("10.00"), self.posting("3.00", kind="hold")])
+        with self.fails("Unknown", "wrong_kind"):
+            self.connect(late).refund(f"{self.tid}r", self.tid)
+        self.q.void(f"{self.tid}v", f"{self.tid}/2")
+        self.assertEqual(forward(late.picked[0])[0], 201)
+
     def test_a_repeated_unfreeze_does_not_end_a_newer_freeze(self):
         with self.fails("Unknown") as caught:
             self.connect(self.proxy(lose_answer, FULL)).unfreeze_account(self.wallet)

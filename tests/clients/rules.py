@@ -51,7 +51,7 @@ class Outcomes:
         self.q.put(self.name, "v", if_absent=True, idempotency_key=caught.exception.idempotency_key)
 
     def test_each_series_of_answers_has_its_outcome(self):
-        invalid, unproven, proven = problem(400, "invalid_value"), problem(403, "forbidden"), problem(422, "exceeds_credits", index="5")
+        invalid, unproven, proven = problem(400, "invalid_value"), problem(403, "forbidden"), problem(422, "exceeds_credits", index="5", final=True)
         for error, *script in [
             ("Unavailable", BUSY, FULL), ("Unavailable", problem(421, "not_leader"), FULL), ("Unavailable", (404, {}, b""), FULL),
             ("Refused", invalid), ("Unauthorized", BUSY, unproven), ("Refused", None, proven), ("Refused", (413, {}, b"")),
@@ -113,7 +113,7 @@ class Outcomes:
             client.delete("k")
 
     def test_every_framing_of_an_answer_is_read_and_a_cut_one_is_not(self):
-        _, _, body = problem(422, "exceeds_credits", index="5")
+        _, _, body = problem(422, "exceeds_credits", index="5", final=True)
         head = b"HTTP/1.1 422 X\r\nQuorate-Served-By: 1\r\nConnection: close\r\n"
         chunked = head + b"Transfer-Encoding: chunked\r\n\r\n5\r\n%b\r\n%x\r\n%b\r\n" % (body[:5], len(body) - 5, body[5:])
         for error, answer in [

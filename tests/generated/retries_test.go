@@ -34,7 +34,7 @@ var (
 	timedOut  = problem(504, "commit_timeout", "unknown", true, "")
 	noLeader  = problem(503, "no_leader", "not_applied", true, "")
 	expired   = problem(401, "unauthenticated", "not_applied", false, "")
-	noFunds   = problem(422, "exceeds_credits", "not_applied", false, `"index": "9",`)
+	noFunds   = problem(422, "exceeds_credits", "not_applied", false, `"index": "9", "final": true,`)
 	frozen    = problem(422, "account_frozen", "not_applied", false, `"index": "9",`)
 	// The deadline passes during the pause after this reply.
 	diskFull = problem(507, "disk_full", "not_applied", true, "")
@@ -58,9 +58,9 @@ func TestRetries(t *testing.T) {
 	}{
 		"a lost response is repeated":       {[]reply{hangUp, exists}, nil},
 		"all transient errors are repeated": {[]reply{timedOut, noLeader, proxyPage, emptyPage, exists}, nil},
-		"a first refusal is final":          {[]reply{noLeader, expired}, errRefused},
-		"a first freeze is final":           {[]reply{frozen}, errRefused},
-		"a refusal with an index settles":   {[]reply{timedOut, noFunds}, errRefused},
+		"a first refusal is certain":        {[]reply{noLeader, expired}, errRefused},
+		"a first freeze is certain":         {[]reply{frozen}, errRefused},
+		"a final refusal settles":           {[]reply{timedOut, noFunds}, errRefused},
 		"another refusal does not":          {[]reply{timedOut, noLeader, expired}, errUnknown},
 		"an empty page leaves it open":      {[]reply{emptyPage, expired}, errUnknown},
 		"a freeze does not settle":          {[]reply{hangUp, frozen}, errUnknown},

@@ -63,6 +63,10 @@ pub struct BatchResult<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub detail: Option<String>,
+    /// In a refusal, true if no copy of this request can ever post the transfer.
+    #[serde(rename = "final", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub is_final: Option<bool>,
     /// The place of the posting that was refused in its transaction, from 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::small, required = false)]
@@ -133,6 +137,7 @@ impl<'a> BatchResult<'a> {
             result,
             code: None,
             detail: None,
+            is_final: None,
             posting: None,
             created_index: None,
             refused_at: None,

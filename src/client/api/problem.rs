@@ -15,6 +15,8 @@ pub struct ProblemBody<'a, E> {
     pub outcome: Cow<'a, str>,
     #[serde(default)]
     pub retryable: bool,
+    #[serde(default, rename = "final")]
+    pub is_final: bool,
     #[serde(default)]
     pub request_id: Cow<'a, str>,
     /// The other fields.

@@ -10,7 +10,7 @@ enum Event {
     Done,
     /// The state refused the request.
     No,
-    /// The state refused the request, and remembers that only under an idempotency key.
+    /// The state refused the request, but not for ever.
     Frozen,
     /// A node could not parse the request.
     Unreadable,
@@ -175,6 +175,7 @@ fn refusal(status: u16, code: &str, outcome: &str, index: Option<&str>) -> Respo
     let body = serde_json::json!({
         "status": status, "code": code, "detail": "x", "outcome": outcome,
         "retryable": matches!(status, 408 | 429 | 500..), "index": index,
+        "final": code == "exceeds_credits",
     });
     Response::builder()
         .status(status)
@@ -266,9 +267,9 @@ fn another_program_that_knows_no_such_path_has_not_applied_a_write() {
 }
 
 #[test]
-fn a_freeze_proves_nothing_about_an_earlier_attempt_without_a_key() {
+fn only_a_final_refusal_settles_an_earlier_attempt() {
     let by_id = Ask::post("/v1/transfers", &(), Repeat::ById);
     assert_eq!(told(&by_id, &[Busy, Event::Frozen]), ".-");
     assert_eq!(told(&by_id, &[Lost, Event::Frozen]), ".?");
-    assert_eq!(told(&by_key(), &[Lost, Event::Frozen]), ".-");
+    assert_eq!(told(&by_key(), &[Lost, Event::Frozen]), ".?");
 }

@@ -1,8 +1,9 @@
 //! Error responses. The body of each is a *problem document*: a JSON object in the format `application/problem+json` (RFC 9457).
 //!
 //! A handler returns an [`ApiError`]. `ClientService` converts it to a response, and adds the request id and this node's view of
-//! the cluster. Clients can rely on two fields of every error: `code` is stable, and `outcome` tells whether the requested change
-//! may have been made. All validation errors of a request are collected in [`Problems`], so that a client sees more than the first one.
+//! the cluster. Clients can rely on three fields of every error: `code` is stable, `outcome` tells whether the requested change
+//! may have been made, and `final` whether another copy of the request can still make it.
+//! All validation errors of a request are collected in [`Problems`], so that a client sees more than the first one.
 
 pub use crate::core::code::{Code, Outcome};
 
@@ -11,8 +12,8 @@ use quorate_client::api::problem::InvalidPart;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::reply::fields;
 use quorate_machine::{
-    Exceeded, Fault, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX, TransferResult,
-    idempotency,
+    Exceeded, Fault, Permanence, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
+    TransferResult, idempotency,
 };
 use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
 use quorate_storage::state::{Archived, ReadFault};
@@ -21,6 +22,28 @@ use serde_json::{Map, Value, json};
 use crate::core::budget::Budget;
 use crate::core::headers::{INDEX, REPLAYED, SERVER_TIMING, Timing, mod_index_value};
 use crate::core::shown::Shown;
+
+/// Tells whether another copy of a refused request can still succeed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Finality {
+    /// It can, for example at another node or in a later state.
+    Open,
+    /// The replicated state has refused the request, and stores that under its idempotency key, if it has one.
+    WithKey,
+    /// It cannot.
+    Final,
+}
+
+impl Finality {
+    /// Returns the finality that a refusal has only because it is in this reply of the state machine.
+    pub fn of_reply(reply: &Reply) -> Finality {
+        match reply {
+            // These two are not stored under the key.
+            Reply::Rejected(Rejection::Deferred | Rejection::IdempotencyKeysFull) => Finality::Open,
+            _ => Finality::WithKey,
+        }
+    }
+}
 
 /// The content of an error response.
 #[derive(Clone, Debug)]
@@ -31,6 +54,8 @@ pub struct Problem {
     pub detail: String,
     /// Tells whether the requested change may have been made.
     pub outcome: Outcome,
+    /// Tells whether the same request can still succeed.
+    pub finality: Finality,
     /// Additional JSON fields of this error, such as `fields` or `current`.
     pub extra: Map<String, Value>,
     /// Validation errors of the request, if there are any.
@@ -48,6 +73,7 @@ impl Problem {
             code,
             detail: detail.into(),
             outcome: code.outcome(),
+            finality: Finality::Open,
             grpc_code: None,
             extra: Map::new(),
             errors: Vec::new(),
@@ -67,6 +93,14 @@ impl Problem {
         self
     }
 
+    /// Marks the refusal as one that every copy of the request gets, if `is_final` is set.
+    pub fn final_if(mut self, is_final: bool) -> Problem {
+        if is_final {
+            self.finality = Finality::Final;
+        }
+        self
+    }
+
     /// Adds the log index of the refused command.
     pub fn at(self, index: u64) -> Problem {
         self.with("index", index.to_string())
@@ -75,7 +109,8 @@ impl Problem {
 
     /// Adds the log index of the refused command, and marks a stored reply as such.
     pub fn written(self, written: &Written) -> Problem {
-        let problem = self.at(written.index);
+        let mut problem = self.at(written.index);
+        problem.finality = problem.finality.max(Finality::of_reply(&written.reply));
         match written.replayed {
             true => problem.header(REPLAYED, HeaderValue::from_static("true")),
             false => problem,
@@ -327,6 +362,7 @@ impl From<Fault> for ApiError {
 impl From<Rejection> for Problem {
     fn from(rejection: Rejection) -> Problem {
         let problem = Problem::new(Code::of_refusal(&rejection), describe_refusal(&rejection));
+        let problem = problem.final_if(rejection.permanence() == Permanence::OfRequest);
         match rejection {
             Rejection::PreconditionFailed {
                 current: Some(current),

@@ -6,7 +6,7 @@ use quorate_client::api::problem::ProblemBody;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use crate::core::error::{Outcome, Problem, ValidationErrors};
+use crate::core::error::{Finality, Outcome, Problem, ValidationErrors};
 use crate::core::request::ClientRequest;
 
 /// The fields of an error response beside those of [`ProblemBody`].
@@ -37,6 +37,11 @@ impl Problem {
             detail: self.detail.as_str().into(),
             outcome: outcome.name().into(),
             retryable: code.retryable() && (outcome == Outcome::NotApplied || call.is_retry_safe()),
+            is_final: match self.finality {
+                Finality::Open => false,
+                Finality::WithKey => call.is_keyed(),
+                Finality::Final => true,
+            },
             request_id: call.request_id.as_str().into(),
             extra: ProblemContext {
                 r#type: format!("/errors/{}", code.name()),

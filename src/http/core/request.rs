@@ -174,6 +174,11 @@ impl ClientRequest {
         }
     }
 
+    /// Returns whether the replicated state stores its reply to this request, so that every copy gets the same.
+    pub fn is_keyed(&self) -> bool {
+        self.rules().repeat.knows_keys() && self.headers.contains_key(IDEMPOTENCY_KEY)
+    }
+
     /// Returns whether another node forwarded the request to this node.
     pub fn is_forwarded(&self) -> bool {
         let mut values = values(&self.headers, FORWARDED_HEADER);

@@ -162,7 +162,15 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
         results,
         (0..drafts.len()).map(|place| place..place + 1),
     );
-    let mut results = explain(app, call, written.index, &mut drafts, results).await?;
+    let mut results = explain(
+        app,
+        call,
+        written.index,
+        Chains::OfTransfers,
+        &mut drafts,
+        results,
+    )
+    .await?;
     for (place, postings) in skipped {
         results.results[place].skipped = postings;
     }
@@ -350,7 +358,15 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         drafts.swap(which, *place);
     }
     let postings = &mut drafts[..places.len()];
-    let mut explained = explain(app, call, written.index, postings, &results).await?;
+    let mut explained = explain(
+        app,
+        call,
+        written.index,
+        Chains::Transactions,
+        postings,
+        &results,
+    )
+    .await?;
     for (which, (fate, (id, posting))) in explained.results.iter_mut().zip(requested).enumerate() {
         fate.id = id;
         match results[which] {
@@ -379,6 +395,7 @@ async fn explain<'d>(
     app: &Shared,
     call: &ClientRequest,
     index: u64,
+    chains: Chains,
     drafts: &'d mut [Draft<'_>],
     results: &[TransferResult],
 ) -> Result<Results<'d>> {
@@ -394,7 +411,41 @@ async fn explain<'d>(
         });
     let earlier = find_earlier(app, refused.collect(), index).await?;
     let sees_all = call.check_access(Scope::Ledger, Access::Read, "").is_ok();
-    Ok(describe(index, drafts, results, earlier, sees_all))
+    let mut described = describe(index, drafts, results, earlier, sees_all);
+    if described.summary.refused > 0 {
+        mark_final(
+            &mut described.results,
+            drafts,
+            results,
+            chains,
+            call.is_keyed(),
+        );
+    }
+    Ok(described)
+}
+
+/// Says in each refusal among `rows` whether another copy of the request can still post its transfer.
+fn mark_final(
+    rows: &mut [BatchResult<'_>],
+    drafts: &[Draft<'_>],
+    results: &[TransferResult],
+    chains: Chains,
+    is_keyed: bool,
+) {
+    // A transaction has one row, so only transfers fail because of other rows.
+    let lies_in_chain = |draft: &Draft<'_>| chains == Chains::OfTransfers && draft.linked;
+    let mut start = 0;
+    for chain in drafts.split_inclusive(|draft| !lies_in_chain(draft)) {
+        let span = start..start + chain.len();
+        start = span.end;
+        let has_lasting_cause = chain.iter().zip(&results[span.clone()]).any(|pair| {
+            matches!(pair, (draft, TransferResult::Refused(why)) if draft.is_refused_for_ever(why))
+        });
+        let refused = rows[span]
+            .iter_mut()
+            .filter(|row| row.result == BatchFate::Refused);
+        refused.for_each(|row| row.is_final = Some(is_keyed || has_lasting_cause));
+    }
 }
 
 /// Reads the transfers of a body, in the format that its `Content-Type` declares.
@@ -557,7 +608,12 @@ fn refusal(results: &Results<'_>) -> Problem {
             format!("the ledger has posted {posted} of the batch, and refused {refused}"),
         ),
     };
+    let is_final = results
+        .results
+        .iter()
+        .all(|row| row.is_final != Some(false));
     let problem = Problem::new(code, counts + &cause.unwrap_or_default())
+        .final_if(is_final)
         .with("summary", json!(results.summary))
         .with("results", json!(results.results));
     if is_repeated(results) {

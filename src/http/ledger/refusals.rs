@@ -32,7 +32,8 @@ pub async fn refused(
         }
         _ => Some(draft.refusal(&rejection)),
     };
-    let error = ApiError::from(Problem::from(rejection).written(written));
+    let problem = Problem::from(rejection).final_if(draft.is_refused_for_ever(&rejection));
+    let error = ApiError::from(problem.written(written));
     let error = match detail {
         Some(detail) => error.explained(detail),
         None => without_fields(error),

@@ -100,6 +100,7 @@ fn optional_members() -> Vec<Member<Schema>> {
     let mut errors = Array::new(Ref::from_schema_name(INVALID));
     errors.max_items = Some(LISTED_MAX);
     vec![
+        ("final", schema::flag().into(), "True if no copy of this request can ever succeed. Only this settles an earlier attempt with an unknown outcome."),
         ("index", digits(), "The log index at which the state refused the write, or of the state that was read."),
         ("check", text(), "If the outcome is unknown: the path where the result can be read."),
         ("errors", errors.into(), "The invalid parts of the request."),

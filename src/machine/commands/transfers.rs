@@ -29,12 +29,11 @@
 //! Freezes (`commands/freezes.rs`) come after row 8.
 //! Credit limits (`commands/credit.rs`) and sweeps (`commands/sweeps.rs`) extend the last two rows.
 //!
-//! A refusal that depends on the current state is *remembered*: it is journaled under the id of the transfer. Every
+//! A refusal for the state of an account is *remembered*: it is journaled under the id of the transfer. Every
 //! retry then gets the same refusal, even if the missing account has been created or the balance has become sufficient
 //! in the meantime. The reason is that the client may already have acted on the refusal, so a late retry must not post
-//! the transfer. The other refusals do not depend on the current state, because accounts never move to another ledger.
-//! A retry therefore gets the same refusal even though nothing is recorded, and the client can use the id for a
-//! corrected request.
+//! the transfer. After the other refusals, the client can use the id for a corrected request.
+//! [`Rejection::permanence`] says whether an unchanged one can still succeed.
 //!
 //! # Linked chains
 //! A chain consists of consecutive `linked` transfers of a batch and the one transfer after them. Either all transfers

@@ -10,7 +10,7 @@ class Error(Exception):
 
 
 class Refused(Error):
-    """The call changed nothing, and a repetition would be refused too."""
+    """The call changed nothing, and a repetition at once would be refused too."""
 
     def __init__(self, problem: dict[str, Any]) -> None:
         super().__init__(problem)
@@ -18,6 +18,8 @@ class Refused(Error):
         self.problem = problem
         #: The stable error code, such as `exceeds_credits`.
         self.code: str = problem["code"]
+        #: No copy of the request can ever succeed. Only this settles an earlier call that has raised `Unknown`.
+        self.is_final: bool = problem.get("final", False)
 
     def __str__(self) -> str:
         return describe(self.problem)

@@ -63,7 +63,8 @@ class Fate:
         headers = self._request.headers
         if problem["outcome"] != "not_applied":
             self._may_be_applied(self._why)
-        elif not is_passing and self._doubt and not self._is_final(problem):
+        elif not is_passing and self._doubt and not problem.get("final"):
+            # The earlier attempt may still be on its way, and succeed in a later state.
             raise Unknown(f"{self._doubt}; then {self._why}", headers.get("idempotency-key"))
         elif not is_passing:
             raise to_refusal(problem)
@@ -95,8 +96,3 @@ class Fate:
     def _may_be_applied(self, failure: str) -> None:
         if self._request.method != "GET":
             self._doubt = self._doubt or failure
-
-    def _is_final(self, refusal: dict[str, Any]) -> bool:
-        """Tells whether a refusal also holds for an earlier attempt, which may still be on its way to another node."""
-        # Only the replicated state can promise that. A freeze can end, and its refusal is stored only under an idempotency key.
-        return refusal.get("index") is not None and (refusal["code"] != "account_frozen" or "idempotency-key" in self._request.headers)

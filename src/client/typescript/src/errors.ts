@@ -5,16 +5,19 @@ import type { Json } from "./call.js";
 /** A call has failed. The subclass tells whether it may have changed something. */
 export class QuorateError extends Error {}
 
-/** The call changed nothing, and a repetition would be refused too. */
+/** The call changed nothing, and a repetition at once would be refused too. */
 export class Refused extends QuorateError {
   override name = "Refused";
   /** The stable error code, such as `exceeds_credits`. */
   readonly code: string;
+  /** No copy of the request can ever succeed. Only this settles an earlier call that has thrown `Unknown`. */
+  readonly isFinal: boolean;
 
   /** `problem` is the problem document of the node. */
   constructor(readonly problem: Json) {
     super(describe(problem));
     this.code = problem.code;
+    this.isFinal = problem.final ?? false;
   }
 }
 

@@ -48,7 +48,8 @@ export class Fate {
     if (problem.outcome !== "not_applied") {
       this.#mayBeApplied(this.#why);
     } else if (!isPassing) {
-      throw this.#doubt && !this.#isFinal(problem) ? new Unknown(`${this.#doubt}; then ${this.#why}`, headers["idempotency-key"]) : toRefusal(problem);
+      // An earlier attempt may still be on its way, and succeed in a later state.
+      throw this.#doubt && !problem.final ? new Unknown(`${this.#doubt}; then ${this.#why}`, headers["idempotency-key"]) : toRefusal(problem);
     } else if (problem.code === "idempotency_keys_full" && !this.#doubt && HAS_MADE_KEY in headers) {
       // No attempt can have been applied, so a single one without the key cannot execute the write twice.
       delete headers["idempotency-key"];
@@ -78,11 +79,5 @@ export class Fate {
 
   #mayBeApplied(failure: string): void {
     if (this.request.method !== "GET") this.#doubt ||= failure;
-  }
-
-  /** Tells whether a refusal also holds for an earlier attempt, which may still be on its way to another node. */
-  #isFinal(refusal: Json): boolean {
-    // Only the replicated state can promise that. A freeze can end, and its refusal is stored only under an idempotency key.
-    return refusal.index != null && (refusal.code !== "account_frozen" || "idempotency-key" in this.request.headers);
   }
 }

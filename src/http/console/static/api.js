@@ -17,8 +17,8 @@ export class Failure extends Error {
     this.code = problem.code || 'no_answer';
     // The error page of a proxy does not tell the outcome.
     this.outcome = problem.outcome || (method === 'GET' ? 'not_applied' : 'unknown');
-    /** Whether the replicated state refused the request. This also settles earlier attempts with the same transfer id. */
-    this.isFinal = problem.index !== undefined;
+    /** Whether no copy of the request can ever succeed. This also settles earlier attempts. */
+    this.isFinal = problem.final === true;
   }
 }
 

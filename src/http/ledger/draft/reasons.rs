@@ -5,7 +5,9 @@
 use quorate_machine::notes::{Source, Statement};
 use quorate_machine::postings::Tie;
 use quorate_machine::reply::{Obstacle, fields};
-use quorate_machine::{Balance, Ending, Exceeded, Rejection, Step, TransferResult, decimal};
+use quorate_machine::{
+    Balance, Ending, Exceeded, Permanence, Rejection, Step, TransferResult, decimal,
+};
 use quorate_storage::state::{AccountWithCredit, Reading};
 
 use super::referred::Referred;
@@ -168,6 +170,21 @@ impl Draft<'_> {
         let is_whole =
             matches!(self.step, Step::Refund { .. }) && self.amount == 0 && !payment.is_shared;
         is_whole.then(|| (self.id.to_string(), payment.amount))
+    }
+
+    /// Returns whether every copy of the request is refused, if this transfer has got `rejection`.
+    pub fn is_refused_for_ever(&self, rejection: &Rejection) -> bool {
+        // A refund of a whole order is refused for its open hold, but skips that hold once it has ended.
+        let is_one_of_several = self
+            .referred
+            .as_ref()
+            .is_some_and(|it| it.posting.is_some());
+        let is_optional = self.terms.as_ref().is_some_and(|it| it.label.is_optional);
+        match rejection.permanence() {
+            Permanence::Passing => false,
+            Permanence::OfPosting => !is_one_of_several && !is_optional && self.tie() != Tie::Part,
+            Permanence::OfRequest => true,
+        }
     }
 
     /// Returns a human-readable reason why the ledger refused this transfer.

@@ -181,8 +181,7 @@ const newId = () => crypto.randomUUID?.() ?? `${Date.now()}-${Math.random()}`;
 
 /**
  * Returns a function that sends postings. The next attempt has the same id until the cluster has
- * posted or refused the transfer, so that nothing moves twice. An error of a single node proves
- * nothing about earlier attempts.
+ * posted the transfer or refused it for ever, so that nothing moves twice.
  */
 export function useTransfer(done) {
   const [id, setId] = useState(newId);
@@ -197,8 +196,7 @@ export function useTransfer(done) {
         failure.message = `An earlier attempt was processed as transfer ${id}. `
           + `Look at it before you send again. ${failure.message}`;
       }
-      // A freeze leaves the id free, so a delayed attempt can still be posted under it.
-      if (failure.isFinal && failure.code !== 'account_frozen') setId(newId());
+      if (failure.isFinal) setId(newId());
       throw failure;
     }
     setId(newId());
