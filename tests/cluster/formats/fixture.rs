@@ -147,6 +147,8 @@ impl Backup {
 
 /// Starts the only node of `cluster` on the files that its directory already has.
 pub(super) fn start(cluster: &mut Cluster) {
+    // The data has tokens, whose secrets the folders lack.
+    cluster.set(1, vec![("QUORATE_INSECURE_NO_AUTH", "true".to_owned())]);
     cluster.join(1);
     cluster.wait_ready(1);
 }

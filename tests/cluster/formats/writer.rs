@@ -87,6 +87,8 @@ pub(super) fn write(fixture: &Fixture) {
     let etcd = cluster.addr(2);
     let settings = [
         ("QUORATE_ETCD_LISTEN", etcd.to_string()),
+        // Some writes come without a token, so that they have no author.
+        ("QUORATE_INSECURE_NO_AUTH", "true".to_owned()),
         ("QUORATE_BACKUP_TARGET", target.path().display().to_string()),
         ("QUORATE_BACKUP_KEY_FILE", key_file.display().to_string()),
     ];
@@ -104,7 +106,7 @@ pub(super) fn write(fixture: &Fixture) {
     let lease = basics::add_early(&cluster);
     let token = marketplace::open(&cluster);
     let tokens = disputes::Tokens::create(&cluster, &token);
-    // Only a node that requires tokens records authors.
+    // Some releases record authors only if they require tokens.
     let with_authors = with(&[("QUORATE_REQUIRE_TOKENS", "true")]);
     restart(&mut cluster, &with_authors);
     marketplace::add_order(&cluster, &token, Age::Archived);
