@@ -300,7 +300,7 @@ settings! {
     REQUESTS: value_bytes_max, Bytes(1, LARGE_VALUE_LEN_MAX as u64), requests.value_bytes_max;
         "Maximum size of a value in the key-value store"
     REQUESTS: page_bytes_max, Bytes(KIB, 64 * MIB), requests.page_bytes_max;
-        "Size of keys and values that ends a page of a list"
+        "Size that ends a page of a list; in a list of keys, that of the keys and values"
     REQUESTS: bodies_bytes_max, Bytes(MIB, 64 * GIB), requests.bodies_bytes_max;
         "Memory for requests in progress: bodies, what is parsed and read for them, and unsent answers; beyond it, reads wait and others are refused as overloaded"
     REQUESTS: writes_max, Count("writes", 1, 1_000_000), requests.writes_max;

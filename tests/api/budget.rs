@@ -33,6 +33,72 @@ async fn narrow_node() -> Nodes {
     nodes
 }
 
+#[test]
+fn every_page_of_the_ledger_ends_at_its_limit_in_bytes() {
+    run(async {
+        let nodes = node_with_budget(8 << 20).await;
+        let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
+        assert_eq!(nodes.post(1, "/v1/ledgers", &ledger).await.status, 201);
+        let pairs = (0..30).map(|line| (format!("line{line}"), json!("x".repeat(500))));
+        let metadata = Value::Object(pairs.collect());
+        let posting = json!({ "debit_account": "a0", "credit_account": "a1", "amount": "1.00" });
+        for number in 0..90 {
+            let account =
+                json!({ "id": format!("a{number}"), "ledger": "usd", "metadata": metadata });
+            assert_eq!(nodes.post(1, "/v1/accounts", &account).await.status, 201);
+        }
+        for (number, count) in [(0, 50), (1, 20), (2, 20), (3, 20)] {
+            let order = json!({ "id": format!("o{number}"), "metadata": metadata, "postings": vec![&posting; count] });
+            assert_eq!(nodes.post(1, "/v1/transactions", &order).await.status, 201);
+        }
+        let change = json!({ "metadata": { "paid": "yes" } }).to_string();
+        let changed = nodes
+            .ask(1, "PATCH", "/v1/transactions/o0", &JSON, change)
+            .await;
+        assert_eq!(changed.status, 200);
+
+        for (list, count) in [
+            ("accounts", 90),
+            ("transfers", 110),
+            ("transactions", 4),
+            ("accounts/a0/statement", 112),
+            ("transfers/o0/history", 100),
+        ] {
+            let (mut target, mut rows, mut pages) =
+                (format!("/v1/{list}?limit=1000"), Vec::new(), 0);
+            loop {
+                let answer = nodes.get(1, &target).await;
+                // The last transaction is not split.
+                assert!(answer.body.len() < 3 << 19, "{list}: {}", answer.body.len());
+                let page = answer.json();
+                rows.extend(
+                    page["data"]
+                        .as_array()
+                        .unwrap()
+                        .iter()
+                        .map(Value::to_string),
+                );
+                pages += 1;
+                match page["next_cursor"].as_str() {
+                    Some(cursor) => target = format!("/v1/{list}?limit=1000&cursor={cursor}"),
+                    None => break,
+                }
+            }
+            let distinct = std::collections::BTreeSet::from_iter(&rows).len();
+            assert_eq!(
+                (rows.len(), distinct, pages > 1),
+                (count, count, true),
+                "{list}"
+            );
+        }
+        let transaction = json!({ "id": "t", "postings": [posting] });
+        let batch = json!({ "transactions": vec![transaction; 8191] });
+        let refused = nodes.post(1, "/v1/transactions/batch", &batch).await;
+        assert_eq!(refused.problem(), (413, "too_many_items".to_owned()));
+        nodes.end().await;
+    });
+}
+
 async fn etcd(nodes: &Nodes, path: &str, body: &Value) -> Value {
     let mut stream = TcpStream::connect(nodes.etcd_address(1)).await.unwrap();
     let (body, mut answer) = (body.to_string(), String::new());

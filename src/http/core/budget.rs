@@ -44,15 +44,28 @@ struct Taken {
     small: usize,
     large: usize,
     kept: usize,
+    /// The part of `large` that reads and streams have.
+    of_readers: usize,
 }
 
 impl Taken {
-    /// Returns the total that includes a share of this size.
-    fn total_for(&mut self, bytes: usize) -> &mut usize {
-        if bytes <= SMALL_BYTES_MAX {
-            &mut self.small
-        } else {
-            &mut self.large
+    fn add(&mut self, share: &Share) {
+        self.change(share, |total| total + share.bytes);
+    }
+
+    fn remove(&mut self, share: &Share) {
+        self.change(share, |total| total - share.bytes);
+    }
+
+    /// Changes the totals that include `share`.
+    fn change(&mut self, share: &Share, change: impl Fn(usize) -> usize) {
+        if share.bytes <= SMALL_BYTES_MAX {
+            self.small = change(self.small);
+            return;
+        }
+        self.large = change(self.large);
+        if share.is_of_reader {
+            self.of_readers = change(self.of_readers);
         }
     }
 }
@@ -107,6 +120,7 @@ impl Budget {
         Share {
             of: self.clone(),
             bytes: 0,
+            is_of_reader: false,
             wanted: None,
         }
     }
@@ -171,6 +185,8 @@ impl Budget {
 pub struct Share {
     of: Arc<Budget>,
     bytes: usize,
+    /// Set once the share has grown for a read or a stream. Its client decides how long it lasts.
+    is_of_reader: bool,
     wanted: Option<usize>,
 }
 
@@ -217,30 +233,41 @@ impl Share {
             return;
         }
         let mut taken = self.of.taken.lock();
-        *taken.total_for(self.bytes) -= self.bytes;
-        *taken.total_for(bytes) += bytes;
-        drop(taken);
+        taken.remove(self);
         self.bytes = bytes;
+        taken.add(self);
+        drop(taken);
         self.of.freed.notify_one();
     }
 
     fn resize(&mut self, bytes: usize, purpose: Purpose) -> bool {
         let max = self.of.max;
         let mut taken = self.of.taken.lock();
-        *taken.total_for(self.bytes) -= self.bytes;
-        let others = taken.large + taken.kept;
+        taken.remove(self);
+        self.is_of_reader |= matches!(purpose, Purpose::Read | Purpose::Stream);
+        let (of_readers, of_writers) = (
+            taken.of_readers + taken.kept,
+            taken.large - taken.of_readers,
+        );
+        // A read that is alone can exceed its share, and its client can be slow. Writes must not wait for that.
+        let (others, is_alone) = match self.is_of_reader {
+            true => (of_readers + of_writers, taken.large == 0),
+            false => (
+                of_readers.min(Purpose::Stream.ceiling(max)) + of_writers,
+                of_writers == 0,
+            ),
+        };
         let fits = if bytes <= SMALL_BYTES_MAX {
             taken.small + bytes + others.min(Purpose::Request.ceiling(max)) <= max
         } else {
             // A request within its own limits must be possible even with a small budget.
-            let is_alone = taken.large == 0;
             let small_excess = taken.small.saturating_sub(max / 8);
             is_alone || bytes.saturating_add(others + small_excess) <= purpose.ceiling(max)
         };
         if fits {
             self.bytes = bytes;
         }
-        *taken.total_for(self.bytes) += self.bytes;
+        taken.add(self);
         fits
     }
 
@@ -424,6 +451,16 @@ mod tests {
 
         let _alone = budget.keep(100 * MIB).unwrap();
         assert!(budget.reserve(2 * MIB).now_or_never().is_some());
+    }
+
+    #[test]
+    fn a_read_that_exceeds_its_share_leaves_that_of_the_writers() {
+        let budget = Budget::new(80 * MIB);
+        let _slow = covered(&budget, 79 * MIB, Purpose::Read).unwrap();
+        let several = [(); 2].map(|()| covered(&budget, 5 * MIB, Purpose::Request).unwrap());
+        assert!(covered(&budget, MIB, Purpose::Request).is_none());
+        drop(several);
+        assert!(covered(&budget, 30 * MIB, Purpose::Request).is_some());
     }
 
     #[test]

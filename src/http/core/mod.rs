@@ -6,6 +6,7 @@ pub mod error;
 pub mod headers;
 pub mod limits;
 pub mod page;
+pub mod page_room;
 pub mod peers;
 pub mod positions;
 mod problem_document;
@@ -27,6 +28,7 @@ pub use headers::{
 };
 pub use limits::{BodyLimit, Bound, Limits, Repeat, Rules};
 pub use page::{LIMIT_DEFAULT, LIMIT_MAX, Range, list_params};
+pub use page_room::{EncodedRow, PageRoom, Rows, encode_row};
 pub use positions::Positions;
 pub use read_terms::{
     ON_STALE, READ_PARAMS, ROUTES, ReadTerms, SESSION, session_index_of, session_token,

@@ -188,16 +188,25 @@ impl ReadHandle<'_> {
         read: impl FnOnce(&View, &mut Share) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         self.take_turn().await?;
-        let budget = &self.access.budget;
-        let mut share = self
-            .call
-            .map_or_else(|| budget.share(), |call| call.answer_share(budget));
+        let mut share = self.answer_share();
         let read = self.read(Cost::Long, move |view| Ok((read(view, &mut share), share)));
         let (found, share) = read.await?;
+        self.keep_for_answer(share);
+        found
+    }
+
+    /// Takes the memory that the request has reserved for its response, if it has waited for some.
+    pub(super) fn answer_share(&self) -> Share {
+        let budget = &self.access.budget;
+        self.call
+            .map_or_else(|| budget.share(), |call| call.answer_share(budget))
+    }
+
+    /// Hands `share` to the request, which holds its response in it, or else waits for what the share has lacked.
+    pub(super) fn keep_for_answer(&self, share: Share) {
         if let Some(call) = self.call {
             call.drawn.lock().answer = Some(share);
         }
-        found
     }
 
     /// Counts `bytes` that a response keeps while it is being sent, until the result is dropped.

@@ -9,12 +9,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use quorate_machine::Fault;
 use quorate_raft::{Permit, ReadLevel};
 use quorate_storage::state::{At, ReadFault, Reading, View};
 
 use crate::core::budget::Kept;
 use crate::core::error::{ApiError, Code};
+use crate::core::page_room::PageRoom;
 use crate::core::reader::{Cost, ReadHandle};
 use crate::core::response::Result;
 use crate::core::shown::Shown;
@@ -121,6 +123,30 @@ impl<'c> Permitted<'c> {
             }
         });
         read.await
+    }
+
+    /// Does what [`Permitted::ledger`] does, for a page that ends at `bytes_max`.
+    pub async fn page<T: Send + 'static>(
+        self,
+        bytes_max: usize,
+        mut read: impl FnMut(&Reading<'_>, &Shown, &mut PageRoom<'_>) -> Result<T> + Send + 'static,
+    ) -> Result<(T, Shown)> {
+        let reader = self.reader.clone();
+        // The share must come back from a read that fails too, because it knows how much memory to wait for.
+        let share = Arc::new(Mutex::new(reader.answer_share()));
+        let counted = share.clone();
+        let page = self.ledger(Cost::Long, move |reading, shown| {
+            read(
+                reading,
+                shown,
+                &mut PageRoom::new(&mut counted.lock(), bytes_max),
+            )
+        });
+        let page = page.await;
+        if let Some(share) = Arc::into_inner(share) {
+            reader.keep_for_answer(share.into_inner());
+        }
+        page
     }
 
     /// Makes a call to the storage that names its own state, such as a read of keys.

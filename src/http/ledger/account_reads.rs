@@ -170,13 +170,16 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     if is_spreadsheet {
         return sheet::answer(permit, report, call.needs_length).await;
     }
-    let read = permit.ledger(Cost::Long, move |reading, shown| {
-        let page = report.page(reading, range.after.clone(), range.limit)?;
+    let read = permit.page(app.limits.page_bytes_max, move |reading, shown, room| {
+        let mut next = report.portions(reading)?;
+        let (rows, more) = room.fill(range.limit, |after, count| {
+            next(after.or(range.after.as_ref()).cloned(), count)
+        })?;
         let more = match report.past {
-            Some(Past { index, .. }) => page.more.map(|id| format!("{index}:{id}")),
-            None => page.more,
+            Some(Past { index, .. }) => more.map(|id| format!("{index}:{id}")),
+            None => more,
         };
-        Ok(range.page_to(shown.index(), page.rows, more))
+        Ok(range.page_to(shown.index(), rows, more))
     });
     let (page, shown) = read.await?;
     Ok(Response::page(call, &page).read(&shown))
@@ -227,9 +230,11 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     let (closed, _) = Box::pin(present).await?;
     let exists_now = closed.is_some();
     let permit = report.use_close(permit, closed.flatten());
-    let read = permit.ledger(Cost::Long, move |reading, _| report.page(reading, None, 1));
-    let (mut page, shown) = Box::pin(read).await?;
-    match Response::found(page.rows.pop(), Code::AccountNotFound, &id, &shown) {
+    let read = permit.ledger(Cost::Long, move |reading, _| {
+        report.portions(reading)?(None, 1)
+    });
+    let ((mut rows, _), shown) = Box::pin(read).await?;
+    match Response::found(rows.pop(), Code::AccountNotFound, &id, &shown) {
         Err(absent) if exists_now => {
             Err(absent.explained(format!("{id:?} did not exist yet at that moment")))
         }

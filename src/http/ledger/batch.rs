@@ -264,12 +264,15 @@ pub fn read_transactions(body: &[u8], max: usize) -> Result<Vec<Vec<Draft<'_>>>>
         }
         count += 1;
     })?;
-    if has_list(NAME, &mut pairs, &mut problems) && !(1..=max).contains(&count) {
+    if has_list(NAME, &mut pairs, &mut problems) && count == 0 {
         let detail = fields::wrong_length(NAME, &(1..=max), count);
         return Err(ApiError::invalid(
             Place::Pointer(format!("/{NAME}")),
             detail,
         ));
+    }
+    if count > max {
+        return Err(too_many(NAME, count, max, "batch_transfers_max"));
     }
     if postings > max {
         return Err(too_many(

@@ -10,7 +10,7 @@ use quorate_storage::state::{HistoryPage, HistoryQuery, Order, Reading};
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Cost, Range, Response, Result, Rules, Shown, list_params,
+    ApiError, ClientRequest, Code, Range, Response, Result, Rules, Shown, list_params,
 };
 use crate::ledger::fact_body::fact_bodies;
 use crate::ledger::ledgers::ACCOUNTS;
@@ -115,24 +115,28 @@ async fn answer(
         .permit(call, terms.after(first_page.unwrap_or(0)))
         .await?;
     let epoch = app.positions().epoch;
-    let read = permit.ledger(Cost::Long, move |reading, shown| {
-        let last = first_page.unwrap_or(reading.index());
-        let query = HistoryQuery {
-            order,
-            after,
-            last,
-            limit: range.limit,
-        };
-        let page = read(reading, shown, query)?;
-        let next = page.more.map(|after| cursor(last, after));
-        let mut facts = fact_bodies(reading, page.facts)?;
-        // The feed has the same ids, and continues after them.
-        for fact in &mut facts {
-            fact.id = format!("{epoch}{}", fact.id);
-        }
+    let read = permit.page(app.limits.page_bytes_max, move |reading, shown, room| {
+        let (last, mut complete_ns) = (first_page.unwrap_or(reading.index()), None);
+        let (facts, more) = room.fill(range.limit, |end, limit| {
+            let query = HistoryQuery {
+                order,
+                after: end.copied().or(after),
+                last,
+                limit,
+            };
+            let page = read(reading, shown, query)?;
+            complete_ns = page.complete_ns;
+            let mut facts = fact_bodies(reading, page.facts)?;
+            // The feed has the same ids, and continues after them.
+            for fact in &mut facts {
+                fact.id = format!("{epoch}{}", fact.id);
+            }
+            Ok((facts, page.more))
+        })?;
+        let next = more.map(|after| cursor(last, after));
         Ok(SearchPage {
             page: range.page_to(shown.index(), facts, next),
-            complete_from: page.complete_ns.map(rfc3339),
+            complete_from: complete_ns.map(rfc3339),
         })
     });
     let (page, shown) = read.await?;

@@ -15,7 +15,7 @@ use quorate_storage::state::{AccountRow, Part, ReadFault, Reading, TransferRow, 
 use self::period::{Frame, StatementPeriod};
 use crate::access::{Access, READ_LEDGER, Scope};
 use crate::app::Shared;
-use crate::core::{ClientRequest, Cost, JSON, Response, Result, Rules, Shown, TIME_ZONE};
+use crate::core::{ClientRequest, JSON, Response, Result, Rules, Shown, TIME_ZONE, encode_row};
 use crate::ledger::dates::{self, BY, IN_REPORT};
 use crate::ledger::ledgers::{ACCOUNTS, balance_text};
 use crate::ledger::metadata::metadata_pairs;
@@ -113,20 +113,22 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         return list.answer(layout, call.needs_length).await;
     }
     let limit = asked.range.limit;
-    let read = permit.ledger(Cost::Long, move |reading, shown| {
+    let read = permit.page(app.limits.page_bytes_max, move |reading, shown, room| {
         let mut scan = scan(reading, shown)?;
-        let Part { rows, more, .. } = scan.next(reading, limit)?;
-        let mut lines = transfers(reading, &mut scan, &account, rows)?;
+        let (mut lines, more) = room.fill(limit, |_, count| {
+            let Part { rows, more, .. } = scan.next(reading, count)?;
+            Ok((transfers(reading, &mut scan, &account, rows)?, more))
+        })?;
         if more.is_none() {
             // A page of a statement by date has not added up the whole period before.
             let balance = scan.date_place().map_or_else(
                 || closing.balance.clone(),
                 |place| balance_text(&account, place.balance),
             );
-            lines.push(StatementLine {
+            lines.push(encode_row(&StatementLine {
                 balance,
                 ..closing.clone()
-            });
+            }));
         }
         Ok((
             lines,
@@ -137,7 +139,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let lines = asked
         .begin
         .is_none()
-        .then_some(opening)
+        .then(|| encode_row(&opening))
         .into_iter()
         .chain(lines);
     let page = asked.range.page_to(shown.index(), lines.collect(), next);

@@ -10,7 +10,7 @@ use quorate_storage::state::{Listed, ReadFault, Reading, TransferRow, TransferSc
 
 use crate::access::{Caller, READ_LEDGER};
 use crate::app::Shared;
-use crate::core::{ClientRequest, JSON, Result, Rules, choose_media};
+use crate::core::{ClientRequest, JSON, PageRoom, Result, Rules, choose_media, encode_row};
 use crate::ledger::references::postings;
 use crate::ledger::transactions::transaction_body;
 use crate::ledger::transfer_list::select;
@@ -21,6 +21,8 @@ use crate::routes::Routes;
 
 /// A page ends with the transaction in which it reaches this number of postings.
 const POSTINGS_MAX: usize = 1000;
+/// Usual size of a posting without its metadata, in bytes of JSON.
+const FIELDS_BYTES: usize = 500;
 /// A payment with more steps is listed without them.
 const STEPS_MAX: usize = 200;
 /// A page also ends with the transaction at which it has looked through this number of steps.
@@ -60,27 +62,28 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
         None,
     )?;
     let (caller, has_steps) = (call.caller.clone(), call.prefers("steps"));
-    let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
-        let steps = has_steps.then(StepSearch::default);
-        let found = read_page(reading, scan, limit, &caller, steps)?;
-        // Postings are completed together, because they share entries.
-        let mut bodies = Details::for_reader(&caller)
-            .of_list(scan)
-            .bodies(reading, found.rows)?
-            .into_iter();
-        let transaction = |element: Element| {
-            let postings = bodies.by_ref().take(element.postings).collect();
-            TransactionBody {
-                id: element.id,
-                steps: bodies.by_ref().take(element.steps).collect(),
-                ..transaction_body(postings, reading.index())
-            }
+    let read =
+        move |reading: &Reading<'_>, scan: &mut TransferScan, room: &mut PageRoom<'_>, limit| {
+            let steps = has_steps.then(StepSearch::default);
+            let found = read_page(reading, scan, room, limit, &caller, steps)?;
+            // Postings are completed together, because they share entries.
+            let mut bodies = Details::for_reader(&caller)
+                .of_list(scan)
+                .bodies(reading, found.rows)?
+                .into_iter();
+            let transaction = |element: Element| {
+                let postings = bodies.by_ref().take(element.postings).collect();
+                encode_row(&TransactionBody {
+                    id: element.id,
+                    steps: bodies.by_ref().take(element.steps).collect(),
+                    ..transaction_body(postings, reading.index())
+                })
+            };
+            Ok((
+                found.transactions.into_iter().map(transaction).collect(),
+                found.more,
+            ))
         };
-        Ok((
-            found.transactions.into_iter().map(transaction).collect(),
-            found.more,
-        ))
-    };
     asked.answer_page(app, call, read).await
 }
 
@@ -141,14 +144,15 @@ impl StepSearch {
 fn read_page(
     reading: &Reading<'_>,
     scan: &mut TransferScan,
+    room: &mut PageRoom<'_>,
     limit: usize,
     caller: &Caller,
     mut search: Option<StepSearch>,
-) -> Result<Found, ReadFault> {
+) -> Result<Found> {
     let (mut page, mut count) = (Found::default(), 0);
     let order = scan.query().order;
     loop {
-        let wanted = limit - page.transactions.len();
+        let wanted = room.portion(limit - page.transactions.len());
         let matches = match scan.next(reading, wanted) {
             // The page ends before a missing period file, and the next one names it.
             Err(fault) if fault.lacks_file() && page.more.is_some() => return Ok(page),
@@ -178,10 +182,13 @@ fn read_page(
                 postings: rows.len(),
                 steps: steps.len(),
             });
+            // The transaction shows the metadata of its first posting once more.
+            let shown = rows.iter().chain(&steps).chain(rows.first());
+            room.add(shown.map(|row| FIELDS_BYTES + row.metadata.len()).sum())?;
             page.rows.append(&mut rows);
             page.rows.append(&mut steps);
             let cost = search.as_ref().map_or(0, |search| search.cost);
-            if count >= POSTINGS_MAX || cost >= STEPS_OF_PAGE_MAX {
+            if count >= POSTINGS_MAX || cost >= STEPS_OF_PAGE_MAX || room.is_full() {
                 return Ok(page);
             }
         }

@@ -8,14 +8,13 @@ use quorate_client::api::schema;
 use quorate_client::api::transfers::TransferBody;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::{Position, id, position};
-use quorate_storage::state::{Listed, ReadFault, Reading, TransferQuery, TransferScan};
-use serde::Serialize;
+use quorate_storage::state::{Listed, Reading, TransferQuery, TransferScan};
 
 use crate::access::{Access, Caller, READ_LEDGER, Scope};
 use crate::app::Shared;
 use crate::core::{
-    ApiError, ClientRequest, Code, Cost, EarlierState, JSON, Params, Permitted, READ_PARAMS, Range,
-    ReadTerms, Response, Result, Rules, Shown, choose_media, list_params,
+    ApiError, ClientRequest, Code, EarlierState, EncodedRow, JSON, PageRoom, Params, Permitted,
+    READ_PARAMS, Range, ReadTerms, Response, Result, Rows, Rules, Shown, choose_media, list_params,
 };
 use crate::ledger::ledgers::{ACCOUNTS, check_ledger};
 use crate::ledger::spreadsheet::{self, CSV, LAYOUT};
@@ -252,9 +251,6 @@ impl<F> Asked<F> {
     }
 }
 
-/// The elements of a page, and the position after which the next page begins.
-pub type Elements<T> = (Vec<T>, Option<Position>);
-
 impl Asked<Selection> {
     /// Waits until this node may read the requested page.
     async fn permit<'c>(&self, app: &Shared, call: &'c ClientRequest) -> Result<Permitted<'c>> {
@@ -282,12 +278,15 @@ impl Asked<Selection> {
         };
         let details = Details::for_reader(&call.caller);
         if self.media == JSON {
-            let read = move |reading: &Reading<'_>, scan: &mut TransferScan, limit| {
-                let found = scan.next(reading, limit)?;
-                Ok((
-                    details.of_list(scan).bodies(reading, found.rows)?,
-                    found.more,
-                ))
+            let read = move |reading: &Reading<'_>,
+                             scan: &mut TransferScan,
+                             room: &mut PageRoom<'_>,
+                             limit| {
+                let details = details.of_list(scan);
+                room.fill(limit, |_, count| {
+                    let found = scan.next(reading, count)?;
+                    Ok((details.bodies(reading, found.rows)?, found.more))
+                })
             };
             return self.answer_page(app, call, read).await;
         }
@@ -308,29 +307,34 @@ impl Asked<Selection> {
     }
 
     /// Answers with the page that `read` takes from the list. Its last argument is the limit.
-    pub async fn answer_page<T: Serialize + Send + 'static>(
+    pub async fn answer_page(
         self,
         app: &Shared,
         call: &ClientRequest,
-        read: impl Fn(&Reading<'_>, &mut TransferScan, usize) -> Result<Elements<T>, ReadFault>
+        read: impl Fn(
+            &Reading<'_>,
+            &mut TransferScan,
+            &mut PageRoom<'_>,
+            usize,
+        ) -> Result<Rows<EncodedRow, Position>>
         + Send
         + 'static,
     ) -> Result {
         let (permit, caller) = (self.permit(app, call).await?, call.caller.clone());
-        let read_page = move |reading: &Reading<'_>, shown: &Shown| {
+        let read_page = move |reading: &Reading<'_>, shown: &Shown, room: &mut PageRoom<'_>| {
             // Even a page of a later state has no later transfers, so that every list ends.
             let (first_page, after) = self.begin.unzip();
             let last = first_page.unwrap_or(reading.index());
             let mut scan = self.filter.scan(reading, shown, last, &caller)?;
             scan.after = after;
-            let (rows, more) = read(reading, &mut scan, self.range.limit)?;
+            let (rows, more) = read(reading, &mut scan, room, self.range.limit)?;
             let next = more.map(|after| cursor(last, after));
             Ok(SearchPage {
                 page: self.range.page_to(shown.index(), rows, next),
                 complete_from: scan.complete_ns().map(rfc3339),
             })
         };
-        let (page, shown) = permit.ledger(Cost::Long, read_page).await?;
+        let (page, shown) = permit.page(app.limits.page_bytes_max, read_page).await?;
         let answer = Response::json(&page)
             .link_next(call, &page.page)
             .read(&shown);

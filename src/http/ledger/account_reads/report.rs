@@ -4,7 +4,7 @@ use quorate_client::api::ledgers::AccountState;
 use quorate_storage::state::{AccountPage, AccountQuery, AccountRow, Reading};
 
 use crate::app::Shared;
-use crate::core::{ClientRequest, EarlierState, Permitted, ReadTerms, Result};
+use crate::core::{ClientRequest, EarlierState, Permitted, ReadTerms, Result, Rows};
 use crate::ledger::ledgers::account_body;
 use crate::ledger::past::{self, Cutoff, Past};
 
@@ -55,27 +55,32 @@ impl Report {
         Some(is_final && (self.query.metadata.is_empty() || reading.index() == index))
     }
 
-    pub(super) fn page(
+    /// Returns a function that reads up to so many accounts after a place.
+    pub(super) fn portions(
         &self,
         reading: &Reading<'_>,
-        after: Option<String>,
-        limit: usize,
-    ) -> Result<AccountPage<AccountState>> {
-        let AccountPage { rows, more } = reading.accounts(&self.query, after, limit)?;
-        let Some(past) = self.past else {
-            let rows = Vec::from_iter(reading.with_sums(rows)?.into_iter().map(account_body));
-            return Ok(AccountPage { rows, more });
-        };
-        // The pending sums of the distant past are not known.
-        let body = |row: AccountRow| AccountState {
-            debits_pending: None,
-            credits_pending: None,
-            available: None,
-            is_final: self.is_final(reading),
-            ..account_body(row.into())
-        };
-        let mut balances = self.cutoff.select(reading.balances(past.index)?);
-        let rows = Vec::from_iter(balances.of(reading, rows)?.into_iter().map(body));
-        Ok(AccountPage { rows, more })
+    ) -> Result<impl FnMut(Option<String>, usize) -> Result<Rows<AccountState, String>>> {
+        let balances = self
+            .past
+            .map(|past| reading.balances(past.index))
+            .transpose()?;
+        let mut balances = balances.map(|balances| self.cutoff.select(balances));
+        Ok(move |after, count| {
+            let AccountPage { rows, more } = reading.accounts(&self.query, after, count)?;
+            let Some(balances) = &mut balances else {
+                let rows = reading.with_sums(rows)?.into_iter().map(account_body);
+                return Ok((rows.collect(), more));
+            };
+            // The pending sums of the distant past are not known.
+            let body = |row: AccountRow| AccountState {
+                debits_pending: None,
+                credits_pending: None,
+                available: None,
+                is_final: self.is_final(reading),
+                ..account_body(row.into())
+            };
+            let rows = balances.of(reading, rows)?.into_iter().map(body);
+            Ok((rows.collect(), more))
+        })
     }
 }

@@ -133,7 +133,11 @@ impl Reading<'_> {
         query: HistoryQuery,
     ) -> Result<HistoryPage, ReadFault> {
         let mut rows = Vec::with_capacity(steps.len());
-        self.recorded_rows(steps, |row| rows.extend(is_seen(&row).then_some(row)))?;
+        self.recorded_rows(steps, |row| {
+            // The metadata of all steps would be far larger than a page.
+            let metadata = String::new();
+            rows.extend(is_seen(&row).then(|| TransferRow { metadata, ..row }));
+        })?;
         let mut candidates = Candidates::new(query);
         rows.iter().for_each(|row| candidates.add(row.position));
         for row in &rows {
