@@ -392,7 +392,11 @@ impl Rejection {
     }
 
     /// Returns for how long this refusal holds. Clients report only a permanent one as certain, so the list names what is known to be
-    /// permanent, and a new refusal is passing.
+    /// permanent.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "passing is the safe answer for a new refusal"
+    )]
     pub fn permanence(&self) -> Permanence {
         match self {
             _ if self.remembered_as().is_some() => Permanence::OfRequest,

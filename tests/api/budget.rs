@@ -59,7 +59,7 @@ fn every_page_of_the_ledger_ends_at_its_limit_in_bytes() {
 
         for (list, count) in [
             ("accounts", 90),
-            ("transfers", 110),
+            ("accounts/a1/transfers", 110),
             ("transactions", 4),
             ("accounts/a0/statement", 112),
             ("transfers/o0/history", 100),

@@ -78,6 +78,8 @@ fn selectors(rules: &str) -> Vec<Selector> {
 async fn with_all_metrics(dir: &std::path::Path) -> Nodes {
     let nodes = Nodes::formed_with(3, |config| {
         certify(config, dir, 99);
+        // The metrics of tokens need one, but the requests of these tests have none.
+        config.insecure_no_auth = true;
         config.backup.target = Some(quorate_backup::Location::Directory(dir.into()));
         config.backup.log_every = Duration::from_millis(100);
         config.zone = "a".to_owned();

@@ -212,7 +212,7 @@ impl Since {
         };
         let remedy = match positions.epoch {
             Epoch::Unnamed => begin.to_owned(),
-            own => format!(
+            own @ Epoch::Named { .. } => format!(
                 "{begin}. To begin after the log index N of the present history, write {own}N"
             ),
         };

@@ -39,7 +39,7 @@ fn entries(range: std::ops::Range<u64>, len: usize) -> Vec<LogEntry> {
     range.map(entry).collect()
 }
 
-fn encode(header: &Header, append: Append) -> Bytes {
+fn encode(header: &Header, append: &Append) -> Bytes {
     let len = append.frame_len();
     let mut out = Segments::default();
     append.encode(header, &mut out);
@@ -65,13 +65,13 @@ fn an_append_comes_back_as_it_was() {
         entries: all,
     };
     let asked = header(Call::Append);
-    assert_eq!(decode(encode(&asked, append.clone())), Ok((asked, append)));
+    assert_eq!(decode(encode(&asked, &append)), Ok((asked, append)));
 }
 
 #[test]
 fn a_heartbeat_is_an_append_without_entries() {
     let asked = header(Call::Append);
-    let message = encode(&asked, Append::default());
+    let message = encode(&asked, &Append::default());
     assert_eq!(message.len(), HEADER_LEN + 56);
     assert_eq!(decode(message), Ok((asked, Append::default())));
 }
@@ -101,7 +101,7 @@ fn a_log_that_is_not_in_order_is_refused() {
         commit: None,
         entries: entries(4..7, 1),
     };
-    assert!(decode(encode(&asked, in_order.clone())).is_ok());
+    assert!(decode(encode(&asked, &in_order)).is_ok());
     let mut hole = in_order.clone();
     hole.entries.remove(1);
     let mut gap = in_order.clone();
@@ -115,7 +115,7 @@ fn a_log_that_is_not_in_order_is_refused() {
     let mut at_the_end = in_order;
     at_the_end.prev = Some(id(5, u64::MAX));
     for wrong in [hole, gap, no_start, backwards, too_new, at_the_end] {
-        assert!(decode(encode(&asked, wrong)).is_err());
+        assert!(decode(encode(&asked, &wrong)).is_err());
     }
 }
 
@@ -125,13 +125,13 @@ fn an_append_of_a_node_that_does_not_lead_is_refused() {
         let mut asked = header(Call::Append);
         asked.vote.committed = committed;
         asked.vote.node = node;
-        assert!(decode(encode(&asked, Append::default())).is_err());
+        assert!(decode(encode(&asked, &Append::default())).is_err());
     }
 }
 
 #[test]
 fn another_version_is_named_and_nothing_else_is_read() {
-    let mut message = encode(&header(Call::Append), Append::default()).to_vec();
+    let mut message = encode(&header(Call::Append), &Append::default()).to_vec();
     message[0] = 9;
     assert_eq!(
         decode(message[..4].to_vec().into()),
@@ -141,7 +141,7 @@ fn another_version_is_named_and_nothing_else_is_read() {
 
 #[test]
 fn a_count_of_entries_that_are_not_there_allocates_nothing() {
-    let mut message = encode(&header(Call::Append), Append::default()).to_vec();
+    let mut message = encode(&header(Call::Append), &Append::default()).to_vec();
     message[HEADER_LEN + 4..HEADER_LEN + 8].copy_from_slice(&u32::MAX.to_le_bytes());
     assert_eq!(decode(message.into()), Err(WireError::Short));
 }
@@ -226,6 +226,6 @@ fn a_log_id_that_no_entry_could_follow_is_refused() {
         ..Append::default()
     };
     let asked = header(Call::Append);
-    assert!(decode(encode(&asked, append(u64::MAX - 1))).is_ok());
-    assert!(decode(encode(&asked, append(u64::MAX))).is_err());
+    assert!(decode(encode(&asked, &append(u64::MAX - 1))).is_ok());
+    assert!(decode(encode(&asked, &append(u64::MAX))).is_err());
 }

@@ -8,6 +8,9 @@ use crate::core::{ClientRequest, EarlierState, Permitted, ReadTerms, Result, Row
 use crate::ledger::ledgers::account_body;
 use crate::ledger::past::{self, Cutoff, Past};
 
+/// Some accounts of a list, and the place after which it continues.
+type Accounts = Rows<AccountState, String>;
+
 /// A list of accounts, now or in the past.
 pub(super) struct Report {
     pub(super) query: AccountQuery,
@@ -59,7 +62,7 @@ impl Report {
     pub(super) fn portions(
         &self,
         reading: &Reading<'_>,
-    ) -> Result<impl FnMut(Option<String>, usize) -> Result<Rows<AccountState, String>>> {
+    ) -> Result<impl FnMut(Option<String>, usize) -> Result<Accounts>> {
         let balances = self
             .past
             .map(|past| reading.balances(past.index))

@@ -136,7 +136,7 @@ impl Reading<'_> {
         self.recorded_rows(steps, |row| {
             // The metadata of all steps would be far larger than a page.
             let metadata = String::new();
-            rows.extend(is_seen(&row).then(|| TransferRow { metadata, ..row }));
+            rows.extend(is_seen(&row).then_some(TransferRow { metadata, ..row }));
         })?;
         let mut candidates = Candidates::new(query);
         rows.iter().for_each(|row| candidates.add(row.position));
