@@ -138,6 +138,11 @@ fn perform(stage: &mut Stage, kinds: &[Kind]) -> Result<(), String> {
         )
     };
     if stage.leaders == leaders && !nemesis.faults().iter().any(flaps) {
+        // The change can move the leader behind a bad link. A wrong probe counts from the last write through its node, which must
+        // therefore be recent.
+        for id in stage.world.members() {
+            stage.observers.write_through(&stage.world, id);
+        }
         change_members(stage);
     }
     promises.watch(stage, FAILOVER_MS)?;
