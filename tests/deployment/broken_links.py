@@ -176,7 +176,7 @@ class BrokenLinks(Case):
     def test_the_command_line_repeats_a_cut_download_or_fails(self):
         proxy, backup = self.proxy("nginx", CARELESS["nginx"]), self.deployment.folder / "saved.tar"
         lists = (["transfer", "list", "--ledger", "usd", "-o", "spreadsheet"], ["account", "list", "--ledger", "usd", "-o", "spreadsheet"])
-        for command in (*lists, ["backup", "save", backup]):
+        for command in (*lists, ["backup", "save", backup, "--backup-key-file", self.deployment.backup_key]):
             with self.subTest(command=command):
                 self.relays.cuts = 1
                 done = quorate(proxy, self.token, *command)
