@@ -483,7 +483,8 @@ def test_token(browser):
         elif path in ("/metrics", "/v1/cluster/replication"):
             refuse(route, 403, "forbidden", "the token lacks a scope")
         else:
-            route.continue_()
+            # The real nodes have no tokens, and would refuse this one.
+            route.continue_(headers={name: value for name, value in route.request.headers.items() if name != "authorization"})
 
     page.route("**/v1/**", guard)
     page.route("**/metrics", guard)
@@ -500,6 +501,19 @@ def test_token(browser):
     page.locator("#user summary").click()
     button(page, "Sign out").click()
     expect(page.locator("h1")).to_have_text("Sign in")
+    tab.end()
+
+
+def test_stale_token(browser):
+    """A tab can keep the token of an earlier cluster, which a cluster without tokens refuses."""
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("overview")
+    page.evaluate("sessionStorage.setItem('quorate-token', 'earlier')")
+    page.reload()
+    expect(page.get_by_role("alert")).to_contain_text("The cluster has no tokens")
+    button(page, "Forget this token").click()
+    expect(page.locator("h1")).to_have_text("Cluster")
     tab.end()
 
 

@@ -75,7 +75,8 @@ function Token() {
   return html`<main class="card login"><h1>Sign in</h1><p>Enter your token. An administrator creates it with
     ${' '}<code>quorate token create</code>. The browser keeps it until you sign out or close this tab.</p>
     <${Action} class="bar" label="Continue" send=${save}><${Field} label="Token" name="text" type="password" required /><//>
-    ${token.get() && html`<p class="problem" role="alert">${seen.failure.message}</p>`}</main>`;
+    ${token.get() && html`<p class="problem" role="alert">${seen.failure.message}</p>
+      <button type="button" onClick=${forget}>Forget this token</button>`}</main>`;
 }
 
 /** Removes the token, so that the page asks for another one. */
