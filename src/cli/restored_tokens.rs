@@ -27,7 +27,7 @@ enum Choice {
 /// The option `--tokens`.
 #[derive(Debug, Args)]
 pub struct TokenChoice {
-    /// What becomes of the tokens in the data. Needed if there are any, and their later changes are unknown.
+    /// Keep or revoke the restored tokens. Required if the data has tokens and cannot show which of them were revoked later.
     #[arg(long, value_enum, value_name = "CHOICE")]
     tokens: Option<Choice>,
 }
@@ -98,7 +98,7 @@ fn save_secret(dir: &Path, secret: &str) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-/// What a command has done to the tokens.
+/// The tokens that a restore or a recovery has revoked, and the file with the new token of the administrator.
 #[derive(Default, Serialize)]
 pub struct TokenReport {
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -543,7 +543,7 @@ fn a_prefix_creates_no_source_of_money() {
         for (body, status) in [
             (account("s:x", limit("debits_must_not_exceed_credits")), 201),
             (account("s:y", json!({ "credit_limit": "0" })), 201),
-            // What another token has created can be repeated, but not changed.
+            // Creating an existing account again is permitted, because that changes nothing. With other fields, it is a conflict.
             (account("s:granted", credit()), 200),
             (account("s:x", credit()), 409),
         ] {

@@ -1,5 +1,5 @@
-//! What a client reports as refused for certain never succeeds, although its first attempt is still on its way. `QUORATE_SEED` selects
-//! another run.
+//! A request that a client has reported as refused for certain never succeeds, even if its delayed first attempt arrives later.
+//! `QUORATE_SEED` selects another run.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What clients have kept from before a restore or a recovery: positions, cursors and tokens.
+//! Tests of the positions, cursors and tokens that clients have kept from before a restore or a recovery.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -91,7 +91,7 @@ fn first_streamed_id(cluster: &Cluster, path: &str) -> String {
     id.expect("an event")
 }
 
-/// Returns a request with its headers for each way to continue with what the cluster gives out now.
+/// Returns a target and its headers for each kind of request that resumes from a present position or cursor of the cluster.
 fn continuations(cluster: &Cluster) -> Vec<(String, String)> {
     let text = |path: &str, pointer: &str| {
         let body = get(cluster, path).json();

@@ -1,4 +1,4 @@
-//! The sender of a request, and what its scopes permit.
+//! The sender of a request, and the checks of its scopes against accounts, keys and commands.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -202,7 +202,8 @@ impl ReadHandle<'_> {
             .map_or_else(|| budget.share(), |call| call.answer_share(budget))
     }
 
-    /// Hands `share` to the request, which holds its response in it, or else waits for what the share has lacked.
+    /// Stores `share` in the request, so that the response stays counted. If the share could not grow, the request learns from it
+    /// how much memory to wait for.
     pub(super) fn keep_for_answer(&self, share: Share) {
         if let Some(call) = self.call {
             call.drawn.lock().answer = Some(share);
