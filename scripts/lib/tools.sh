@@ -33,21 +33,26 @@ is_installed() {
     beancount) has bean-report ;;
     chromium) [[ -n $(find_chromium) ]] ;;
     default-jdk-headless) has javac ;;
+    e2fsprogs) has mke2fs ;;
     etcd-client) has etcdctl ;;
     etcd-server) has etcd ;;
     golang-go) has go ;;
     iproute2) has ip ;;
+    libeatmydata1) compgen -G '/usr/lib/*/libeatmydata.so*' >/dev/null ;;
     libfaketime) [[ -n $(faketime_library) ]] ;;
     libjakarta-annotation-api-java) [[ -f /usr/share/java/jakarta-annotation-api.jar ]] ;;
     libprotobuf-dev) protoc --descriptor_set_out=/dev/null google/protobuf/descriptor.proto &>/dev/null ;;
     nginx-light) has nginx ;;
     nodejs) has node ;;
+    openssh-client) has ssh ;;
     openssh-server) has sshd ;;
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null ;;
     procps) has pgrep ;;
     protobuf-compiler) has protoc ;;
     python3-pip) python3 -c 'import pip' 2>/dev/null ;;
     python3-venv) has_venv ;;
+    qemu-system-x86) has qemu-system-x86_64 ;;
+    systemd-container) has systemd-nspawn ;;
     *) has "$1" ;;
   esac
 }
@@ -142,6 +147,29 @@ mdbook_program() {
     say "$folder/bin/mdbook"
   fi
 }
+
+# debian_release: prints the name of this machine's release of Debian. A package that is built here may not run on another one.
+debian_release() { grep --quiet --line-regexp ID=debian /etc/os-release && sed --quiet 's/^VERSION_CODENAME=//p' /etc/os-release; }
+
+# debian_root PACKAGE...: prints the folder with the files of a minimal Debian that has these packages. It needs root.
+debian_root() {
+  local release folder
+  release=$(debian_release) && [[ $(id --user) == 0 ]] && provide debootstrap || return
+  folder=$(cached_tool debian "$release $*" progress "installing a Debian" 80 make_debian_root "$release" "$*") || return
+  say "$folder/root"
+}
+
+make_debian_root() {
+  # Other users must not reach the programs with the set-user-ID bit, because these get no updates.
+  mkdir --mode=700 "$3"
+  # The mounts of an interrupted run end with their namespace.
+  unshare --mount debootstrap --variant=minbase ${2:+"--include=${2// /,}"} "$1" "$3/root" >/dev/null &&
+    rm --force "$3"/root/var/cache/apt/archives/*.deb
+}
+
+# The systems of the tests in tests/hosts: a server, and the guest of a virtual machine.
+server_root() { debian_root systemd systemd-sysv dbus openssh-server sudo ca-certificates curl procps; }
+guest_root() { debian_root linux-image-cloud-amd64 iproute2 ca-certificates libeatmydata1; }
 
 # grpc_python FILE ARGUMENT...: runs Python with grpcio and the helpers of tests/clients/grpc_calls.py.
 grpc_python() {
