@@ -4,12 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_net::tls::issue::Authority;
+use quorate_storage::directory;
 use serde::Serialize;
 use serde_json::json;
 
 use super::arguments::{check_once, new_path};
 use super::format::show;
-use super::output::{Exit, Failure, Result, note};
+use super::output::{Exit, Failure, Result, at, note};
 use crate::cli::Global;
 
 /// Longest validity of a server certificate that Apple's systems accept, in days. It also applies to private authorities.
@@ -105,6 +106,7 @@ impl Certs {
         check_once("node", self.nodes.iter().map(|(id, _)| id))?;
         check_once("user", &self.users)?;
         self.spare_foreign_files()?;
+        directory::make(&self.dir).map_err(at(&self.dir))?;
         let authority = Authority::open(&self.dir).map_err(Failure::refused)?;
         let ca = self.dir.join("ca.pem");
         let mut done = false;

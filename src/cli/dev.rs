@@ -393,7 +393,7 @@ impl Data {
     fn open(given: Option<&Path>) -> Result<Data> {
         let place = given.map_or_else(std::env::temp_dir, Path::to_path_buf);
         let temporary = match given {
-            Some(dir) => fs::create_dir_all(dir).map(|()| None),
+            Some(dir) => directory::make(dir).map(|()| None),
             None => temporary_dir(&place, "quorate-dev-").map(Some),
         };
         let temporary = temporary.map_err(at(&place))?;
@@ -404,7 +404,12 @@ impl Data {
 
     fn write(&self, layout: Layout) -> Result {
         let path = self.dir.join(LAYOUT);
-        fs::write(&path, format!("{layout}\n")).map_err(at(&path))
+        let written = fs::write(&path, format!("{layout}\n"));
+        // Without this file, the data of the nodes would not start again after a power cut.
+        written
+            .and_then(|()| fs::File::open(&path)?.sync_all())
+            .and_then(|()| directory::sync(&self.dir))
+            .map_err(at(&path))
     }
 }
 

@@ -14,7 +14,7 @@ use quorate_client::{Ask, Level};
 use quorate_interchange::books::{DisputeState, Metadata};
 use quorate_machine::decimal;
 use quorate_machine::kinds::{Kind, Status};
-use quorate_storage::directory::keep_private;
+use quorate_storage::directory::{self, keep_private};
 use serde::Serialize;
 use serde_json::json;
 
@@ -106,7 +106,7 @@ impl ExportBooks {
         let client = global.client()?;
         let (all, index) = whole_list::<Ledger>(global, &client, "/v1/ledgers").await?;
         keep_private(&self.folder);
-        std::fs::create_dir_all(&self.folder).map_err(at(&self.folder))?;
+        directory::make(&self.folder).map_err(at(&self.folder))?;
         let [ledgers, accounts, transfers] = [LEDGERS, ACCOUNTS, TRANSFERS]
             .map(|stem| Lines::create(&self.folder, stem, self.force));
         let (mut ledgers, mut accounts, mut transfers) = (ledgers?, accounts?, transfers?);

@@ -1,6 +1,6 @@
 //! Issues certificates for the nodes and the users of a cluster.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -184,7 +184,7 @@ fn named(name: &str) -> DistinguishedName {
     named
 }
 
-/// Replaces the file at `path` in one step. The new file has the permissions `mode`.
+/// Replaces the file at `path` in one step, and durably. The new file has the permissions `mode`.
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), String> {
     let write = || -> io::Result<()> {
         let dir = path.parent().unwrap_or(path);
@@ -195,7 +195,7 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), String> {
         new.write_all(text.as_bytes())?;
         new.as_file().sync_all()?;
         new.persist(path)?;
-        Ok(())
+        File::open(dir)?.sync_all()
     };
     write().map_err(|error| format!("{}: {error}", path.display()))
 }
