@@ -11,7 +11,7 @@
 //! 6. It closes the peer listener.
 //!
 //! A second signal ends the process at once. No acknowledged write is lost, because every such write is on the disks of
-//! a majority.
+//! a majority. SIGHUP makes the node read its certificates again.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
-use quorate_net::tls::node::Side;
+use quorate_net::tls::node::{NodeTls, Side};
 use quorate_raft::BackupSource;
 use quorate_server::listener::{self, Encryption, Phase};
 use quorate_server::{App, ClientService, Starting, answer_etcd, peer};
@@ -43,11 +43,14 @@ use crate::config::urls::warn_of_uncovered;
 use crate::config::{Config, Stop};
 use hosts::Hosts;
 use join::Join;
-use process::{Signals, notify};
+use manager::Manager;
+use process::Signals;
 
+mod chronicle;
 mod first_host;
 mod hosts;
 mod join;
+mod manager;
 mod offline;
 mod process;
 
@@ -67,6 +70,9 @@ const REST: Duration = Duration::from_secs(2);
 
 /// Maximum time for which [`Node::stop`] waits until the last tasks release the data directory.
 const RELEASE_MAX: Duration = Duration::from_secs(10);
+
+/// The stage of a start until the node has its addresses and its data directory.
+const FIRST_STAGE: &str = "it opens its data directory";
 
 /// Returns the commit from which this program was built, if the build knew it.
 fn commit() -> Option<&'static str> {
@@ -152,17 +158,25 @@ fn runtime(workers: usize) -> anyhow::Result<Runtime> {
 }
 
 async fn run(config: Config, mut signals: Signals) -> anyhow::Result<()> {
+    let manager = Manager::connect()?;
+    tokio::spawn(manager.clone().feed_watchdog());
+    let (stage, stages) = watch::channel(FIRST_STAGE);
+    let starting = tokio::spawn(manager.clone().follow_start(stages));
     // A start may take long if the state must be fetched from a peer.
     let node = tokio::select! {
-        node = Box::pin(Node::start(config)) => node?,
+        node = Box::pin(Node::start_in_stages(config, stage)) => node?,
         name = signals.first() => {
             tracing::info!("{name}: stopped during the start");
             return Ok(());
         }
     };
+    // A late message about the start would replace the summary.
+    starting.await?;
+    tokio::spawn(manager.clone().follow_summary(node.summary.clone()));
+    tokio::spawn(reload_on_request(signals.clone(), node.tls.clone()));
     // The node already answers health probes, but it may wait for a long time until it becomes part of a cluster. It
     // reports that it is ready, so that the service manager does not restart it in the meantime.
-    notify(NotifyState::Ready);
+    manager.tell(&NotifyState::Ready);
     let name = tokio::select! {
         name = signals.first() => name,
         fault = node.failed() => bail!("the core of this node failed: {fault}"),
@@ -174,9 +188,31 @@ async fn run(config: Config, mut signals: Signals) -> anyhow::Result<()> {
             bail!(why);
         }
     };
-    notify(NotifyState::Stopping);
+    manager.tell(&NotifyState::Stopping);
     tracing::info!("{name}: stopping; another signal ends this process at once");
     node.shut_down().await
+}
+
+/// Reads the certificates again after each SIGHUP, and logs the result.
+async fn reload_on_request(mut signals: Signals, tls: Option<NodeTls>) {
+    const OTHER_SETTINGS: &str = "Changed settings need a restart";
+    loop {
+        signals.hang_up().await;
+        let Some(tls) = &tls else {
+            tracing::info!("SIGHUP: this node has no certificates to read again. {OTHER_SETTINGS}");
+            continue;
+        };
+        match tls.read_files().await {
+            Ok(is_new) => {
+                let state = if is_new { "new" } else { "unchanged" };
+                let days = tls.valid_for().as_secs() / (24 * 3600);
+                tracing::info!(
+                    "SIGHUP: read the certificates again, which are {state} and valid for {days} more days. {OTHER_SETTINGS}"
+                );
+            }
+            Err(why) => tracing::warn!("SIGHUP: this node keeps its certificates: {why}"),
+        }
+    }
 }
 
 /// A running node.
@@ -194,6 +230,11 @@ pub struct Node {
     client_task: JoinHandle<()>,
     peer_task: JoinHandle<()>,
     backups: Option<quorate_backup::Service>,
+    tls: Option<NodeTls>,
+    /// The role of this node and its leader, in one line.
+    summary: watch::Receiver<String>,
+    /// Logs the changes of both.
+    _chronicle: AbortOnDropHandle<()>,
     /// Loads new certificates.
     _following: Option<AbortOnDropHandle<()>>,
     /// Forms or joins a cluster.
@@ -209,6 +250,18 @@ impl Node {
     /// # Errors
     /// If an address is in use, or storage cannot be opened or recovered.
     pub async fn start(config: Config) -> anyhow::Result<Node> {
+        Box::pin(Node::start_in_stages(
+            config,
+            watch::Sender::new(FIRST_STAGE),
+        ))
+        .await
+    }
+
+    /// Does the same as [`Node::start`]. `stage` gets the condition that the start waits for.
+    async fn start_in_stages(
+        config: Config,
+        stage: watch::Sender<&'static str>,
+    ) -> anyhow::Result<Node> {
         config.check()?;
         let tls = config.load_tls()?;
         let (access, profile) = (config.access_rules(), config.profile());
@@ -245,9 +298,12 @@ impl Node {
             AbortOnDropHandle::new(following)
         });
         let encryption = |side| tls.clone().map(|tls| Encryption { tls, side });
-        let (stage, staged) = watch::channel("it opens its data directory");
         let requests = Arc::new(config.requests);
-        let front = Arc::new(Starting::new(config.node_id, staged, requests.clone()));
+        let front = Arc::new(Starting::new(
+            config.node_id,
+            stage.subscribe(),
+            requests.clone(),
+        ));
         let (client_phase, client_follow) = watch::channel(Phase::Serving);
         // From here on, the node answers clients, so that they do not mistake a starting node for a failed one. If the
         // start fails, `client_phase` is dropped, which ends this task.
@@ -309,13 +365,16 @@ impl Node {
             access,
             urls,
             etcd_url,
-            tls,
+            tls: tls.clone(),
             backup_key_file,
             joining,
             laboratory,
         };
         let service = ClientService::new(app, &raft);
         front.open(service.clone());
+        let (summarised, summary) = watch::channel(String::new());
+        let times = (config.raft.heartbeat, silence_max);
+        let chronicle = chronicle::keep(raft.clone(), service.clone(), times, summarised);
         // Clients of etcd would not understand the answers of a starting node, so their connections wait until now.
         let client_task = AbortOnDropHandle::new(client_task);
         let client_task = tokio::spawn(async move {
@@ -359,6 +418,9 @@ impl Node {
             client_task,
             peer_task,
             backups,
+            tls,
+            summary,
+            _chronicle: AbortOnDropHandle::new(tokio::spawn(chronicle)),
             _following: following,
             _joining: joining,
             refused,

@@ -18,7 +18,7 @@
 //! | `objects`, `repository`, `files` | names and contents of the objects of one cluster |
 //! | `read_ahead` | many reads at once |
 //! | `catalog`, `clocks` | the moments that these objects can restore |
-//! | `log_upload`, `full_upload`, `cleanup`, `scrub` | the steps that change a target |
+//! | `log_upload`, `full_upload`, `cleanup`, `scrub`, `standby` | the steps that change a target |
 //! | `dating`, `service` | the time of an upload; the threads of a node that take these steps |
 //! | `restore`, `later_tokens`, `check`, `key_use` | building a state; the revocations after it; reading all objects; finding their keys |
 
@@ -43,6 +43,7 @@ mod repository;
 mod restore;
 mod scrub;
 mod service;
+mod standby;
 mod store;
 mod target;
 #[cfg(test)]

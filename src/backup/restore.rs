@@ -42,6 +42,8 @@ pub struct Request {
     pub full: Option<u64>,
     /// Whether the restore fetches the period files.
     pub has_periods: bool,
+    /// If it is set, the restore does not begin unless about this many bytes of the disk would stay free.
+    pub spare_bytes: Option<u64>,
 }
 
 /// A state that was built and proven.
@@ -88,6 +90,9 @@ pub fn rebuild(
         .files
         .retain(|file| request.has_periods || !file.is_period());
     let total = manifest.bytes() + log_bytes(&catalog, &chain, request.moment);
+    if let Some(spare) = request.spare_bytes {
+        check_room(directory::holder(root), total, spare)?;
+    }
     let mut done = 0;
     let mut advance = |bytes: u64| {
         done += bytes;
@@ -136,6 +141,21 @@ pub fn rebuild(
         missing_periods,
         summary,
     })
+}
+
+fn check_room(dir: &Path, needed: u64, spare: u64) -> Result {
+    let free = directory::free_space(dir)?.bytes;
+    if free < needed.saturating_add(spare) {
+        return Err(Error::Local(format!(
+            "{} has {} MiB free, but the state needs {} MiB, and the node {} MiB (disk_low_bytes): choose another disk with \
+             --scratch",
+            directory::holder(dir).display(),
+            free >> 20,
+            needed.div_ceil(1 << 20),
+            spare >> 20
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the chain for `request`, with its full backup. An earlier one gives the same state, so

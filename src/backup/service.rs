@@ -1,8 +1,8 @@
 //! The two threads that make the backups of a node: one for the log, and one for full backups, which
 //! can take hours. No other part of the node ever waits for them.
 //!
-//! A follower only reads the head. It thus knows the age of the backups, and which entries it must
-//! keep in case it becomes the leader.
+//! A follower reads the head. It thus knows the age of the backups, and which entries it must
+//! keep in case it becomes the leader. Now and then, it also proves that it could write.
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -30,6 +30,7 @@ use crate::objects::{HEAD, Head, Point, periods_folder};
 use crate::policy::KeyChoice;
 use crate::repository::{Repository, clusters};
 use crate::scrub::{Scrub, check_periods};
+use crate::standby::Standby;
 use crate::store::s3::Environment;
 use crate::target::Target;
 
@@ -312,11 +313,44 @@ impl Worker {
         Some(self.leading.lock().as_ref()?.head.clone())
     }
 
+    /// Takes one round of a follower.
+    fn stand_by(&self, folder: &Repository<'_>, standby: &mut Standby) -> Result {
+        let repository = self.unlock(folder)?;
+        let head = usable_head(&repository)?;
+        self.show(head.as_ref());
+        // Without a head, the probe would create the folder of the cluster, possibly in the wrong place or for the wrong user.
+        if let (Some(_), Some(node)) = (head, self.source.eligible_id())
+            && let Some(result) = standby.probe(&repository, node, Instant::now())
+        {
+            self.report_probe(&result);
+        }
+        Ok(())
+    }
+
+    fn report_probe(&self, result: &Result) {
+        let failure = result.as_ref().err().map(ToString::to_string);
+        let mut before = None;
+        self.source.update(|status| {
+            before = std::mem::replace(&mut status.standby_failure, failure.clone())
+        });
+        match (before, failure) {
+            (None, Some(why)) => {
+                tracing::warn!("this node could not write backups as the leader: {why}")
+            }
+            (Some(_), None) => tracing::info!("this node can write backups again"),
+            _ => {}
+        }
+    }
+
     fn follow_log(&self, folder: &Repository<'_>) {
+        let mut standby = Standby::default();
         loop {
             let (began, leads) = (Instant::now(), self.source.leads());
             // A deposed leader makes one more round, because it may have no successor.
             let result = if leads || self.own_head().is_some() {
+                // The uploads show the truth now, and a former leader begins with a new probe.
+                standby = Standby::default();
+                self.source.update(|status| status.standby_failure = None);
                 self.upload_log(folder)
             } else {
                 self.source.update(|status| {
@@ -324,9 +358,7 @@ impl Worker {
                     status.unsaved_periods.clear();
                 });
                 *self.due_from.lock() = began;
-                self.unlock(folder)
-                    .and_then(|repository| usable_head(&repository))
-                    .map(|head| self.show(head.as_ref()))
+                self.stand_by(folder, &mut standby)
             };
             if result.is_err() {
                 *self.leading.lock() = None;

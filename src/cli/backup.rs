@@ -38,6 +38,8 @@ use report::{BackupReport, RestoreReport, give_verdict};
 /// Size of the buffer for reading a backup, in bytes.
 const READ_LEN: usize = 256 << 10;
 
+type NodeSettings = fn(Option<PathBuf>) -> Result<Config, String>;
+
 /// Save, list and verify backups, and manage their keys.
 #[derive(Debug, Subcommand)]
 pub enum Backup {
@@ -142,6 +144,7 @@ Reads only the beginning of the file. `quorate backup verify` checks all of it."
   quorate backup verify monday.tar
   gunzip <monday.tar.gz | quorate backup verify -
   quorate backup verify s3://backups/quorate --scratch /var/tmp
+  quorate backup verify --config /etc/quorate/quorate.toml --scratch /var/tmp
 
 Checks the hashes, the digest of the journal, all data that is derived from it, the counts and sums,
 and that debits equal credits in every ledger. Needs no cluster, but temporary space for the state
@@ -153,8 +156,11 @@ For a backup target, it reads every object, and rehearses the restore of the new
 are missing, unless --live is given. It waits up to --timeout for a target that fails.")]
     Verify {
         /// The backup, - for standard input, or a backup target.
-        #[arg(value_name = "FILE|TARGET")]
-        file: PathBuf,
+        #[arg(value_name = "FILE|TARGET", required_unless_present = "config")]
+        file: Option<PathBuf>,
+        /// The settings of a node on this machine, instead of TARGET. They also give the key file and the cluster.
+        #[arg(long, value_name = "FILE", conflicts_with = "file")]
+        config: Option<PathBuf>,
         #[command(flatten)]
         options: RestoreOptions,
         #[command(flatten)]
@@ -215,8 +221,8 @@ pub struct Restore {
 }
 
 impl Backup {
-    /// Runs the command.
-    pub fn run(self, global: &Global) -> Result {
+    /// Runs the command. `node_settings` reads a file and the environment as `quorate serve` does.
+    pub fn run(self, global: &Global, node_settings: NodeSettings) -> Result {
         match self {
             Backup::Save {
                 file,
@@ -245,12 +251,24 @@ impl Backup {
             Backup::Inspect { file, trust } => inspect(global, &file, &trust),
             Backup::Verify {
                 file,
-                options,
-                trust,
+                config,
+                mut options,
+                mut trust,
                 scratch,
                 age_max,
             } => {
-                if is_target(&file) {
+                // A target that is not mounted must not be taken for a file.
+                let is_set = file.is_none();
+                let file = match file {
+                    Some(file) => file,
+                    None => {
+                        let config = node_settings(config).map_err(Failure::usage)?;
+                        trust.file.or(config.backup.key_file.as_deref());
+                        options.beside(&config);
+                        target_of(&config)?
+                    }
+                };
+                if is_set || is_target(&file) {
                     let scratch = scratch.unwrap_or_else(|| ".".into());
                     let age_max = age_max.unwrap_or(continuous::AGE_MAX);
                     return continuous::verify(
@@ -276,11 +294,7 @@ impl Backup {
 
 impl Restore {
     /// Runs the command. `node_settings` reads a file and the environment as `quorate serve` does.
-    pub fn run(
-        mut self,
-        global: &Global,
-        node_settings: fn(Option<PathBuf>) -> Result<Config, String>,
-    ) -> Result {
+    pub fn run(mut self, global: &Global, node_settings: NodeSettings) -> Result {
         if let (Some(file), Some(data_dir), Some(member)) =
             (&self.file, &self.data_dir, &self.member)
         {
@@ -295,16 +309,7 @@ impl Restore {
                 "a restore needs --data-dir and --member, or the settings of the node (--config): {why}"
             ))
         })?;
-        let target = config
-            .backup
-            .target
-            .as_ref()
-            .map(|target| PathBuf::from(target.to_string()));
-        let Some(file) = self.file.take().or(target) else {
-            return Err(Failure::usage(
-                "name a backup, because the settings have no backup_target",
-            ));
-        };
+        let file = self.file.take().map_or_else(|| target_of(&config), Ok)?;
         self.trust.file.or(config.backup.key_file.as_deref());
         let member = asking(async { Ok(member_to_restore(config.clone()).await?) })?;
         self.restore(global, &file, &config.data_dir, &member)
@@ -356,6 +361,12 @@ impl Restore {
         report.announce(global, data_dir, &manifest.cluster, manifest.index(), "");
         Ok(())
     }
+}
+
+fn target_of(config: &Config) -> Result<PathBuf> {
+    let target = config.backup.target.as_ref();
+    let missing = || Failure::usage("name a backup, because the settings have no backup_target");
+    Ok(target.ok_or_else(missing)?.to_string().into())
 }
 
 fn inspect(global: &Global, path: &Path, trust: &Trust) -> Result {

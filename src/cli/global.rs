@@ -18,6 +18,7 @@ use tokio::runtime::Builder;
 use super::arguments::{PIPE, duration};
 use super::format::Format;
 use super::output::{Failure, Result, hint, note, warn_once};
+use crate::config::Config;
 use crate::config::settings::check_visible;
 
 /// The endpoint that a command uses if the user names none.
@@ -93,6 +94,9 @@ pub struct Global {
         default_value = "info"
     )]
     pub log: String,
+    /// The file with the key for `cert`, if that is the certificate of the local node.
+    #[arg(skip)]
+    node_key: Option<PathBuf>,
     /// The client, created for the first request. Later requests of the command reuse what it has learned about the
     /// nodes.
     #[arg(skip)]
@@ -187,6 +191,22 @@ impl Global {
             .collect()
     }
 
+    /// Returns whether the user has named no node, no authority and no identity.
+    pub fn names_no_access(&self) -> bool {
+        let has_token = !matches!(self.token(), Ok(None));
+        self.endpoints().is_empty() && self.ca().is_none() && self.cert().is_none() && !has_token
+    }
+
+    /// Lets the command ask the nodes in the settings `node`, with the certificate of that node.
+    pub fn act_as(&mut self, node: &Config) {
+        self.endpoints = node.known_urls();
+        if node.needs_encryption() {
+            let files = node.tls.clone();
+            (self.ca, self.cert, self.node_key) =
+                (Some(files.ca), Some(files.cert), Some(files.key));
+        }
+    }
+
     /// Returns the client for the endpoints. It is created at the first call and then reused.
     pub fn client(&self) -> Result<Client> {
         if let Some(client) = self.client.get() {
@@ -273,10 +293,16 @@ impl Global {
         if !is_needed && ca.is_none() {
             return Ok(None);
         }
-        let connector = Connector::new(ca, cert);
-        connector
-            .map(Some)
-            .map_err(|why| Failure::usage(format!("--ca or --cert: {why}")))
+        let connector = Connector::with_key(ca, cert, self.node_key.as_deref());
+        connector.map(Some).map_err(|why| {
+            Failure::usage(match self.node_key {
+                Some(_) => format!(
+                    "cannot use the certificate of the node on this machine: {why}\nrun the command as root, or give --endpoint, \
+                     --ca and --cert"
+                ),
+                None => format!("--ca or --cert: {why}"),
+            })
+        })
     }
 
     /// Saves the session of the client if the user set `--session`.
@@ -326,7 +352,11 @@ impl Global {
         if self.verbose {
             let line = ask.curl(address);
             let mut start = "curl".to_owned();
-            for (option, file) in [("--cacert", &self.ca), ("--cert", &self.cert)] {
+            for (option, file) in [
+                ("--cacert", &self.ca),
+                ("--cert", &self.cert),
+                ("--key", &self.node_key),
+            ] {
                 if let Some(file) = set(file.as_ref()) {
                     start += &format!(" {option} {}", quoted(&file.display().to_string()));
                 }

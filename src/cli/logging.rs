@@ -3,11 +3,14 @@
 //! The target of a line is the path of its module. A filter may also name a component, such as `quorate::raft`.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
-use std::io::{IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Write};
 
 use quorate_raft::LogOutput;
+use tracing::{Level, Metadata};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::MakeWriter;
 
+use super::priority::with_priority;
 use crate::config::LogFormat;
 
 /// The name of each component, and the path of its modules.
@@ -19,6 +22,33 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("quorate::tls", "quorate_net::tls"),
 ];
 
+/// Writes lines of one level to the [`LogOutput`].
+struct Lines(Level);
+
+impl Write for Lines {
+    fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
+        let text = with_priority(self.0, String::from_utf8_lossy(lines).into_owned());
+        LogOutput::default().write_all(text.as_bytes())?;
+        Ok(lines.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl MakeWriter<'_> for Lines {
+    type Writer = Lines;
+
+    fn make_writer(&self) -> Lines {
+        Lines(self.0)
+    }
+
+    fn make_writer_for(&self, event: &Metadata<'_>) -> Lines {
+        Lines(*event.level())
+    }
+}
+
 /// Starts the log output. `level` is a filter that selects the lines to write, such as `info`.
 ///
 /// # Errors
@@ -27,12 +57,9 @@ pub fn start(level: &str, format: LogFormat) -> Result<(), String> {
     let filter = EnvFilter::try_new(filter(level)).map_err(|error| error.to_string())?;
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(LogOutput::default);
+        .with_writer(Lines(Level::INFO));
     match format {
-        LogFormat::Text => log
-            .compact()
-            .with_ansi(std::io::stderr().is_terminal())
-            .init(),
+        LogFormat::Text => log.compact().with_ansi(io::stderr().is_terminal()).init(),
         LogFormat::Json => log
             .json()
             .flatten_event(true)
@@ -47,7 +74,7 @@ pub fn start(level: &str, format: LogFormat) -> Result<(), String> {
 ///
 /// # Errors
 /// If the thread for the output cannot be created.
-pub fn detach() -> std::io::Result<()> {
+pub fn detach() -> io::Result<()> {
     LogOutput::detach()?;
     // A task whose panic waited for the output would never end, so the node would not notice its failure.
     std::panic::set_hook(Box::new(|panic| {
@@ -60,7 +87,7 @@ pub fn detach() -> std::io::Result<()> {
         if backtrace.status() == BacktraceStatus::Captured {
             text += &format!("stack backtrace:\n{backtrace}");
         }
-        let _ = LogOutput::default().write_all(text.as_bytes());
+        let _ = Lines(Level::ERROR).write_all(text.as_bytes());
         LogOutput::drain();
     }));
     Ok(())

@@ -29,6 +29,7 @@ mod logging;
 mod new_file;
 mod output;
 mod past;
+mod priority;
 mod program;
 mod restored_tokens;
 mod retention;
@@ -225,6 +226,15 @@ pub fn main() -> ExitCode {
 }
 
 impl Command {
+    /// Only these commands may use the certificate of the local node. It permits everything, so a mistyped command on a host could
+    /// otherwise move money, and the audit log would name no user.
+    fn only_shows_health(&self) -> bool {
+        matches!(
+            self,
+            Command::Status | Command::Lag(_) | Command::Leader(cluster::Leader::Show)
+        )
+    }
+
     fn has_spreadsheet(&self) -> bool {
         use ledger::{Account, Transfer};
         matches!(
@@ -236,11 +246,14 @@ impl Command {
     }
 }
 
-fn run(cli: Cli) -> Result {
+fn run(mut cli: Cli) -> Result {
     if cli.global.output == Format::Spreadsheet && !cli.command.has_spreadsheet() {
         return Err(Failure::usage(
             "-o spreadsheet is only for `account list|statement|sum|turnover`, `transfer list|steps` and `trial-balance`: use -o csv",
         ));
+    }
+    if cli.command.only_shows_health() && cli.global.names_no_access() {
+        cli.global.act_as(&serve::local_settings(Cli::command));
     }
     let result = run_command(cli.command, &cli.global);
     cli.global.save_session();
@@ -248,16 +261,15 @@ fn run(cli: Cli) -> Result {
 }
 
 fn run_command(command: Command, global: &Global) -> Result {
+    let node_settings = |file| serve::node_settings(file, Cli::command);
     match command {
         Command::Serve(serve) => serve.run(Cli::command),
         Command::Dev(dev) => asking(dev.run(global)),
         Command::Config(config) => config.run(global, Cli::command),
         Command::Verify(verify) => verify.run(global),
         Command::Recover(recover) => asking(recover.run(global)),
-        Command::Backup(backup) => backup.run(global),
-        Command::Restore(restore) => {
-            restore.run(global, |file| serve::node_settings(file, Cli::command))
-        }
+        Command::Backup(backup) => backup.run(global, node_settings),
+        Command::Restore(restore) => restore.run(global, node_settings),
         Command::Etcd(etcd) => asking(etcd.run(global)),
         Command::Log(log) => log.run(global),
         Command::History(history) => asking(history.run(global)),

@@ -15,6 +15,9 @@ use quorate_client::{Client, Contact, Error, Problem, url};
 use quorate_net::tls::connector::CertificateFault;
 use quorate_storage::directory::make_private;
 use serde::Deserialize as _;
+use tracing::Level;
+
+use super::priority::with_priority;
 
 /// The exit code of a command, for scripts. [`EXIT_CODES`] explains all exit codes to users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -209,7 +212,7 @@ fn exit(problem: &Problem) -> Exit {
 
 /// Prints an error message to standard error.
 pub fn complain(message: &str) {
-    note(&format!("quorate: {message}"));
+    note(&with_priority(Level::ERROR, format!("quorate: {message}")));
 }
 
 /// Prints a line to standard error. The line is a note, not an error message.

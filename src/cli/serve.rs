@@ -22,6 +22,9 @@ use crate::config::sources::{Derivation, FILE_ENV, Given, Origin};
 use crate::config::{BESIDE_BYTES, LogFormat, cgroup};
 use crate::node;
 
+/// The settings of the packaged service.
+const SERVICE_FILE: &str = "/etc/quorate/quorate.toml";
+
 /// Builds the whole command line. The variables of its options are no misspelled settings.
 type CommandLine = fn() -> Command;
 
@@ -307,6 +310,15 @@ pub fn node_settings(
 ) -> Result<crate::config::Config, String> {
     let values = Vec::new();
     Flags { file, values }.given(cli).finish()
+}
+
+/// Returns the settings of the node on this machine, from the environment and from the file of the service. Wrong ones are left out,
+/// because they may be the reason why somebody asks for the status.
+pub fn local_settings(cli: CommandLine) -> crate::config::Config {
+    let named = std::env::var_os(FILE_ENV).filter(|path| !path.is_empty());
+    let file = Some(named.map_or_else(|| SERVICE_FILE.into(), PathBuf::from));
+    let values = Vec::new();
+    Flags { file, values }.given(cli).derived()
 }
 
 /// Returns the names of all environment variables that set command-line options and are not settings of a node.

@@ -33,6 +33,9 @@ node also refuses connections.
 Warnings do not change the exit code. They name, for example, a wrong clock, a round trip that is too long for the
 election times, a zone whose loss would stop writes, and each setting that should be equal on all nodes and is not.
 
+Without an endpoint, a certificate and a token, the command uses the settings of the node on this machine, from
+/etc/quorate/quorate.toml or QUORATE_CONFIG. It then needs the right to read the key of that node.
+
 VERSION and COMMIT come from each node itself, and are - if it does not answer this command.";
 
 /// Time limit for the other endpoints and members to answer after the leader has answered.

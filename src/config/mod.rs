@@ -335,7 +335,7 @@ impl Config {
     }
 
     /// Returns whether this node refuses connections without encryption.
-    fn needs_encryption(&self) -> bool {
+    pub(crate) fn needs_encryption(&self) -> bool {
         self.is_encrypted() && !self.tls_accept_plain
     }
 

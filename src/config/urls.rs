@@ -1,6 +1,6 @@
-//! The URL that a node announces to clients of etcd, and the check that its certificates fit the URLs that it announces.
+//! The URLs that follow from the settings of a node, and the check that its certificates fit the URLs that it announces.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::{Context, bail};
 use http::Uri;
@@ -10,6 +10,28 @@ use quorate_net::tls::node::{NodeTls, Side};
 use super::Config;
 
 impl Config {
+    /// Returns the client URLs of all nodes that the settings name, so that a command gets an answer also if this node is down.
+    pub(crate) fn known_urls(&self) -> Vec<String> {
+        let scheme = self.scheme();
+        if let Ok(Some(list)) = self.host_list() {
+            let hosts = list.hosts().iter();
+            return hosts
+                .map(|host| format!("{scheme}://{}:{}", host.host, host.port))
+                .collect();
+        }
+        let mut own = self.listen;
+        if own.ip().is_unspecified() {
+            own.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
+        // Only a certificate needs the announced name, which may lead through a proxy.
+        let announced = self
+            .advertise_client_url
+            .clone()
+            .filter(|_| self.needs_encryption());
+        let is_set = own.port() != 0;
+        Vec::from_iter(announced.or_else(|| is_set.then(|| format!("{scheme}://{own}"))))
+    }
+
     pub(super) fn check_etcd_url(&self) -> anyhow::Result<()> {
         let Some(url) = &self.advertise_etcd_url else {
             return Ok(());

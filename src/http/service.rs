@@ -27,10 +27,10 @@ use axum::body::Body;
 use axum::http::Method;
 use futures_util::StreamExt;
 use quorate_client::Pool;
-use quorate_raft::RaftHandle;
+use quorate_raft::{RaftHandle, Status};
 use tokio::sync::watch;
 
-use crate::admin::pages::render;
+use crate::admin::pages::{failed_checks, render};
 use crate::app::{App, Served, Shared};
 use crate::core::peers::Peers;
 use crate::core::{
@@ -119,6 +119,11 @@ impl ClientService {
     /// [`ClientService::answer`]. Never returns.
     pub async fn measure_lag(&self) -> Infallible {
         self.load.measure_lag().await
+    }
+
+    /// Returns the status of this node, and the name and the reason of each check of `/readyz` that fails in it.
+    pub fn failed_checks(&self) -> (Status, Vec<(&'static str, String)>) {
+        failed_checks(&self.app)
     }
 
     /// Returns an empty share of the memory for bodies.

@@ -13,12 +13,10 @@ use quorate_backup::BackupOptions;
 use quorate_client::cluster::NewMember;
 use quorate_raft::run_blocking;
 use quorate_storage::identity::DataDir;
-use sd_notify::NotifyState;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::hosts::Hosts;
-use super::process::notify;
 use crate::config::Config;
 use crate::config::join::HostList;
 
@@ -44,8 +42,6 @@ pub(super) async fn await_restore(
     if backup.target.is_none() || !hosts.is_first() || !DataDir::is_unused(dir) {
         return;
     }
-    // `systemctl start` must return, so that the operator can go on.
-    notify(NotifyState::Ready);
     let before = stage.send_replace(FOR_TARGET);
     tokio::select! {
         () = until_restored(dir) => {}
@@ -87,7 +83,6 @@ async fn until_found_empty(backup: &BackupOptions, stage: &watch::Sender<&'stati
             clusters = clusters.join(","),
             "this node forms no cluster: {FOR_RESTORE}"
         );
-        notify(NotifyState::Status(FOR_RESTORE));
         stage.send_replace(FOR_RESTORE);
         std::future::pending::<Infallible>().await;
     }

@@ -18,11 +18,9 @@ use quorate_client::api::status::View;
 use quorate_client::cluster::{NewMember, Terms};
 use quorate_raft::{Member, MemberError};
 use quorate_storage::identity::DataDir;
-use sd_notify::NotifyState;
 use tokio::sync::watch;
 
 use super::hosts::{HostView, Hosts};
-use super::process::notify;
 use crate::config::join::{HostList, ListedHost};
 
 /// Pause between two rounds of questions to the other hosts.
@@ -98,7 +96,6 @@ impl Join {
         }
         if self.shown.send_replace(None).is_some() {
             tracing::info!("this node belongs to a cluster");
-            notify(NotifyState::Status("member of a cluster"));
         }
         self.get_vote().await;
         Ok(())
@@ -107,7 +104,6 @@ impl Join {
     fn show(&self, waits_for: String) {
         self.shown.send_if_modified(|shown| match shown {
             Some(joining) if joining.waits_for != waits_for => {
-                notify(NotifyState::Status(&format!("waits for {waits_for}")));
                 joining.waits_for = waits_for;
                 true
             }

@@ -1,4 +1,4 @@
-//! Prepares the process of a node: the memory allocator, the signals that end the node, and the messages to the service manager.
+//! Prepares the process of a node: the memory allocator and the signals.
 //!
 //! The first SIGTERM or SIGINT makes the node stop, and the second one ends the process at once. A separate thread waits for the
 //! signals. While a node starts or stops, a disk that does not respond can block all other threads, and the second signal must end
@@ -11,20 +11,25 @@ use std::sync::OnceLock;
 use std::thread::{self, available_parallelism};
 
 use anyhow::Context;
+use futures_util::StreamExt as _;
+use futures_util::stream::{SelectAll, poll_fn};
 use rustix::process::{Signal, getpid, kill_process};
-use sd_notify::NotifyState;
 use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-/// Receives the name of the first signal that arrives after [`Signals::listen`] was called.
+/// Receives the signals that arrive after [`Signals::listen`] was called.
 #[derive(Clone, Debug)]
-pub(super) struct Signals(watch::Receiver<Option<&'static str>>);
+pub(super) struct Signals {
+    /// The name of the first signal that stops the node.
+    first: watch::Receiver<Option<&'static str>>,
+    hang_ups: watch::Receiver<()>,
+}
 
 /// The shared receiver. Each successful call of [`Signals::listen`] returns a clone of it.
 static LISTENING: OnceLock<Signals> = OnceLock::new();
 
-/// Starts to listen for SIGTERM and SIGINT. Before this call, such a signal kills the process, and its exit status
+/// Starts to listen for SIGTERM, SIGINT and SIGHUP. Before this call, such a signal kills the process, and its exit status
 /// reports a failure. A node therefore calls this function before it reads its settings.
 ///
 /// # Errors
@@ -34,7 +39,7 @@ pub fn listen_for_signals() -> anyhow::Result<()> {
 }
 
 impl Signals {
-    /// Listens for SIGTERM and SIGINT. The second signal ends the process.
+    /// Listens for SIGTERM, SIGINT and SIGHUP. The second signal that stops the node ends the process.
     ///
     /// # Errors
     /// If the thread or the signal handlers cannot be created.
@@ -48,7 +53,16 @@ impl Signals {
 
     fn start() -> anyhow::Result<Signals> {
         let (told, first) = watch::channel(None);
-        on_signals(move |signal| {
+        let (hung_up, hang_ups) = watch::channel(());
+        let kinds = [
+            SignalKind::terminate(),
+            SignalKind::interrupt(),
+            SignalKind::hangup(),
+        ];
+        catch(&kinds, move |signal| {
+            if signal == SignalKind::hangup() {
+                return hung_up.send_replace(());
+            }
             let name = match signal == SignalKind::terminate() {
                 true => "SIGTERM",
                 false => "SIGINT",
@@ -58,12 +72,19 @@ impl Signals {
             }
             told.send_replace(Some(name));
         })?;
-        Ok(Signals(first))
+        Ok(Signals { first, hang_ups })
     }
 
-    /// Waits for the first signal and returns its name.
+    /// Waits for the next SIGHUP.
+    pub(super) async fn hang_up(&mut self) {
+        if self.hang_ups.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Waits for the first signal that stops the node, and returns its name.
     pub(super) async fn first(&mut self) -> &'static str {
-        match self.0.wait_for(Option::is_some).await.map(|name| *name) {
+        match self.first.wait_for(Option::is_some).await.map(|name| *name) {
             Ok(Some(name)) => name,
             // The thread that sends the name runs until the process ends.
             Ok(None) | Err(_) => std::future::pending().await,
@@ -76,20 +97,24 @@ impl Signals {
 /// # Errors
 /// If the thread or the signal handlers cannot be created.
 pub fn on_signals(react: impl Fn(SignalKind) + Send + 'static) -> anyhow::Result<()> {
+    catch(&[SignalKind::terminate(), SignalKind::interrupt()], react)
+}
+
+/// Does the same as [`on_signals`] for the signals `kinds`.
+fn catch(kinds: &[SignalKind], react: impl Fn(SignalKind) + Send + 'static) -> anyhow::Result<()> {
     let runtime = Builder::new_current_thread().enable_io().build();
     let runtime = runtime.context("cannot watch for signals")?;
     // The signals are caught from here on, even before the thread runs.
     let inside = runtime.enter();
-    let mut terminate = signal(SignalKind::terminate()).context("cannot watch for SIGTERM")?;
-    let mut interrupt = signal(SignalKind::interrupt()).context("cannot watch for SIGINT")?;
+    let mut caught = SelectAll::new();
+    for &kind in kinds {
+        let mut arrivals = signal(kind).context("cannot watch for signals")?;
+        caught.push(poll_fn(move |task| arrivals.poll_recv(task)).map(move |()| kind));
+    }
     drop(inside);
     let follow = async move {
-        loop {
-            let signal = tokio::select! {
-                _ = terminate.recv() => SignalKind::terminate(),
-                _ = interrupt.recv() => SignalKind::interrupt(),
-            };
-            react(signal);
+        while let Some(kind) = caught.next().await {
+            react(kind);
         }
     };
     thread::Builder::new()
@@ -107,13 +132,6 @@ fn end(name: &str) -> ! {
         tracing::error!(%error, "cannot kill this process");
     }
     std::process::abort();
-}
-
-/// Notifies the service manager. Does nothing if no service manager expects notifications from this process.
-pub(super) fn notify(state: NotifyState<'_>) {
-    if let Err(error) = sd_notify::notify(&[state]) {
-        tracing::warn!(target: "quorate::node", %error, "cannot notify the service manager");
-    }
 }
 
 // Configures the memory allocator of glibc: huge pages, few arenas, larger caches for small blocks, and no large ones in arenas.

@@ -83,6 +83,13 @@ impl BackupSource {
         self.raft.node.server.borrow_watched().state == ServerState::Leader
     }
 
+    /// Returns the id of the node if it can become the leader, now or after it has got its vote.
+    pub fn eligible_id(&self) -> Option<u64> {
+        let server = self.raft.node.server.borrow_watched();
+        let member = server.membership_config.get_node(&server.id)?;
+        (!member.replica).then_some(server.id)
+    }
+
     /// On the leader, returns the time on which most clocks agree, in nanoseconds since 1970.
     pub fn agreed_ns(&self) -> Option<u64> {
         self.raft.node.ticker.now()

@@ -289,6 +289,16 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         self.status_by(&self.core_metrics())
     }
 
+    /// Waits for the next change of the leader, the term, the role or the members.
+    pub async fn leadership_changed(&self) {
+        let mut server = self.node.server.clone();
+        drop(server.borrow_and_update());
+        if server.changed().await.is_err() {
+            // The core has stopped.
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// Returns the status and the health for the same role, term and members.
     pub fn status_and_health(&self) -> (Status, Health) {
         let seen = self.core_metrics();

@@ -162,6 +162,11 @@ impl DataDir {
         }
     }
 
+    /// Returns the id of the cluster whose data is in `path`, if it can be read. A node may be running there.
+    pub fn cluster_at(path: &Path) -> Option<String> {
+        read(path, &RealDisk::new(path)).ok()?.cluster_id
+    }
+
     /// Returns a future that ends when all holders of the lock have released it.
     pub fn released(&self) -> impl Future<Output = ()> + use<> {
         let released = self.lock.as_deref().map(DirLock::released);

@@ -117,10 +117,13 @@ fn failure(path: &Path, error: &io::Error) -> StoreError {
         ErrorKind::PermissionDenied => StoreError::Refused(format!(
             "{why}. Nodes with different user ids need a common group, and mode 2770 for the target"
         )),
+        ErrorKind::ReadOnlyFilesystem => StoreError::Refused(format!(
+            "{why}. Under systemd, add ReadWritePaths= with the local directory above the mount point (`systemctl edit \
+             quorate`), and restart the node"
+        )),
         ErrorKind::StorageFull
         | ErrorKind::QuotaExceeded
         | ErrorKind::FileTooLarge
-        | ErrorKind::ReadOnlyFilesystem
         | ErrorKind::NotADirectory
         | ErrorKind::IsADirectory
         | ErrorKind::UnexpectedEof => StoreError::Refused(why),

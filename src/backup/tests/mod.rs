@@ -182,6 +182,7 @@ impl Node {
             moment,
             full,
             has_periods: true,
+            spare_bytes: None,
         };
         let rebuilt = rebuild(&self.repository(), request, &root, &scratch, &mut |_, _| {})?;
         let wanted = &self.past[usize::try_from(rebuilt.point.index).unwrap()];

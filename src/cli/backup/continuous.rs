@@ -15,7 +15,7 @@ use quorate_machine::calendar::rfc3339;
 use quorate_machine::text::Text;
 use quorate_raft::restored_access;
 use quorate_storage::directory::keep_private;
-use quorate_storage::identity::Restoring;
+use quorate_storage::identity::{DataDir, Restoring};
 use quorate_storage::state::{State, Summary};
 use quorate_storage::{nanos, now_ns};
 use serde::Serialize;
@@ -27,6 +27,7 @@ use crate::cli::format::{Column, optional};
 use crate::cli::global::asking;
 use crate::cli::output::{Failure, Progress, Result, at, note};
 use crate::cli::restored_tokens::TokenChoice;
+use crate::config::Config;
 use crate::node::finish_restore;
 
 /// Default time for which a restore or a rehearsal waits for a target that fails.
@@ -54,6 +55,9 @@ pub struct RestoreOptions {
     /// Leave out the period files, which hold old transfers. Balances, limits and ids stay exact without them.
     #[arg(long)]
     live: bool,
+    /// The room that a node on this machine needs on its disk.
+    #[arg(skip)]
+    spare_bytes: Option<u64>,
 }
 
 fn time(text: &str) -> Result<u64, &'static str> {
@@ -104,6 +108,15 @@ impl RestoreOptions {
         )))
     }
 
+    /// Prepares a rehearsal beside the node with the settings `config`. After a restore, the target also has earlier clusters.
+    pub fn beside(&mut self, config: &Config) {
+        self.cluster = self
+            .cluster
+            .take()
+            .or_else(|| DataDir::cluster_at(&config.data_dir));
+        self.spare_bytes = Some(config.raft.space.low_bytes);
+    }
+
     fn repository<'a>(&self, target: &'a Target) -> Result<Repository<'a>> {
         Ok(Repository::choose(
             target,
@@ -124,6 +137,7 @@ impl RestoreOptions {
             moment: self.moment(),
             full: self.full,
             has_periods: !self.live,
+            spare_bytes: self.spare_bytes,
         };
         Ok(rebuild(
             repository,

@@ -220,6 +220,14 @@ async fn readyz(app: &Shared, call: &ClientRequest) -> Result {
     Ok(lines(&checks))
 }
 
+/// Returns the status of this node, and the [`OPTIONAL`] checks that fail in it, each with its reason.
+pub fn failed_checks(app: &Served) -> (Status, Vec<(&'static str, String)>) {
+    let (status, health) = app.raft.status_and_health();
+    let failure = |name| Some((name, unready(name, app, &status, health.obstacle)?));
+    let failed = OPTIONAL.into_iter().filter_map(failure).collect();
+    (status, failed)
+}
+
 /// Returns the names of the checks that the client excludes.
 fn excluded(params: &mut Params<'_>) -> Vec<String> {
     let Some(text) = params.get("exclude") else {

@@ -50,6 +50,18 @@ impl Connector {
         Connector::load(ca, cert, None, Vec::new())
     }
 
+    /// Does the same as [`Connector::new`]. If `key` is set, the private key is in this file.
+    ///
+    /// # Errors
+    /// See [`Connector::new`].
+    pub fn with_key(
+        ca: Option<&Path>,
+        cert: Option<&Path>,
+        key: Option<&Path>,
+    ) -> Result<Connector, String> {
+        Connector::load(ca, cert, key, Vec::new())
+    }
+
     /// Does the same as [`Connector::new`] for a server that speaks HTTP/2. If `key` is set, the
     /// private key is in this file.
     ///

@@ -307,9 +307,7 @@ impl NodeTls {
         let mut warned = Warned::default();
         loop {
             ticks.tick().await;
-            let this = self.clone();
-            let reloaded = tokio::task::spawn_blocking(move || this.reload()).await;
-            let reloaded = reloaded.unwrap_or_else(|error| Err(error.to_string()));
+            let reloaded = self.read_files().await;
             match &reloaded {
                 Ok(false) => {}
                 Ok(true) => tracing::info!("the new certificate is in use"),
@@ -327,7 +325,17 @@ impl NodeTls {
         }
     }
 
-    /// Loads the files if they have changed. Returns whether they have.
+    /// Loads the files now if they have changed. Returns whether they have.
+    ///
+    /// # Errors
+    /// If a file is missing or invalid. The node then keeps its certificates.
+    pub async fn read_files(&self) -> Result<bool, String> {
+        let this = self.clone();
+        let reloaded = tokio::task::spawn_blocking(move || this.reload()).await;
+        reloaded.unwrap_or_else(|error| Err(error.to_string()))
+    }
+
+    /// Does the same as [`NodeTls::read_files`], and blocks the thread.
     ///
     /// After an error, the files of the node or those for etcd are still loaded alone if they are
     /// valid, so that one set cannot block the renewal of the other.

@@ -41,6 +41,8 @@ pub struct BackupStatus {
     pub log_failure: Option<String>,
     /// Why the last full backup or clean-up has failed.
     pub full_failure: Option<String>,
+    /// On a follower: why its last attempt to write to the target has failed.
+    pub standby_failure: Option<String>,
     /// Number of gaps that this process has recorded.
     pub gaps: u64,
     /// On the leader: the period files that neither the target nor this node has.
@@ -100,6 +102,11 @@ impl BackupStatus {
                 lead.as_secs()
             ));
         }
+        if let (None, Some(why)) = (self.failure(), &self.standby_failure) {
+            return Some(format!(
+                "this node could not write backups as the leader: {why}"
+            ));
+        }
         match (self.failure(), self.age()) {
             (Some(why), _) => Some(format!("backups fail: {why}")),
             (None, None) => Some(format!("{} has no complete backup yet", self.target)),
@@ -127,7 +134,7 @@ impl BackupStatus {
         page.value(
             "quorate_backup_failing",
             "1 if the last use of the backup target has failed, or if this voter has lost its target. Absent in a cluster without backups.",
-            self.failure().is_some(),
+            self.failure().is_some() || self.standby_failure.is_some(),
         );
         page.value(
             "quorate_backup_gaps_total",

@@ -108,6 +108,7 @@ impl HandOver {
         }
         let target = self.find_target(reason, to, deadline).await?;
         if reason == Reason::Request {
+            tracing::info!("an operator has asked for another leader");
             self.announce_choice(target, &seen).await;
         }
         self.move_to(target, seen.current_term, deadline).await
