@@ -47,21 +47,6 @@ put() {
   install -D --mode="$1" /dev/stdin "$FILES/$2"
 }
 
-# settings: prints the example file of all settings, in which the required settings are active.
-settings() {
-  cat <<'TEXT'
-# The settings of the Quorate node that runs as the service `quorate`. As they are, the node serves only this machine, as a cluster of
-# its own:
-#
-#   systemctl enable --now quorate
-#   quorate init --member 1=127.0.0.1:7101,http://127.0.0.1:7001
-#
-# The service can write only to /var/lib/quorate. For another data_dir, add it as ReadWritePaths= with `systemctl edit quorate`.
-
-TEXT
-  "$(binary)" config example | sed --regexp-extended 's/^#((node_id|data_dir|listen|peer_listen) = )/\1/'
-}
-
 # notices: prints the licences of all foreign crates in the binary, because their authors require them to accompany it.
 notices() {
   local crate licence name version folder
@@ -92,7 +77,7 @@ TEXT
 
 # collect: puts all files of the package into its folder.
 collect() {
-  local page
+  local page unit
   strip --output-file="$WORK/quorate" "$(binary)"
   put 755 usr/bin/quorate <"$WORK/quorate"
   mkdir "$WORK/man"
@@ -105,9 +90,14 @@ collect() {
   "$(binary)" completions fish | put 644 usr/share/fish/vendor_completions.d/quorate.fish
   "$(binary)" alerts | put 644 usr/share/quorate/alerts.yml
   "$(binary)" dashboard | put 644 usr/share/quorate/dashboard.json
-  settings | put 644 etc/quorate/quorate.toml
+  put 644 usr/share/quorate/quorate.toml <"$PARTS/quorate.toml"
   put 644 etc/needrestart/conf.d/quorate.conf <"$PARTS/needrestart.conf"
-  put 644 usr/lib/systemd/system/quorate.service <"$PARTS/quorate.service"
+  for unit in quorate.service quorate-rehearsal.service quorate-rehearsal.timer; do
+    put 644 "usr/lib/systemd/system/$unit" <"$PARTS/$unit"
+  done
+  # The pages keep their places and stay uncompressed, so that their links work.
+  find README.md CHANGELOG.md docs -type f '(' -name '*.md' -o -name '*.svg' -o -name '*.png' ')' |
+    while read -r page; do put 644 "usr/share/doc/quorate/$page" <"$page"; done
   printf 'Copyright the authors of Quorate\n' | cat - "$ROOT/LICENSE" | put 644 usr/share/doc/quorate/copyright
   changelog | gzip --best --no-name | put 644 usr/share/doc/quorate/changelog.gz
   notices | gzip --best --no-name | put 644 usr/share/doc/quorate/third-party-licences.gz
@@ -157,7 +147,7 @@ Description: strongly consistent, replicated ledger and key-value store
  a majority of them has it on disk. Clients use HTTP and JSON.
 TEXT
   (cd "$root" && find etc -type f -printf '/%p\n' | sort) >"$root/DEBIAN/conffiles"
-  install --mode=755 "$PARTS/postinst" "$PARTS/prerm" "$PARTS/postrm" "$root/DEBIAN"
+  install --mode=755 "$PARTS/preinst" "$PARTS/postinst" "$PARTS/prerm" "$PARTS/postrm" "$root/DEBIAN"
   find "$root" -exec touch --no-dereference --date="@$SOURCE_DATE_EPOCH" {} +
   dpkg-deb --root-owner-group -Zxz --build "$root" "$WORK/out/quorate_${version}_$1.deb" >/dev/null
 }
@@ -165,6 +155,8 @@ TEXT
 build_tar() {
   local glibc
   glibc=$(symbol_versions | sed --quiet 's/.* GLIBC_\([0-9.]*\)$/\1/p' | sort --version-sort | tail -1)
+  # The .deb creates this file in postinst.
+  put 644 etc/quorate/quorate.toml <"$PARTS/quorate.toml"
   sed "s/@VERSION@/$version/; s/@GLIBC@/$glibc/" "$PARTS/INSTALL" | put 644 INSTALL
   tar --create --directory "$WORK" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$NAME" |
     gzip --best --no-name >"$WORK/out/$NAME.tar.gz"

@@ -158,11 +158,14 @@ remove_deb() {
   [[ -z $HAS_USER ]] || ! getent passwd quorate >/dev/null || userdel quorate
 }
 
-# check_unit: checks the systemd unit. This requires systemd-analyze, but no running systemd.
+# check_unit: checks the systemd units. This requires systemd-analyze, but no running systemd.
 check_unit() {
+  local unit
   has systemd-analyze || { say "skipped: the check of the unit, because systemd-analyze is missing" && return; }
-  systemd-analyze verify --man=no quorate.service >"$WORK/unit.log" 2>&1 || fail unit "the systemd unit is wrong"
-  systemd-analyze security --offline=yes --threshold=15 quorate.service >"$WORK/unit.log" 2>&1 || fail unit "the unit protects too little"
+  systemd-analyze verify --man=no quorate.service quorate-rehearsal.service quorate-rehearsal.timer >"$WORK/unit.log" 2>&1 || fail unit "the systemd unit is wrong"
+  for unit in quorate.service quorate-rehearsal.service; do
+    systemd-analyze security --offline=yes --threshold=15 "$unit" >"$WORK/unit.log" 2>&1 || fail unit "$unit protects too little"
+  done
 }
 
 # check_pages FOLDER: fails if the formatter reports a problem in a manual page.
@@ -214,6 +217,7 @@ check_package() {
   fi
   PROGRAM=$root/usr/bin/quorate
   cmp "$root/usr/share/quorate/dashboard.json" "$ROOT/src/cli/dashboard.json"
+  diff --recursive "$root/usr/share/doc/quorate/docs" "$ROOT/docs" || die "the package lacks a part of the manual"
   progress "checking the manual pages" 10 check_pages "$root/usr/share/man/man1"
   try_dev
   try_node "$root/etc/quorate/quorate.toml"
