@@ -97,6 +97,8 @@ area_steps() {
     'tests/units/units.sh slow'
   program_step zones 1 '' "five nodes lose the zone of their leader, and get it back at new addresses" \
     'tests/cluster/zones.sh'
+  program_step service 1 '' "a node tells systemd and its log what it does, and the watchdog spares one that is slow or waits" \
+    'tests/cluster/service.sh'
   takes 6 program_step clients 1 '' "the rules of all clients, the methods for Python and TypeScript, and their recipes" \
     "$RECIPES; tests/clients/client-check.sh"
   takes 8 program_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
@@ -243,9 +245,9 @@ tier changed area_steps
 tier release release_steps
 
 # The areas of the product. A path that no area claims, such as Cargo.toml or scripts/lib, selects all steps.
-area consensus 'slow-units clusters scenarios half-failures zones simulation distant-faults' 'src/raft src/net src/node src/node.rs src/config'
+area consensus 'slow-units clusters scenarios half-failures zones service simulation distant-faults' 'src/raft src/net src/node src/node.rs src/config'
 area durability 'slow-units damage disk-errors power-cuts full-disks simulation closed-month' 'src/storage src/machine'
-area backups 'slow-units backups' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
+area backups 'slow-units backups service' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
 area HTTP 'slow-units description clusters closed-month guides' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
 area console 'browser broken-links' 'src/http/console'
@@ -266,6 +268,7 @@ area 'unit tests' 'slow-units' 'tests/api tests/units'
 area models 'models' 'tests/machine tests/model'
 area 'cluster tests' 'clusters' 'tests/cluster/*.rs tests/cluster/formats'
 area 'tests of zones' 'zones' 'tests/cluster/zones.*'
+area service 'service' 'tests/cluster/service.* src/cli/certs.rs src/cli/global.rs src/cli/logging.rs src/cli/priority.rs src/cli/serve.rs'
 area 'tests of upgrades' 'upgrades' 'tests/cluster/upgrade* tests/cluster/posting.sh tests/cluster/replace.sh'
 area 'tests of clients' 'clients grpc recipes long-clients long-waits proxies' 'tests/clients scripts/package/package-clients.sh'
 area 'tests of backups' 'backups recipes long-waits' 'tests/backups'

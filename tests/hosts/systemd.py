@@ -3,8 +3,9 @@
 import machines
 import testbed
 from bootstrap import Lifetime
+from service import Service
 
-__all__ = ["Lifetime"]
+__all__ = ["Lifetime", "Service"]
 
 machines.prepare()
 testbed.main()
