@@ -575,9 +575,12 @@ async fn serve_clients(
         let front = front.clone();
         async move { front.answer(request, Some(remote)).await }
     };
+    // The lag is the time that a request waits for a thread, so its timer waits in the same queue.
+    let queue = listener::RunQueue::default();
+    let lag = queue.run(measuring.measure_lag());
     tokio::select! {
-        () = listener::serve(listener, answer, limits, encryption, Some(refuse), phase) => {}
-        never = measuring.measure_lag() => match never {},
+        () = listener::serve(listener, answer, limits, encryption, Some(refuse), phase, queue) => {}
+        never = lag => match never {},
     }
 }
 

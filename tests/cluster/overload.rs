@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use quorate_test_support::cluster::{Cluster, PATIENCE};
 use quorate_test_support::http::{Connection, Response, request};
 use quorate_test_support::wait::wait_for;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::Builder;
+use tokio::task::JoinSet;
 
 use crate::Ending;
 
@@ -134,6 +135,77 @@ fn too_much_is_refused_at_once_and_nothing_else_suffers() {
     assert_eq!(after.expect("an answer").status, 201);
 }
 
+/// Clients of a flood: more than twice as many as a listener takes.
+const FLOOD: usize = 9000;
+/// Writes of each of them.
+const FLOOD_WRITES: usize = 4;
+
+/// Sends one write on `stream`, and returns the head of the response.
+async fn put(stream: &mut TcpStream, key: &str) -> std::io::Result<String> {
+    let request =
+        format!("PUT /v1/kv/{key} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: 1\r\n\r\nx");
+    stream.write_all(request.as_bytes()).await?;
+    let mut response = Vec::new();
+    // Each response has a JSON object.
+    while !response.trim_ascii_end().ends_with(b"}") {
+        if stream.read_buf(&mut response).await? == 0 {
+            return Err(std::io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    Ok(String::from_utf8_lossy(&response).to_lowercase())
+}
+
+/// Writes without a pause, and returns the keys whose outcome is unknown, each with what came instead.
+async fn flood_client(number: usize, to: SocketAddr) -> Vec<(String, String)> {
+    let (mut unknown, mut open) = (Vec::new(), None);
+    for write in 0..FLOOD_WRITES {
+        let mut stream = match open.take() {
+            Some(stream) => stream,
+            None => match connect(number / 3, to).await {
+                Ok(stream) => stream,
+                Err(_) => continue,
+            },
+        };
+        let key = format!("flood-{number}-{write}");
+        match put(&mut stream, &key).await {
+            Ok(response)
+                if response.starts_with("http/1.1 201") || response.contains("not_applied") =>
+            {
+                open = (!response.contains("connection: close")).then_some(stream);
+            }
+            other => unknown.push((key, format!("{other:?}"))),
+        }
+    }
+    unknown
+}
+
+#[test]
+fn a_flood_leaves_no_lost_write_unknown_and_keeps_the_leader() {
+    let _alone = ONE_SIEGE.lock();
+    quorate::program::raise_open_files(12_000).expect("so many files may be open");
+    let mut cluster = Cluster::formed_with(3, &[]);
+    let leader = cluster.wait_leader(&[1, 2, 3]);
+    let (term_before, addrs) = (term(&cluster, leader), cluster.addrs());
+    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    let unknown = runtime.block_on(async {
+        let clients = (0..FLOOD).map(|number| flood_client(number, addrs[number % 3]));
+        JoinSet::from_iter(clients).join_all().await.concat()
+    });
+    assert_eq!(term(&cluster, leader), term_before, "there was an election");
+    for (key, response) in unknown {
+        let stored = cluster.ask(leader, "GET", &format!("/v1/kv/{key}"), "");
+        assert_eq!(stored.expect("a response").status, 200, "{key}: {response}");
+    }
+    let metrics = cluster.ask(leader, "GET", "/metrics", "").unwrap().text();
+    let mut refusals = metrics
+        .lines()
+        .filter(|line| line.starts_with("quorate_overload_rejections_total"));
+    assert!(
+        refusals.any(|line| !line.ends_with(" 0")),
+        "the flood has met no limit"
+    );
+}
+
 // A crowd of slow connections: it fills its own places and no others, and the memory it takes is bounded.
 
 /// Slow connections, from so many addresses.
@@ -145,12 +217,17 @@ const ROUNDS: usize = 16;
 /// The memory of the crowd in bytes: 4096 connections with their buffers, and the ordinary memory of a busy node.
 const CROWD_MEMORY_MAX: u64 = 300 << 20;
 
-/// A connection from 127.0.1.`from`, a request begun: half of them a head that does not end, half a body.
-async fn join(place: usize, to: SocketAddr) -> std::io::Result<TcpStream> {
+/// Opens a connection from one of [`ADDRESSES`].
+async fn connect(place: usize, to: SocketAddr) -> std::io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     let from = u8::try_from(1 + place % ADDRESSES).expect("few addresses");
     socket.bind(([127, 0, 1, from], 0).into())?;
-    let mut stream = socket.connect(to).await?;
+    socket.connect(to).await
+}
+
+/// A connection with a request begun: half of them a head that does not end, half a body.
+async fn join(place: usize, to: SocketAddr) -> std::io::Result<TcpStream> {
+    let mut stream = connect(place, to).await?;
     let begun: &[u8] = match place % 2 {
         0 => b"GET /v1/kv/x HTTP/1.1\r\nhost: x\r\nx-slow: ",
         _ => b"PUT /v1/kv/x HTTP/1.1\r\nhost: x\r\ncontent-length: 100000\r\n\r\n",

@@ -81,6 +81,8 @@ pub enum Refused {
     Connections(usize),
     /// The listener already has this number of connections from this address, which is the maximum.
     Address(IpAddr, usize),
+    /// The listener is nearly full, and closes a connection that was idle.
+    Displaced,
     /// The client does not use TLS, but this node requires it.
     NotEncrypted,
     /// The HTTP library cannot parse the head of a request, and chose this status for the answer.

@@ -4,7 +4,7 @@
 //! follow within [`ConnectionLimits::head`]. Otherwise, a client that sends one byte at a time could keep a connection open
 //! forever.
 //!
-//! A full listener still answers probes and other nodes: see [`reserve`].
+//! A full listener still answers probes and other nodes: see [`reserve`]. A busy one does not hold up consensus: see [`run_queue`].
 //!
 //! A node stops in several steps (see [`Phase`]). Clients that use several nodes therefore have time to switch to another node,
 //! and see no failed requests.
@@ -15,11 +15,13 @@ pub(crate) mod limit;
 mod notice;
 mod phase;
 mod reserve;
+mod run_queue;
 mod stream;
 
 pub(crate) use http2::{CALLS_MAX, Connection, InUse};
 pub use limit::{ConnectionLimits, Encryption, Refuse, Refused};
 pub use phase::Phase;
+pub use run_queue::RunQueue;
 
 use std::cell::Cell;
 use std::convert::Infallible;
@@ -116,7 +118,7 @@ pub struct Remote {
 ///
 /// `refuse` creates the answers to refused connections and to request heads that cannot be parsed. If `refuse` is `None`, the
 /// node closes a refused connection without an answer, and the HTTP library answers an invalid head with only a status. The
-/// connections are encrypted if `encryption` is set.
+/// connections are encrypted if `encryption` is set. Those of clients wait for a thread in `queue`.
 pub async fn serve<A: Future<Output = Response> + Send + 'static>(
     listener: TcpListener,
     answer: impl Fn(Remote, Request<Incoming>) -> A + Clone + Send + 'static,
@@ -124,12 +126,15 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
     encryption: Option<Encryption>,
     refuse: Option<Refuse>,
     phase: watch::Receiver<Phase>,
+    queue: RunQueue,
 ) {
     // Every connection holds the sender, so the channel closes when the last connection has ended.
     let (alive, mut all_gone) = mpsc::channel::<()>(1);
     let entrance = Arc::new(Entrance {
         clients: ConnectionLimit::new(limits.connections_max, limits.per_address_max),
         reserve: Reserve::new(&limits),
+        client_queue: queue,
+        visitor_queue: RunQueue::default(),
         limits,
         encryption,
         refuse,
@@ -163,6 +168,9 @@ pub async fn serve<A: Future<Output = Response> + Send + 'static>(
 struct Entrance {
     clients: Arc<ConnectionLimit>,
     reserve: Arc<Reserve>,
+    client_queue: RunQueue,
+    /// Behind thousands of clients, the few visitors would advance so slowly that new connections time out in the kernel.
+    visitor_queue: RunQueue,
     limits: ConnectionLimits,
     encryption: Option<Encryption>,
     refuse: Option<Refuse>,
@@ -177,11 +185,14 @@ impl Entrance {
         (stream, from): (TcpStream, SocketAddr),
         answer: impl Fn(Remote, Request<Incoming>) -> A + Send + 'static,
     ) {
-        let place = match self.clients.enter(from.ip()) {
-            Ok(slot) => Place::Admitted(slot),
-            Err(refused) => Place::Visiting(self.reserve.visit(from.ip(), refused).await),
+        let (place, queue) = match self.clients.enter(from.ip()) {
+            Ok(slot) => (Place::Admitted(slot), &self.client_queue),
+            Err(refused) => {
+                let visitor = self.reserve.visit(from.ip(), refused).await;
+                (Place::Visiting(visitor), &self.visitor_queue)
+            }
         };
-        tokio::spawn(Arc::clone(self).attend((stream, from), place, answer));
+        tokio::spawn(queue.run(Arc::clone(self).attend((stream, from), place, answer)));
     }
 
     /// Serves a new connection until it ends.
@@ -298,7 +309,16 @@ pub async fn serve_boxed(
     phase: watch::Receiver<Phase>,
 ) {
     let answer = move |remote, request| answer(remote, request);
-    serve(listener, answer, limits, encryption, None, phase).await;
+    serve(
+        listener,
+        answer,
+        limits,
+        encryption,
+        None,
+        phase,
+        RunQueue::default(),
+    )
+    .await;
 }
 
 /// Accepts the connections that still wait in the kernel's queue, and closes the listener. For the clients, these connections are
@@ -483,7 +503,10 @@ impl Supervisor {
                             return Order::Finish;
                         }
                         Verdict::Fine => {}
-                        Verdict::Idle => return Order::Finish,
+                        Verdict::Idle => {
+                            self.activity.is_displaced.store(is_pressed, Ordering::Relaxed);
+                            return Order::Finish;
+                        }
                         Verdict::Slow => {
                             tracing::debug!(
                                 "a connection was closed: its client was too slow to send a head or to take an answer"

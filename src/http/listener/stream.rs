@@ -47,6 +47,8 @@ pub(crate) struct Activity {
     pub(crate) is_endless: AtomicBool,
     /// Set if another node forwards requests on this connection.
     pub(crate) is_of_node: AtomicBool,
+    /// Set if the connection is closed early to make room, and has sent nothing since.
+    pub(crate) is_displaced: AtomicBool,
 }
 
 impl Activity {
@@ -142,7 +144,7 @@ pub(crate) struct Watched {
     refuse: Option<Refuse>,
     /// The part of the replacement answer that has not been sent yet.
     instead: Bytes,
-    /// Set after a request head was refused. Contains the timer after which the node stops reading, and the number of bytes that
+    /// Set after a refusal that the library has not made. Contains the timer after which the node stops reading, and the number of bytes that
     /// the node may still read.
     linger: Option<(Pin<Box<Sleep>>, usize)>,
 }
@@ -176,14 +178,21 @@ impl Watched {
         let Some(status) = bare_refusal(bytes) else {
             return false;
         };
-        self.instead = refuse(Refused::Head(status));
-        self.linger = Some((Box::pin(sleep(LINGER)), PARTING_LEN_MAX));
+        self.part_with(refuse(Refused::Head(status)));
         true
+    }
+
+    /// Lets the connection end with `response`.
+    fn part_with(&mut self, response: Bytes) {
+        self.instead = response;
+        self.linger = Some((Box::pin(sleep(LINGER)), PARTING_LEN_MAX));
     }
 
     /// Marks the connection as active while the client receives a long answer. Otherwise, the connection might reach its idle
     /// limit before the client has received the whole answer.
     fn note(&mut self, written: &Poll<io::Result<usize>>) {
+        // The end of the connection can be what ends this response, so nothing may follow it.
+        self.activity.is_displaced.store(false, Ordering::Relaxed);
         if let Poll::Ready(Ok(len)) = written
             && self.activity.is_idle()
         {
@@ -311,6 +320,12 @@ impl AsyncWrite for Watched {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // The client does not expect the short limit, and may just have sent a write. Without a response, its outcome would be unknown.
+        if self.activity.is_displaced.swap(false, Ordering::Relaxed)
+            && let Some(refuse) = &self.refuse
+        {
+            self.part_with(refuse(Refused::Displaced));
+        }
         ready!(self.poll_instead(cx))?;
         ready!(Pin::new(&mut self.stream).poll_shutdown(cx))?;
         self.poll_linger(cx).map(Ok)

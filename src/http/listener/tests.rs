@@ -40,7 +40,15 @@ fn serve_in(
     let (phase, follow) = watch::channel(phase);
     let answer = |_, _| async { Response::new("answer".into()) };
     let refuse: Refuse = Arc::new(|refused| format!("refused: {refused:?}").into());
-    let serving = serve(listener, answer, limits, encryption, Some(refuse), follow);
+    let serving = serve(
+        listener,
+        answer,
+        limits,
+        encryption,
+        Some(refuse),
+        follow,
+        RunQueue::default(),
+    );
     (phase, tokio::spawn(serving))
 }
 
@@ -106,6 +114,7 @@ async fn a_request_ends_when_its_client_leaves() {
         None,
         None,
         follow,
+        RunQueue::default(),
     );
     let _serving = AbortOnDropHandle::new(tokio::spawn(serving));
     for path in ["/silent", "/endless"] {
@@ -145,7 +154,15 @@ async fn an_endless_answer_outlasts_the_idle_limit_but_not_the_listener() {
         head: Duration::ZERO,
         ..ConnectionLimits::default()
     };
-    let serving = tokio::spawn(serve(listener, answer, limits, None, None, follow));
+    let serving = tokio::spawn(serve(
+        listener,
+        answer,
+        limits,
+        None,
+        None,
+        follow,
+        RunQueue::default(),
+    ));
     let mut client = TcpStream::connect(address).await.unwrap();
     client.write_all(REQUEST).await.unwrap();
     let mut seen = Vec::new();
@@ -247,6 +264,25 @@ async fn a_new_connection_has_the_whole_idle_time_for_its_first_request() {
 }
 
 #[tokio::test]
+async fn a_request_that_meets_the_early_end_of_its_connection_is_refused() {
+    let limits = ConnectionLimits {
+        connections_max: 1,
+        ..ConnectionLimits::default()
+    };
+    let (address, _phase, _serving) = start(limits);
+    let mut client = TcpStream::connect(&address).await.unwrap();
+    client.write_all(REQUEST).await.unwrap();
+    read_answer(&mut client).await;
+
+    // The client sends its next request just as the listener closes the connection.
+    client.peek(&mut [0]).await.unwrap();
+    client.write_all(REQUEST).await.unwrap();
+    let mut response = String::new();
+    client.read_to_string(&mut response).await.unwrap();
+    assert_eq!(response, "refused: Displaced");
+}
+
+#[tokio::test]
 async fn a_dribbled_head_is_cut_off_and_an_idle_connection_is_not() {
     let head = Duration::from_secs(2);
     let limits = ConnectionLimits {
@@ -325,7 +361,15 @@ fn start_long(pieces: usize, pace: Duration) -> (String, watch::Sender<Phase>) {
         idle: Duration::from_secs(1),
         ..ConnectionLimits::default()
     };
-    tokio::spawn(serve(listener, answer, limits, None, None, follow));
+    tokio::spawn(serve(
+        listener,
+        answer,
+        limits,
+        None,
+        None,
+        follow,
+        RunQueue::default(),
+    ));
     (address, phase)
 }
 
@@ -394,6 +438,7 @@ async fn start_full(
         encryption,
         Some(refuse),
         follow,
+        RunQueue::default(),
     ));
     let mut holder = TcpStream::connect(address).await.unwrap();
     holder.write_all(begun).await.unwrap();

@@ -25,6 +25,10 @@ pub fn refusal(refused: Refused) -> Problem {
             );
             Problem::limit(Code::Overloaded, detail, "connections_per_address_max", max)
         }
+        Refused::Displaced => {
+            let detail = "the number of connections is near connections_max, so this idle connection was closed";
+            Problem::new(Code::Overloaded, detail).with("setting", "connections_max")
+        }
         Refused::NotEncrypted => Problem::new(
             Code::TlsRequired,
             "this node accepts only encrypted connections: use https:// instead of http://",
