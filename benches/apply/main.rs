@@ -37,6 +37,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use quorate_machine::since;
 use quorate_machine::{
     AccountRef, Command, Limits, NewAccount, NewLedger, NewTransfer, Step, entry,
 };
@@ -77,7 +78,7 @@ fn args() -> Args {
         ids: Ids::Random,
         scale: 1,
         metadata: 0,
-        cluster_version: entry::RULES,
+        cluster_version: since::FIRST,
         keys: 0,
         rate: None,
         snapshots: None,

@@ -1,7 +1,9 @@
 //! Follows the access list through log entries without applying them. A restore learns in this way what became of its tokens.
 
-use crate::commands::{ACCESS_KEY, Command, Expect, KeyRow, KvPut};
+use crate::commands::Command;
+use crate::commands::{ACCESS_KEY, Expect, KvPut};
 use crate::entry::{self, Entry};
+use crate::record::keys::KeyRow;
 
 /// The value of [`ACCESS_KEY`] at some point of the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

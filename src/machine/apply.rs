@@ -1,11 +1,16 @@
 //! Applies a log entry to the state.
 
 use crate::authors::{AuthorList, AuthorsRecord};
-use crate::commands::{Command, ModIndex, NewTransfer, Reviser, Touched, cluster_version, timers};
+use crate::commands::Command;
+use crate::commands::Reviser;
+use crate::commands::Touched;
+use crate::fault::Fault;
+use crate::new_transfer::NewTransfer;
 use crate::record::Record;
+use crate::record::keys::ModIndex;
 use crate::reply::{Rejection, Reply};
-use crate::store::{Fault, Store};
-use crate::{entry, idempotency, since};
+use crate::store::Store;
+use crate::{entry, expiry, idempotency, since};
 
 /// The result of applying a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,8 +90,8 @@ pub fn apply<S: Store>(
     let DecodedEntry { index, entry, .. } = *decoded;
     let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(|what| invalid(index, &what))?;
     let mut reviser = Reviser::new(index, time_ns, entry.saves_space);
-    cluster_version::raise(store, &mut reviser, entry.level)?;
-    timers::fire_due(store, &mut reviser, term, last_time_ns, entry.count)?;
+    reviser.raise_cluster_version(store, entry.level)?;
+    expiry::fire_due(store, &mut reviser, term, last_time_ns, entry.count)?;
     let mut replies = Vec::with_capacity(decoded.commands.len());
     let mut touched = Touched::default();
     let mut authors = AuthorList::default();
@@ -126,7 +131,7 @@ pub fn apply<S: Store>(
         replies.push(reply);
     }
     if time_ns == entry.stamp_ns {
-        timers::follow_clock(store, term)?;
+        expiry::follow_clock(store, term)?;
     }
     let authors_last = match lasting_from {
         Some(version) => reviser.cluster_version(store)? >= version,

@@ -13,15 +13,13 @@
 #[cfg(test)]
 mod tests;
 
-use super::bytes::{DecodeError, Reader};
-use super::commands::{Command, revision_of_time};
-use super::{authors, since};
+use crate::bytes::{DecodeError, Reader};
+use crate::commands::Command;
+use crate::commands::revision_of_time;
+use crate::{authors, since};
 
 /// Version of the layout of an entry.
 pub const FORMAT: u8 = 1;
-/// Version of the rules for applying commands that an ordinary entry names. It is the lowest
-/// cluster version, so such an entry never raises that of the state.
-pub const RULES: u8 = 2;
 /// Highest cluster version to which this program raises a cluster. It is one number for the rules,
 /// the records, the replies and the format of the state. Each command states the version that it
 /// needs ([`Command::level`], [`crate::since`]). New commands add one to this
@@ -66,7 +64,7 @@ pub fn encode_authored(author: Option<&str>, command: &Command<'_>, out: &mut Ve
 #[inline]
 pub fn write_header(entry: &mut [u8], count: u32, stamp_ns: u64) {
     entry[0] = FORMAT;
-    entry[1] = RULES;
+    entry[1] = since::FIRST;
     entry[2..4].fill(0);
     entry[4..8].copy_from_slice(&count.to_le_bytes());
     entry[8..16].copy_from_slice(&stamp_ns.to_le_bytes());
@@ -142,8 +140,8 @@ impl<'a> Entry<'a> {
             ));
         }
         let version = reader.u8("rules version")?;
-        if !(RULES..=CLUSTER_VERSION).contains(&version) {
-            let remedy = match version > RULES {
+        if !(since::FIRST..=CLUSTER_VERSION).contains(&version) {
+            let remedy = match version > since::FIRST {
                 true => "run a newer version of Quorate",
                 false => "no release wrote such an entry",
             };

@@ -1,10 +1,11 @@
 //! The readers of log entries, journal records and stored replies, for the fuzzer.
 
-use super::commands::{Command, Limits, NewAccount, NewLedger};
-use super::entry::{Entry, HEADER_LEN, RULES, assemble, write_header};
+use super::commands::{Command, NewAccount, NewLedger};
+use super::entry::{Entry, HEADER_LEN, assemble, write_header};
 use super::memory::Memory;
 use super::record::Record;
 use super::reply::Reply;
+use crate::{Limits, since};
 
 /// A function that reads untrusted bytes.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +37,7 @@ fn entry(bytes: &[u8]) {
         return;
     };
     let commands: Result<Vec<_>, _> = entry.authored().collect();
-    if let (Ok(commands), RULES) = (commands, entry.level) {
+    if let (Ok(commands), since::FIRST) = (commands, entry.level) {
         let mut again = vec![0; HEADER_LEN];
         for (author, command) in &commands {
             crate::entry::encode_authored(*author, command, &mut again);

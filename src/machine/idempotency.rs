@@ -22,17 +22,17 @@
 #[cfg(test)]
 mod tests;
 
-use super::bytes::{DecodeError, Reader};
-use super::commands::{Change, ChangeOf, Command, KeyRequest};
-use super::entry;
-use super::id::FINGERPRINT_LEN;
-use super::record::Record;
-use super::reply::{Rejection, Replayed, Reply};
-use super::reply_records::key_len;
-pub use super::reply_records::{ForgottenRecord, ReplyRecord};
-use super::store::{Fault, OldReply, Store};
+use crate::commands::KeyRequest;
+use crate::commands::{Change, ChangeOf};
+use crate::commands::{Command, KeyedCommand};
+use crate::fault::Fault;
+use crate::id::FINGERPRINT_LEN;
 use crate::mutants::{self, Mutant};
-use crate::old_data;
+use crate::record::Record;
+use crate::record::replies::{ForgottenRecord, ReplyRecord};
+use crate::reply::{Rejection, Replayed, Reply};
+use crate::store::{OldReply, Store};
+use crate::{entry, old_data};
 
 /// Minimum lifetime of a key, in nanoseconds of log time (24 hours).
 pub const RETENTION_NS: u64 = 24 * 60 * 60 * 1_000_000_000;
@@ -41,40 +41,6 @@ pub const RETENTION_NS: u64 = 24 * 60 * 60 * 1_000_000_000;
 pub const KEYS_MAX: u64 = 1 << 24;
 /// Maximum number of expired keys that are removed when an entry without commands is applied.
 pub const FORGET_MIN: u32 = 1024;
-
-/// A command with an idempotency key, which is executed at most once.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyedCommand<'a> {
-    /// Idempotency key, chosen by the client; see [`super::id::is_key`].
-    pub key: &'a str,
-    /// Fingerprint of the request; see [`fingerprint`].
-    pub fingerprint: [u8; FINGERPRINT_LEN],
-    /// The command to execute at most once. It is never another [`Command::Keyed`].
-    pub command: Box<Command<'a>>,
-}
-
-impl<'a> KeyedCommand<'a> {
-    pub(super) fn encode(&self, out: &mut Vec<u8>) {
-        let is_plain = !matches!(*self.command, Command::Keyed(_));
-        assert!(is_plain, "a command has at most one idempotency key");
-        out.push(key_len(self.key));
-        out.extend_from_slice(self.key.as_bytes());
-        out.extend_from_slice(&self.fingerprint);
-        self.command.encode(out);
-    }
-
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<KeyedCommand<'a>, DecodeError> {
-        let key_len = reader.u8("idempotency key length")?;
-        let key = reader.key(key_len.into())?;
-        let fingerprint = *reader.array("fingerprint")?;
-        let kind = reader.u8("kind")?;
-        Ok(KeyedCommand {
-            key,
-            fingerprint,
-            command: Box::new(Command::decode_plain(kind, reader)?),
-        })
-    }
-}
 
 /// Returns the fingerprint of a request: a hash of the `route` (method and path of the API endpoint) and of the whole
 /// command, including its condition. Callers must compute it before account ids are replaced by account numbers.

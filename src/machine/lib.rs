@@ -10,6 +10,9 @@
 //! unless [`idempotency`] finds that the command was executed before. The records go to the store, and [`apply()`]
 //! returns one [`Reply`] per command.
 //!
+//! The layers, from the bottom: [`record`], the [`reply`] and the stub of a transfer, the [`store`], the [`commands`], and the
+//! [`entry`] with what [`apply()`] does around its commands.
+//!
 //! The crate also has the text forms that node, client and command line share: [`decimal`]
 //! amounts, numbers with [`units`], [`escaped`] keys, and the [`position`] of a record.
 
@@ -31,27 +34,29 @@ pub mod dating;
 pub mod day;
 pub mod decimal;
 pub mod digest;
-mod effects;
 pub mod entry;
 pub mod escaped;
+mod expiry;
 mod fault;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod id;
 pub mod idempotency;
 pub mod inline_bytes;
+mod key_range;
 pub mod memory;
 pub mod metadata;
 pub mod mutants;
+mod new_transfer;
 pub mod old_data;
 pub mod position;
 pub mod record;
 pub mod reply;
-mod reply_records;
 pub mod row_write;
 pub mod rows;
 pub mod since;
 pub mod store;
+mod stub;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod text;
@@ -60,8 +65,29 @@ pub mod zone;
 
 pub use apply::{DecodedEntry, Outcome, apply, log_time};
 pub use commands::*;
-pub use idempotency::{ForgottenRecord, KeyedCommand, ReplyRecord};
+pub use expiry::next_due;
+pub use fault::Fault;
+pub use key_range::{KeyRange, leading_text};
 pub use memory::Memory;
-pub use record::{Position, Record};
-pub use reply::{Exceeded, Permanence, Rejection, Replayed, Reply, TransferResult};
-pub use store::{Account, AuxiliaryRow, Fault, Ledger, OldReply, RowChange, Store, StoredReply};
+pub use new_transfer::{AccountRef, BATCH_LEN_MAX, NewTransfer};
+pub use position::Position;
+pub use record::accounts::{
+    Account, AccountRecord, Balance, CreditLimitRecord, original_limit_key,
+};
+pub use record::changes::*;
+pub use record::holds::*;
+pub use record::keys::*;
+pub use record::ledgers::{Ledger, LedgerRecord};
+pub use record::limits::{Limits, NormalSide};
+pub use record::replies::{ForgottenRecord, ReplyRecord};
+pub use record::retention::*;
+pub use record::step::{Ending, Step};
+pub use record::transfers::{
+    METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX,
+    TransferRecord,
+};
+pub use record::{Record, hold_state, kinds, notes, refusal, timers};
+pub use reply::{Done, Exceeded, Permanence, Rejection, Replayed, Reply, TransferResult};
+pub use row_write::RowChange;
+pub use store::{AuxiliaryRow, OldReply, Store, StoredReply};
+pub use stub::{Past, Referred, Sequel};

@@ -13,17 +13,22 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use super::apply::{DecodedEntry, Outcome, apply};
-use super::commands::{Balance, KeyRange, KeyRecord, KvMeta, StepRecord};
-use super::digest;
-use super::id::{AccountNumber, LedgerNumber};
-use super::record::{Position, Record};
-use super::store::{
-    self, Account, AuxiliaryRow, Fault, KeyVisitor, Ledger, OldReply, RowChange, Side, Store,
-    StoredReply,
-};
-use crate::commands::timers::Upcoming;
+use crate::apply::{DecodedEntry, Outcome, apply};
+use crate::digest;
+use crate::fault::Fault;
+use crate::id::{AccountNumber, LedgerNumber};
+use crate::key_range::KeyRange;
 use crate::mutants::{self, Mutant};
+use crate::position::Position;
+use crate::record::Record;
+use crate::record::accounts::{Account, Balance};
+use crate::record::holds::StepRecord;
+use crate::record::keys::{KeyRecord, KvMeta};
+use crate::record::ledgers::Ledger;
+use crate::record::timers::Upcoming;
+use crate::record::transfers::Side;
+use crate::row_write::RowChange;
+use crate::store::{self, AuxiliaryRow, KeyVisitor, OldReply, Store, StoredReply};
 
 /// A [`Store`] in memory. A clone is an independent copy. If two stores are equal, they have the
 /// same state and the same log.

@@ -14,6 +14,26 @@ pub struct Position {
     pub record: u32,
 }
 
+impl Position {
+    /// Returns the position as a part of the key of an auxiliary row. It is big-endian, so that the rows are in the order of the log.
+    #[inline]
+    pub(crate) fn key_bytes(self) -> [u8; 12] {
+        let mut bytes = [0; 12];
+        bytes[..8].copy_from_slice(&self.index.to_be_bytes());
+        bytes[8..].copy_from_slice(&self.record.to_be_bytes());
+        bytes
+    }
+
+    /// Reverses [`Position::key_bytes`].
+    pub(crate) fn from_key_bytes(bytes: &[u8]) -> Option<Position> {
+        let (index, record) = bytes.split_first_chunk()?;
+        Some(Position {
+            index: u64::from_be_bytes(*index),
+            record: u32::from_be_bytes(record.try_into().ok()?),
+        })
+    }
+}
+
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.index, self.record)

@@ -7,12 +7,12 @@
 //! | 2 key removed | key |
 //! | 3 ledger created | scale u8, id length u8, asset length u8, number u32, id, asset |
 //! | 4 account created | limits u8, id length u8, reserved u8, ledger u32, number u64, code u32, id |
-//! | 5 transfer | see `commands/transfers.rs` |
+//! | 5 transfer | see `record/transfers.rs` |
 //! | 6 reply stored | key length u8, log time u64, fingerprint 32, key, reply |
 //! | 7 reply forgotten | entry u64, record u32, key |
-//! | 8 step | see `commands/holds.rs` |
+//! | 8 step | see `record/holds.rs` |
 //! | 9 hold expired | entry u64, record u32, debit account u64, credit account u64, due time u64, pending sums as in a step |
-//! | 10 changed | see `commands/changes.rs` |
+//! | 10 changed | see `record/changes.rs` |
 //! | 11 stood still | total time u64 |
 //! | 12 key written in a revision | first revision u64, revision u64, lease u64, replaced write 12, then as kind 1 |
 //! | 13 key removed in a revision | revision u64, replaced write 12, key |
@@ -28,24 +28,45 @@
 //!
 //! A modification index has 12 bytes: entry u64, command u32.
 //!
+//! The files in `record/` have the records, and the values of which they consist. None of them knows a store or a rule.
+//!
 //! Each record has exactly one encoding. Decoding accepts any bytes, and returns an error if the bytes are not a valid
 //! record.
 
+#![deny(clippy::arithmetic_side_effects, clippy::float_arithmetic)]
+
+pub(crate) mod accounts;
+pub(crate) mod changes;
+pub mod hold_state;
+pub(crate) mod holds;
+pub(crate) mod keys;
+pub mod kinds;
+pub(crate) mod ledgers;
+pub(crate) mod limits;
+pub mod notes;
+pub mod refusal;
+pub(crate) mod replies;
+pub(crate) mod retention;
+pub(crate) mod step;
 #[cfg(test)]
 mod tests;
+pub mod timers;
+pub(crate) mod transfers;
 
-use super::authors::AuthorsRecord;
-use super::bytes::{DecodeError, Reader, push};
-use super::commands::{
-    AccountRecord, ChangeRecord, CreditLimitRecord, EndedRecord, KeyRecord, KvPutRecord,
-    LedgerRecord, ModIndex, StepRecord, TransferRecord, Window, truncation_key,
-};
-use super::effects::{self, RowChange, Side};
-use super::reply_records::{ForgottenRecord, ReplyRecord};
-use crate::commands::hold_state::HoldChange;
-use crate::commands::{notes, timers};
-pub use crate::position::Position;
-use crate::row_write::RowWrite;
+use self::accounts::{AccountRecord, CreditLimitRecord};
+use self::changes::ChangeRecord;
+use self::hold_state::HoldChange;
+use self::holds::{EndedRecord, StepRecord};
+use self::keys::{KeyRecord, KvPutRecord, ModIndex};
+use self::ledgers::LedgerRecord;
+use self::replies::{ForgottenRecord, ReplyRecord};
+use self::retention::{Window, truncation_key};
+use self::timers::standstill_row;
+use self::transfers::{Side, TransferRecord, sides};
+use crate::authors::AuthorsRecord;
+use crate::bytes::{DecodeError, Reader, push};
+use crate::position::Position;
+use crate::row_write::{RowChange, RowWrite};
 
 /// One row of the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -189,13 +210,13 @@ impl<'a> Record<'a> {
         )
     }
 
-    /// Returns the effects of the record on the balances of two accounts: see [`sides`](crate::store::sides).
+    /// Returns the effects of the record on the balances of two accounts: see [`sides`](transfers::sides).
     #[inline]
     pub fn sides(&self) -> Option<[Side; 2]> {
         if let Record::Step(step) = self {
             return step.sides();
         }
-        effects::sides(self.transfer()?)
+        sides(self.transfer()?)
     }
 
     /// Returns the auxiliary rows that the record sets or removes. They follow from the record and
@@ -254,7 +275,7 @@ impl<'a> Record<'a> {
             Record::Step(step) => step.other_rows(at),
             Record::Changed(change) => copied(&change.rows()),
             Record::CreditLimit(limit) => copied(&limit.rows()),
-            Record::StoodStill { total_ns } => copied(&[timers::standstill_row(*total_ns)]),
+            Record::StoodStill { total_ns } => copied(&[standstill_row(*total_ns)]),
             Record::Window(retention) => copied(&[retention.row()]),
             Record::Cut { last } => copied(&[(truncation_key(*last), Some(Vec::new()))]),
         }

@@ -3,10 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::commands::kinds::Dispute;
-use super::commands::{Balance, Done, Ending, KvMeta, ModIndex, TransferRecord, refusal};
-use super::day::Day;
-use super::record::Position;
+use crate::day::Day;
+use crate::position::Position;
+use crate::record::accounts::Balance;
+use crate::record::keys::{KeyRow, KvMeta, ModIndex};
+use crate::record::kinds::Dispute;
+use crate::record::refusal;
+use crate::record::step::Ending;
+use crate::record::transfers::TransferRecord;
 
 /// The reply to one command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +72,14 @@ pub struct Replayed {
 }
 
 impl Reply {
+    /// Returns this reply to a create command whose id is in use, unless `fields` has the bit of a field that differs.
+    pub(crate) fn unless_different(self, fields: u16) -> Reply {
+        match fields {
+            0 => self,
+            fields => Reply::Rejected(Rejection::ExistsWithDifferentFields { fields }),
+        }
+    }
+
     /// Takes the results out of the reply to a command for keys or leases, and returns them after
     /// the revision. Returns `None` for any other reply.
     pub fn take_results(&mut self) -> Option<(u64, Vec<Done>)> {
@@ -90,6 +102,51 @@ impl Reply {
             Ok((_, rest)) => Err(format!("{} bytes after the end of a reply", rest.len())),
             Err(error) => Err(format!("is not a reply: {error}")),
         }
+    }
+}
+
+/// The result of an executed operation, or of a command for a lease.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Done {
+    /// Whether the conditions hold.
+    If(bool),
+    /// The key without its value, and the key as it was, if that was asked for.
+    Put(Box<KeyRow>, Option<Box<KeyRow>>),
+    /// The number of removed keys, and these keys if they were asked for.
+    Deleted(u64, Vec<KeyRow>),
+    /// The keys that were read.
+    Got(Vec<KeyRow>),
+    /// The lease.
+    Lease {
+        /// Its id.
+        id: u64,
+        /// Its time to live, in seconds.
+        ttl: u64,
+    },
+    /// The result of [`Op::Select`](crate::commands::txn::ops::Op::Select).
+    Selected {
+        /// Number of all keys in the range.
+        count: usize,
+        /// The selected keys.
+        rows: Vec<KeyRow>,
+        /// Set if the limit has left keys out.
+        more: bool,
+    },
+    /// Follows the result of a revocation if later entries must remove the rest of the keys.
+    KeysLeft,
+}
+
+impl Done {
+    /// Returns the rows of the result.
+    pub fn rows(&self) -> impl Iterator<Item = &KeyRow> {
+        let (rows, previous) = match self {
+            Done::Put(row, previous) => (std::slice::from_ref(&**row), previous.as_deref()),
+            Done::Deleted(_, rows) | Done::Got(rows) | Done::Selected { rows, .. } => {
+                (&rows[..], None)
+            }
+            Done::If(_) | Done::Lease { .. } | Done::KeysLeft => (&[][..], None),
+        };
+        rows.iter().chain(previous)
     }
 }
 
@@ -355,6 +412,12 @@ pub mod fields {
     pub const KEEP: u16 = 1 << 12;
     /// The duration of a hold.
     pub const EXPIRES_IN: u16 = 1 << 13;
+
+    /// Returns the bit of `field` if it differs, and otherwise 0.
+    #[inline]
+    pub(crate) fn bit(differs: bool, field: u16) -> u16 {
+        if differs { field } else { 0 }
+    }
 
     /// Returns the names of the bits that are set in `bits`, beginning with the lowest bit.
     pub fn names(bits: u16) -> impl Iterator<Item = &'static str> {

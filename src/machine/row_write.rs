@@ -2,6 +2,8 @@
 
 use crate::inline_bytes::InlineBytes;
 
+/// Key and new value of an auxiliary row that changes. The value is `None` if the row is removed.
+pub type RowChange = (Vec<u8>, Option<Vec<u8>>);
 /// Key of an auxiliary row. The keys of holds and leases need no allocation.
 pub type RowKey = InlineBytes<24>;
 /// Value of an auxiliary row. The values of holds need no allocation.

@@ -1,7 +1,8 @@
 //! Ledgers as reads return them. The storage creates these types, and the types of the API convert
 //! from them, so they lie below both.
 
-use crate::{Balance, Position};
+use crate::position::Position;
+use crate::record::accounts::Balance;
 
 /// A ledger with its totals.
 #[derive(Clone, Debug, PartialEq, Eq)]

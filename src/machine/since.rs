@@ -1,6 +1,9 @@
 //! For each feature, the first [cluster version](crate::entry::CLUSTER_VERSION) that has it.
 //! Committed entries depend on these numbers, so they never change.
 
+/// Keys, ledgers, accounts and transfers. An ordinary entry names this version, so it never raises that of the state.
+pub const FIRST: u8 = 2;
+
 /// Holds, captures, voids, refunds and the postings of transactions.
 pub const HOLDS_AND_POSTINGS: u8 = 3;
 /// Metadata of accounts, and changes of accounts and transfers.

@@ -4,91 +4,30 @@
 //! There are two implementations. [`super::memory::Memory`] uses standard collections, and is meant
 //! for tests and models. `quorate_storage::state` uses RocksDB.
 
+pub use crate::fault::Fault;
+pub use crate::record::accounts::{
+    Account, CLOSED, FROZEN, HAS_ADDED_LIMITS, HAS_CHANGES, HAS_CREDIT_LIMIT, HAS_METADATA, HELD,
+    mark_key, mark_range, parse_mark,
+};
+pub use crate::record::ledgers::Ledger;
+pub use crate::record::transfers::{Side, sides};
+pub use crate::row_write::RowChange;
+
 use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::commands::{Balance, KeyRange, KvMeta, Limits, NewTransfer, Past};
-use super::id::{AccountNumber, LedgerNumber};
-use super::record::{Position, Record};
-use crate::commands::hold_state::Referred;
-use crate::commands::timers::{self, Clock, Upcoming};
-use crate::commands::{Left, left_row_key, parse_pending};
-pub use crate::effects::{RowChange, Side, sides};
-pub use crate::fault::Fault;
+use crate::id::{AccountNumber, LedgerNumber};
+use crate::key_range::KeyRange;
+use crate::new_transfer::NewTransfer;
+use crate::position::Position;
+use crate::record::Record;
+use crate::record::accounts::{Balance, mark_row_key};
+use crate::record::holds::{Left, left_row_key, parse_pending};
+use crate::record::keys::KvMeta;
+use crate::record::timers::{Clock, Upcoming, timers_key};
 use crate::row_write::RowKey;
-
-/// A ledger, without its id and asset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ledger {
-    /// Number of decimal places in an amount, such as 2 if the minor unit is a cent.
-    pub scale: u8,
-    /// Sum of the debits of all accounts in the ledger.
-    pub debits: u128,
-    /// Sum of the credits of all accounts in the ledger.
-    pub credits: u128,
-}
-
-/// An account, without its id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Account {
-    /// Number of the account's ledger.
-    pub ledger: LedgerNumber,
-    /// Kind of account, chosen by the client.
-    pub code: u32,
-    /// The limits with which the account was created, and its normal side. With [`HAS_ADDED_LIMITS`], it has more limits now.
-    pub limits: Limits,
-    /// Total debits and total credits of the account.
-    pub balance: Balance,
-    /// Marks of the account, such as [`HELD`]. A mark is set while its auxiliary row exists, see
-    /// [`mark_key`]. The row is read only for accounts with the mark, so that others need no
-    /// look-up.
-    pub marks: u8,
-}
-
-/// Mark of an account that has pending debits or credits.
-pub const HELD: u8 = 1;
-/// Mark of an account that is closed.
-pub const CLOSED: u8 = 2;
-/// Mark of an account that has metadata. The auxiliary row contains the metadata.
-pub const HAS_METADATA: u8 = 4;
-/// Mark of an account that was debited by a transfer whose metadata was changed later.
-pub const HAS_CHANGES: u8 = 8;
-/// Mark of an account that has a credit limit. The auxiliary row contains the credit limit.
-pub const HAS_CREDIT_LIMIT: u8 = 16;
-/// Mark of an account that is frozen. The auxiliary row contains the sides.
-pub const FROZEN: u8 = 32;
-/// Mark of an account that has got limits after its creation. The auxiliary row contains them: see [`Limits::at`].
-pub const HAS_ADDED_LIMITS: u8 = 64;
-
-/// First byte of the keys of auxiliary rows that mark an account.
-const MARK: u8 = b'm';
-
-/// Returns the key of the auxiliary row that gives `account` this mark. The row can have any value.
-pub fn mark_key(mark: u8, account: AccountNumber) -> Vec<u8> {
-    mark_row_key(mark, account).to_vec()
-}
-
-/// Does the same as [`mark_key`] without an allocation.
-#[inline]
-pub(crate) fn mark_row_key(mark: u8, account: AccountNumber) -> RowKey {
-    RowKey::concat([&[MARK, mark], &account.to_be_bytes()])
-}
-
-/// Returns the range of the keys of all auxiliary rows that mark an account.
-pub fn mark_range() -> [&'static [u8]; 2] {
-    [&[MARK], &[MARK + 1]]
-}
-
-/// Returns the account and the mark that belong to the auxiliary row `key`, or `None` if the row is
-/// of another kind.
-#[inline]
-pub fn parse_mark(key: &[u8]) -> Option<(AccountNumber, u8)> {
-    let (&[MARK, mark], account) = key.split_first_chunk()? else {
-        return None;
-    };
-    Some((u64::from_be_bytes(account.try_into().ok()?), mark))
-}
+use crate::stub::{Past, Referred};
 
 /// Decodes an auxiliary row that contains one amount, such as a credit limit.
 pub fn parse_amount(row: Option<Vec<u8>>) -> Result<Option<u128>, Fault> {
@@ -102,27 +41,6 @@ pub fn parse_amount(row: Option<Vec<u8>>) -> Result<Option<u128>, Fault> {
 pub fn parse_row<T: serde::de::DeserializeOwned>(row: &[u8]) -> Result<T, Fault> {
     postcard::from_bytes(row)
         .map_err(|error| Fault::damage(format!("an auxiliary row cannot be read: {error}")))
-}
-
-impl Account {
-    /// Returns true if the balance is below zero on the normal side of the account.
-    #[inline]
-    pub fn is_below_zero(&self) -> bool {
-        if self.limits.has_debit_as_normal_side() {
-            self.balance.debits < self.balance.credits
-        } else {
-            self.balance.credits < self.balance.debits
-        }
-    }
-
-    /// Sets or removes a mark.
-    #[inline]
-    pub fn set_mark(&mut self, mark: u8, is_set: bool) {
-        self.marks = match is_set {
-            true => self.marks | mark,
-            false => self.marks & !mark,
-        };
-    }
 }
 
 /// Metadata of the reply that is stored under an idempotency key. The reply itself is in the
@@ -266,7 +184,7 @@ pub trait Store {
         due_ns: Range<u64>,
         max: usize,
     ) -> Result<Vec<RowKey>, Fault> {
-        timers::in_rows(self, clock, due_ns, max)
+        timers_in_rows(self, clock, due_ns, max)
     }
 
     /// Returns the times before which no timer is due. The store keeps them in memory, and calls
@@ -279,6 +197,10 @@ pub trait Store {
     /// Journals a record that only sets or removes this auxiliary row.
     fn set_row(&mut self, (key, value): RowChange) -> Result<(), Fault> {
         self.append(&Record::Row(&key, value.as_deref())).map(drop)
+    }
+    /// Journals a record that only sets this auxiliary row, as a part of the books.
+    fn set_ledger_row(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+        self.append(&Record::LedgerRow(key, Some(value))).map(drop)
     }
     /// Returns the number of records that this entry has journaled so far, as a mark for [`Store::undo_to`].
     /// The state machine returns only to its latest mark.
@@ -329,4 +251,19 @@ fn move_balance(held: &mut Balance, ledger: &mut Ledger, from: Balance, to: Bala
     ledger.debits = total(ledger.debits, from.debits, to.debits);
     ledger.credits = total(ledger.credits, from.credits, to.credits);
     *held = to;
+}
+
+/// Does the work of [`Store::timers`] for the timers that are auxiliary rows.
+pub fn timers_in_rows<S: Store + ?Sized>(
+    store: &mut S,
+    clock: Clock,
+    due_ns: Range<u64>,
+    max: usize,
+) -> Result<Vec<RowKey>, Fault> {
+    let rows = store.rows(
+        &timers_key(clock, due_ns.start),
+        &timers_key(clock, due_ns.end),
+        max,
+    )?;
+    Ok(rows.iter().map(|(key, _)| RowKey::new(key)).collect())
 }

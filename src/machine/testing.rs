@@ -1,8 +1,12 @@
 //! Short forms of commands, for tests.
 
-use super::commands::{
-    AccountRef, Command, Expect, KvDelete, KvPut, Limits, NewAccount, NewLedger, NewTransfer, Step,
-};
+use crate::commands::Command;
+use crate::commands::NewAccount;
+use crate::commands::NewLedger;
+use crate::commands::{Expect, KvDelete, KvPut};
+use crate::new_transfer::{AccountRef, NewTransfer};
+use crate::record::limits::Limits;
+use crate::record::step::Step;
 
 /// Returns a put without a condition.
 pub fn put<'a>(key: &'a str, value: &'a [u8]) -> Command<'a> {

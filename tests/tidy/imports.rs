@@ -6,10 +6,6 @@ use crate::names::is_product;
 use crate::source::Source;
 use crate::{assert_clean, project};
 
-/// Each file here contains all about one group of commands. It uses the store, and the store takes the records of all
-/// commands, so these files are always in one cycle. No other cycle may exist without them.
-const COMMANDS: &str = "src/machine/commands/";
-
 /// A path from the folder `src`, such as `raft::handle::RaftHandle`.
 type Path = Vec<String>;
 
@@ -244,7 +240,7 @@ fn folder<'a>(path: &'a str, sources: &[Source]) -> &'a str {
 
 fn files_in_a_circle(sources: &[Source]) -> Vec<String> {
     let house = House::new(sources);
-    let counts = |source: &&Source| is_product(&source.path) && !source.path.starts_with(COMMANDS);
+    let counts = |source: &&Source| is_product(&source.path);
     let arrows = sources
         .iter()
         .filter(counts)

@@ -10,6 +10,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use quorate_client::api::schema;
+use quorate_machine::since;
 use quorate_machine::{ACCESS_KEY, Fault, entry};
 use quorate_net::tls::NodeTls;
 use quorate_raft::{Problem, Status};
@@ -305,7 +306,7 @@ async fn version(app: &Shared, call: &ClientRequest) -> Result {
         commit: app.commit,
         api: ["v1"],
         entry_format: entry::FORMAT,
-        apply_rules: entry::RULES,
+        apply_rules: since::FIRST,
     }))
 }
 

@@ -4,16 +4,18 @@
 //! exists. The possible refusals are `exists_with_different_fields`, `ledger_not_found`, and
 //! `wrong_kind` for a credit limit that does not fit the limits, checked in this order.
 
-use serde::{Deserialize, Serialize};
-
-use super::Limits;
-use super::changes::{ChangeRecord, is_original};
-use super::credit::{self, CreditLimitRecord};
-use super::ledgers::{bit, unless_different};
+use super::changes::is_original;
+use super::credit;
 use crate::bytes::{DecodeError, Reader};
-use crate::id::{self, AccountNumber, LedgerNumber};
-use crate::reply::{Existence, fields};
-use crate::{Fault, Record, Rejection, Reply, Store};
+use crate::fault::Fault;
+use crate::id;
+use crate::record::Record;
+use crate::record::accounts::{AccountRecord, Balance, CreditLimitRecord};
+use crate::record::changes::ChangeRecord;
+use crate::record::limits::Limits;
+use crate::reply::fields::{self, bit};
+use crate::reply::{Existence, Rejection, Reply};
+use crate::store::Store;
 
 /// An account to create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,30 +30,6 @@ pub struct NewAccount<'a> {
     pub limits: Limits,
     /// Metadata in the form of [`super::NewTransfer::metadata`].
     pub metadata: &'a str,
-}
-
-/// Total debits and total credits of an account, in minor units of the asset.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Balance {
-    /// Sum of all debits of the account.
-    pub debits: u128,
-    /// Sum of all credits of the account.
-    pub credits: u128,
-}
-
-/// Record of an account that was created. Its debits and credits are zero.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AccountRecord<'a> {
-    /// Number of the account: one more than the number of the previous account.
-    pub number: AccountNumber,
-    /// Id, chosen by the client.
-    pub id: &'a str,
-    /// Number of the account's ledger.
-    pub ledger: LedgerNumber,
-    /// Kind of account, chosen by the client.
-    pub code: u32,
-    /// Limits on the balance of the account.
-    pub limits: Limits,
 }
 
 /// Bit beside those of the limits in an encoded command. It is set if the command contains
@@ -122,8 +100,7 @@ impl<'a> NewAccount<'a> {
                 existence: Existence::Existed,
                 balance: account.balance,
             };
-            let (_, reply) = unless_different(different, existed);
-            return Ok(reply);
+            return Ok(existed.unless_different(different));
         }
         let Some(ledger) = ledger else {
             return Ok(Reply::Rejected(Rejection::LedgerNotFound));
@@ -156,33 +133,5 @@ impl<'a> NewAccount<'a> {
             existence: Existence::Created,
             balance: Balance::default(),
         })
-    }
-}
-
-impl<'a> AccountRecord<'a> {
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&[self.limits.to_bits(), id::short_len(self.id), 0]);
-        out.extend_from_slice(&self.ledger.to_le_bytes());
-        out.extend_from_slice(&self.number.to_le_bytes());
-        out.extend_from_slice(&self.code.to_le_bytes());
-        out.extend_from_slice(self.id.as_bytes());
-    }
-
-    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<AccountRecord<'a>, DecodeError> {
-        let [limits, id_len, reserved] = *reader.array("account record")?;
-        if reserved != 0 {
-            return Err(DecodeError::new(
-                "the reserved byte of an account record is not zero",
-            ));
-        }
-        let record = AccountRecord {
-            limits: Limits::from_bits(limits).map_err(DecodeError::new)?,
-            ledger: reader.u32("ledger number")?,
-            number: reader.u64("account number")?,
-            code: reader.u32("code")?,
-            id: reader.text(id_len.into(), "account id")?,
-        };
-        reader.end("the account record")?;
-        Ok(record)
     }
 }

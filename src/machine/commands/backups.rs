@@ -9,7 +9,9 @@ use std::fmt;
 use std::num::NonZeroU64;
 
 use crate::bytes::{DecodeError, Reader, push};
-use crate::{Fault, Rejection, Reply, Store};
+use crate::fault::Fault;
+use crate::reply::{Rejection, Reply};
+use crate::store::Store;
 
 /// The public name of a backup key, such as `2-9f3a61c0`. A newer key has a higher id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

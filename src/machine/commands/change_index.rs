@@ -14,11 +14,15 @@
 //! | `X`, position of a refund, position of a change of its dispute | the same |
 //! | `f`, the first 8 bytes of the BLAKE3 hash of a pair, id of an account | empty; the account once had this pair |
 
-use super::holds::{parse_position, position_bytes};
-use super::{ChangeRecord, Changed, cluster_version};
+use super::cluster_version;
+use crate::fault::Fault;
 use crate::id::AccountNumber;
 use crate::metadata::pairs;
-use crate::{AuxiliaryRow, Fault, Position, Record, Store, since};
+use crate::position::Position;
+use crate::record::Record;
+use crate::record::changes::{ChangeRecord, Changed};
+use crate::since;
+use crate::store::{AuxiliaryRow, Store};
 
 /// An object whose changes are in the index.
 #[derive(Clone, Copy, Debug)]
@@ -41,10 +45,10 @@ impl Subject {
     }
 
     fn key_among(self, [accounts, transfers]: [&[u8]; 2], at: Position) -> Vec<u8> {
-        let at = position_bytes(at);
+        let at = at.key_bytes();
         match self {
             Subject::Account(number) => [accounts, &number.to_be_bytes(), &at].concat(),
-            Subject::Transfer(transfer) => [transfers, &position_bytes(transfer), &at].concat(),
+            Subject::Transfer(transfer) => [transfers, &transfer.key_bytes(), &at].concat(),
         }
     }
 }
@@ -62,7 +66,7 @@ impl IndexedChange {
     /// Decodes a row whose key comes from [`Subject::key`]. Of a row with a replaced value, only the position counts.
     pub fn parse((key, value): &AuxiliaryRow) -> Option<IndexedChange> {
         Some(IndexedChange {
-            at: parse_position(key.last_chunk::<12>()?)?,
+            at: Position::from_key_bytes(key.last_chunk::<12>()?)?,
             was_closed: !value.is_empty(),
         })
     }
@@ -87,14 +91,13 @@ pub(super) fn add<S: Store>(
         Changed::Transfer { at, .. } => Subject::Transfer(at),
         Changed::Account { number, id, .. } => {
             for lost in pairs(record.old).filter(|old| pairs(record.new).all(|new| new != *old)) {
-                store.append(&Record::LedgerRow(&former_pair_key(lost, id), Some(&[])))?;
+                store.set_ledger_row(&former_pair_key(lost, id), &[])?;
             }
             Subject::Account(number)
         }
     };
     let value: &[u8] = if change.was_closed { &[1] } else { &[] };
-    store.append(&Record::LedgerRow(&subject.key(change.at), Some(value)))?;
-    Ok(())
+    store.set_ledger_row(&subject.key(change.at), value)
 }
 
 /// Journals `record`, which replaces the `old` value of a row of `subject`.
@@ -107,7 +110,7 @@ pub(super) fn replace<S: Store>(
     let at = store.append(record)?;
     if cluster_version::of(store)? >= since::FACTS {
         let (key, old) = (subject.replaced_key(at), old.unwrap_or_default());
-        store.append(&Record::LedgerRow(&key, Some(&old)))?;
+        store.set_ledger_row(&key, &old)?;
     }
     Ok(())
 }

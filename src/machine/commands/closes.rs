@@ -29,14 +29,18 @@ use std::collections::btree_map::Entry;
 
 use serde::{Deserialize, Serialize};
 
-use super::transfers::account;
-use super::{Balance, cluster_version};
+use super::cluster_version;
+use super::lookup::account;
 use crate::bytes::to_postcard;
 use crate::day::{Day, DayStart};
+use crate::fault::Fault;
 use crate::id::{AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
-use crate::store::parse_row;
-use crate::{Account, Fault, Position, Record, Rejection, Reply, Store, since};
+use crate::position::Position;
+use crate::record::accounts::{Account, Balance};
+use crate::reply::{Rejection, Reply};
+use crate::since;
+use crate::store::{Store, parse_row};
 
 /// The end of the closed days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -224,9 +228,7 @@ pub fn carried_key(account: AccountNumber, before: Day, page: u32) -> Vec<u8> {
 }
 
 fn set<S: Store>(store: &mut S, key: &[u8], value: &impl Serialize) -> Result<(), Fault> {
-    store
-        .append(&Record::LedgerRow(key, Some(&to_postcard(value))))
-        .map(drop)
+    store.set_ledger_row(key, &to_postcard(value))
 }
 
 fn last_boundary<S: Store>(store: &mut S, ledger: LedgerNumber) -> Result<Option<Boundary>, Fault> {
@@ -257,6 +259,7 @@ pub(super) fn time_zone<S: Store>(
     if let Some(row) = store.row(&zone_key(ledger))? {
         return Ok(Some(parse_row::<LedgerZone>(&row)?.name));
     }
+    // Otherwise, the first close has fixed the zone, and each later one has the same.
     let Some(last) = last_boundary(store, ledger)? else {
         return Ok(None);
     };
@@ -288,32 +291,12 @@ impl CloseCommand {
                 ref time_zone,
                 ..
             } => {
-                if store.ledger(ledger).is_none() {
-                    return Ok(Reply::Rejected(Rejection::LedgerNotFound));
-                }
-                if self::time_zone(store, ledger)?.is_some_and(|own| own != *time_zone) {
-                    return Ok(Reply::Rejected(Rejection::WrongKind));
-                }
-                let before = boundary.before;
-                if let Some(last) = last_boundary(store, ledger)? {
-                    if before <= last.before {
-                        return Ok(Reply::Changed);
-                    }
-                    if cluster_version::of(store)? >= since::FIXED_DAYS {
-                        set(store, &replaced_boundary_key(ledger, last.before), &last)?;
-                    }
-                }
-                let close = Close {
-                    before,
-                    time_zone: time_zone.clone(),
-                    index,
-                    open_from: None,
+                let days = if let CloseCommand::BeginWithDays { days, .. } = self {
+                    Some(&days[..])
+                } else {
+                    None
                 };
-                set(store, &boundary_key(ledger), &boundary)?;
-                set(store, &close_key(ledger, before), &close)?;
-                if let CloseCommand::BeginWithDays { days, .. } = self {
-                    set(store, &days_key(ledger, before), days)?;
-                }
+                return begin(store, ledger, boundary, (time_zone, days), index);
             }
             CloseCommand::FixZone {
                 ledger,
@@ -335,6 +318,7 @@ impl CloseCommand {
                 open_from,
             } => {
                 if let Some(mut close) = close(store, ledger, before)? {
+                    // Two leaders can both complete a close. The first result stays, because reports may have used it.
                     close.open_from.get_or_insert(open_from);
                     set(store, &close_key(ledger, before), &close)?;
                 }
@@ -344,6 +328,48 @@ impl CloseCommand {
     }
 }
 
+/// Closes the days before `boundary` in the entry at `index`. `days` are their beginnings in the time `zone`.
+fn begin<S: Store>(
+    store: &mut S,
+    ledger: LedgerNumber,
+    boundary: Boundary,
+    (zone, days): (&str, Option<&[DayStart]>),
+    index: u64,
+) -> Result<Reply, Fault> {
+    if store.ledger(ledger).is_none() {
+        return Ok(Reply::Rejected(Rejection::LedgerNotFound));
+    }
+    // The leader has chosen the boundary by this zone. Another request may have fixed another one since.
+    if time_zone(store, ledger)?.is_some_and(|own| own != zone) {
+        return Ok(Reply::Rejected(Rejection::WrongKind));
+    }
+    let before = boundary.before;
+    if let Some(last) = last_boundary(store, ledger)? {
+        // The boundary never moves back, so a repetition or a late command of a former leader reopens no day.
+        if before <= last.before {
+            return Ok(Reply::Changed);
+        }
+        // The next row replaces this boundary, but a close without stored days still needs it to find its end.
+        if cluster_version::of(store)? >= since::FIXED_DAYS {
+            set(store, &replaced_boundary_key(ledger, last.before), &last)?;
+        }
+    }
+    let close = Close {
+        before,
+        time_zone: zone.to_owned(),
+        index,
+        open_from: None,
+    };
+    set(store, &boundary_key(ledger), &boundary)?;
+    set(store, &close_key(ledger, before), &close)?;
+    // A later release can have other rules for this zone. With the days stored, no closed transfer changes its date.
+    if let Some(days) = days {
+        set(store, &days_key(ledger, before), &days)?;
+    }
+    Ok(Reply::Changed)
+}
+
+/// Stores the results of adding up accounts.
 fn store_rows<S: Store>(store: &mut S, rows: &[(AccountNumber, ClosedRow)]) -> Result<(), Fault> {
     let is_guarded = cluster_version::of(store)? >= since::FIXED_DAYS;
     let mut final_days = BTreeMap::new();
@@ -369,6 +395,8 @@ fn store_rows<S: Store>(store: &mut S, rows: &[(AccountNumber, ClosedRow)]) -> R
                 opening.before.previous(),
             ),
         };
+        // A former leader can still propose what it has added up. Reports may have shown the stored sums, so no row is replaced, and a
+        // complete close gets no further one.
         if is_guarded && let Some(Account { ledger, .. }) = store.load_account(account)? {
             let is_final = match final_days.entry((ledger, day)) {
                 Entry::Occupied(known) => *known.get(),
@@ -378,7 +406,7 @@ fn store_rows<S: Store>(store: &mut S, rows: &[(AccountNumber, ClosedRow)]) -> R
                 continue;
             }
         }
-        store.append(&Record::LedgerRow(&key, Some(&value)))?;
+        store.set_ledger_row(&key, &value)?;
     }
     Ok(())
 }
@@ -388,6 +416,7 @@ fn is_in_complete_close<S: Store>(
     ledger: LedgerNumber,
     day: Day,
 ) -> Result<bool, Fault> {
+    // A day belongs to the first close whose first open day is later.
     let [from, to] = [day.next(), Day::LAST].map(|before| close_key(ledger, before));
     match store.rows(&from, &to, 1)?.first() {
         Some((_, row)) => Ok(parse_row::<Close>(row)?.open_from.is_some()),
@@ -401,6 +430,7 @@ pub(super) fn refusal<S: Store>(
     ledger: LedgerNumber,
     metadata: &str,
 ) -> Result<Option<Rejection>, Fault> {
+    // Without a date in its metadata, a transfer has the day of its entry, which is always open: see `Boundary::last_entry`.
     let Some(day) = Day::in_metadata(metadata) else {
         return Ok(None);
     };
@@ -427,6 +457,7 @@ pub(super) fn refusal_of_change<S: Store>(
     else {
         return Ok(None);
     };
+    // The machine knows no rules of time zones, so the log index tells whether the day of an entry is closed.
     let is_closed = |day: Option<Day>| day.map_or(at.index <= last_entry, |day| day < before);
     Ok((is_closed(old) || is_closed(new)).then_some(Rejection::DateClosed { before }))
 }

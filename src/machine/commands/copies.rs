@@ -5,7 +5,7 @@
 //! command loses its copies to another one. Before that, and while the disk of the leader is nearly
 //! full, only small values are copied, and all changes share one budget.
 
-use super::Effort;
+use super::work::Effort;
 use crate::since;
 
 /// Maximum length of an old value that is copied, in bytes, before cluster version 4 and while a

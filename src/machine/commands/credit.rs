@@ -15,22 +15,11 @@
 //! | `m`, [`HAS_CREDIT_LIMIT`], account u64 | credit limit u128 |
 //! | `O`, account u64 | credit limit with which the account was created u128 |
 
-use crate::bytes::{DecodeError, Reader};
+use crate::fault::Fault;
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
-use crate::store::{HAS_CREDIT_LIMIT, mark_key, parse_amount};
-use crate::{Account, Fault, RowChange, Store};
-
-/// Record of a new credit limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CreditLimitRecord {
-    /// Number of the account.
-    pub account: AccountNumber,
-    /// Credit limit in minor units of the asset.
-    pub credit_limit: u128,
-    /// True if the command has created the account.
-    pub is_new: bool,
-}
+use crate::record::accounts::{Account, HAS_CREDIT_LIMIT, mark_key, original_limit_key};
+use crate::store::{Store, parse_amount};
 
 /// Returns the present credit limit of `account`, which has this `number`.
 pub(super) fn limit<S: Store>(
@@ -63,43 +52,6 @@ pub(super) fn original_limit<S: Store>(
     number: AccountNumber,
 ) -> Result<Option<u128>, Fault> {
     parse_amount(store.row(&original_limit_key(number))?)
-}
-
-/// Returns the key of the auxiliary row with the credit limit that the account got when it was created.
-pub fn original_limit_key(account: AccountNumber) -> Vec<u8> {
-    [b"O", &account.to_be_bytes()[..]].concat()
-}
-
-impl CreditLimitRecord {
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        out.push(u8::from(self.is_new));
-        out.extend_from_slice(&self.account.to_le_bytes());
-        out.extend_from_slice(&self.credit_limit.to_le_bytes());
-    }
-
-    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<CreditLimitRecord, DecodeError> {
-        let flags = reader.u8("flags")?;
-        if flags > 1 {
-            return Err(DecodeError::new("unknown flags of a credit limit"));
-        }
-        let record = CreditLimitRecord {
-            is_new: flags == 1,
-            account: reader.u64("account number")?,
-            credit_limit: reader.u128("credit limit")?,
-        };
-        reader.end("the record of a credit limit")?;
-        Ok(record)
-    }
-
-    /// Returns the auxiliary rows that the record sets.
-    pub(crate) fn rows(&self) -> Vec<RowChange> {
-        let value = || Some(self.credit_limit.to_le_bytes().to_vec());
-        let mut rows = vec![(mark_key(HAS_CREDIT_LIMIT, self.account), value())];
-        if self.is_new {
-            rows.push((original_limit_key(self.account), value()));
-        }
-        rows
-    }
 }
 
 #[cfg(test)]

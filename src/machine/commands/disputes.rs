@@ -20,15 +20,19 @@ pub(super) mod old_data;
 use serde::{Deserialize, Serialize};
 
 use super::change_index::{self, Subject};
-use super::holds::position_bytes;
-use super::kinds::Dispute;
-use super::notes::{ByPosition, Label, Note, Statement};
-use super::{NewTransfer, Step, cluster_version};
+use super::cluster_version;
 use crate::bytes::to_postcard;
+use crate::fault::Fault;
+use crate::new_transfer::NewTransfer;
 use crate::old_data::disputes::denies_dispute;
-use crate::reply::Obstacle;
-use crate::store::parse_row;
-use crate::{Fault, Position, Record, Rejection, Reply, Store, TransferResult, since};
+use crate::position::Position;
+use crate::record::Record;
+use crate::record::kinds::Dispute;
+use crate::record::notes::{ByPosition, Label, Note, Statement};
+use crate::record::step::Step;
+use crate::reply::{Obstacle, Rejection, Reply, TransferResult};
+use crate::since;
+use crate::store::{Store, parse_row};
 
 /// A chargeback or a repayment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -42,12 +46,12 @@ pub struct Claim {
 impl Claim {
     /// Returns the key of the row that lists this claim.
     pub fn key(self) -> Vec<u8> {
-        [claims_key(self.payment), position_bytes(self.at).to_vec()].concat()
+        [claims_key(self.payment), self.at.key_bytes().to_vec()].concat()
     }
 }
 
 fn claims_key(payment: Position) -> Vec<u8> {
-    [b"P", &position_bytes(payment)[..]].concat()
+    [b"P", &payment.key_bytes()[..]].concat()
 }
 
 /// A command about disputes that moves no money.
@@ -138,9 +142,7 @@ fn set_state<S: Store>(store: &mut S, at: Position, state: Option<Dispute>) -> R
 }
 
 fn list<S: Store>(store: &mut S, claim: Claim) -> Result<(), Fault> {
-    store
-        .append(&Record::LedgerRow(&claim.key(), Some(&[])))
-        .map(drop)
+    store.set_ledger_row(&claim.key(), &[])
 }
 
 /// Returns the refusal of a posting whose statement does not fit the transfer that it refunds.

@@ -12,9 +12,12 @@ use serde::{Deserialize, Serialize};
 
 use super::change_index::{self, Subject};
 use crate::bytes::to_postcard;
+use crate::fault::Fault;
 use crate::id::AccountNumber;
-use crate::store::{FROZEN, mark_key, parse_row};
-use crate::{Account, Fault, Record, Rejection, Reply, Store};
+use crate::record::Record;
+use crate::record::accounts::{Account, FROZEN, mark_key};
+use crate::reply::{Rejection, Reply};
+use crate::store::{Store, parse_row};
 
 /// The frozen sides of an account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,105 +1,25 @@
 //! Leases: the keys of a lease are removed unless its owner renews it in time.
 //!
-//! Leases end on lease time (see [`timers`]), so an outage of the cluster does not end them. A
+//! Leases end on lease time (see `expiry.rs`), so an outage of the cluster does not end them. A
 //! renewal changes only the row of the lease. Its timer fires too early, and is then set again.
-//!
-//! | key | value |
-//! |---|---|
-//! | `e`, id u64 (big-endian) | the [`Lease`], and then its [`Owner`] if it has one |
-//! | `k`, id u64 (big-endian), key | empty; the key belongs to the lease |
-
-use serde::{Deserialize, Serialize};
 
 use super::copies::Cause;
+use super::lease_rows::{self, Lease, end_of_lease, lease_key, lease_keys};
+use super::owners::{LEASES_MAX, Owner, Sender};
 use super::revisions::{RECORDS_MAX, Reviser};
-use super::timers::{self, Clock, GAP_MAX_NS, Timer};
-use super::{Done, KeyRange, LEASES_MAX, ModIndex, Owner, Sender, work};
-use crate::mutants::{self, Mutant};
-use crate::{Fault, Rejection, Store, since};
+use super::{clocks, work};
+use crate::fault::Fault;
+use crate::key_range::KeyRange;
+use crate::record::keys::ModIndex;
+use crate::record::timers::{Clock, Timer};
+use crate::reply::{Done, Rejection};
+use crate::since;
+use crate::store::Store;
 
-/// Kind of the timers of leases.
-pub(super) const LEASE: u8 = 10;
-/// The beginnings of the keys of all auxiliary rows that belong to leases.
-pub const LEASE_ROWS: [&[u8]; 3] = [&timers::LEASE_TIMERS, b"e", b"k"];
 /// Maximum time to live of a lease, in seconds.
 pub const TTL_MAX: u64 = 9_000_000_000;
-/// Time by which a lease outlives its time to live, in nanoseconds. The entry with a renewal that
-/// was sent in time can be one gap later, and timers fire before the commands of that entry. Clocks
-/// that are set forward together use up the same gap.
-const GRACE_NS: u64 = GAP_MAX_NS + 1;
 /// Maximum number of keys that the end of a lease removes in one revision.
 const KEYS_AT_ONCE: usize = 1000;
-const SECOND_NS: u64 = 1_000_000_000;
-
-/// A lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lease {
-    /// Time to live, in seconds.
-    pub ttl: u64,
-    /// Lease time at which the lease ends. It is 0 if the lease has ended, but some of its keys are left.
-    ends_ns: u64,
-    /// Due time of its timer.
-    filed_ns: u64,
-    /// Set if the lease was created for one key. It then ends when that key changes.
-    pub(super) is_own: bool,
-    /// The client that has created the lease. Leases for one key, and those from before cluster
-    /// version 4, have no owner.
-    #[serde(skip)]
-    pub owner: Option<Owner>,
-}
-
-/// Returns the key of the auxiliary row with the lease `id`.
-pub fn lease_key(id: u64) -> Vec<u8> {
-    [&b"e"[..], &id.to_be_bytes()].concat()
-}
-
-/// Returns the range of the auxiliary rows with the keys of the lease `id`. Each of these rows has
-/// its key after the first bound.
-pub fn lease_keys(id: u64) -> [Vec<u8>; 2] {
-    let KeyRange { from, to } = KeyRange::starting_with(&[&b"k"[..], &id.to_be_bytes()].concat());
-    [from, to]
-}
-
-impl Lease {
-    /// Decodes the auxiliary row of a lease.
-    pub fn of(row: Option<Vec<u8>>) -> Result<Option<Lease>, Fault> {
-        let Some(row) = row else {
-            return Ok(None);
-        };
-        let (lease, rest) = postcard::take_from_bytes(&row)
-            .map_err(|error| Fault::damage(format!("a lease: {error}")))?;
-        let owner = rest.first_chunk().copied().map(Owner);
-        Ok(Some(Lease { owner, ..lease }))
-    }
-
-    fn encode(&self) -> Vec<u8> {
-        let mut row = postcard::to_allocvec(self).expect("a lease is plain data");
-        row.extend(self.owner.iter().flat_map(|owner| owner.0));
-        row
-    }
-
-    /// Returns true unless the lease has ended.
-    #[inline]
-    pub fn is_alive(&self) -> bool {
-        self.ends_ns != 0
-    }
-
-    /// Returns the whole seconds that are left of the time to live at the lease time `now_ns`.
-    pub fn left(&self, now_ns: u64) -> u64 {
-        self.ends_ns.saturating_sub(GRACE_NS).saturating_sub(now_ns) / SECOND_NS
-    }
-
-    /// Returns the lease `id`, unless it has ended or `sender` may not use it. The leader has refused the use of all leases that existed
-    /// when it checked the request, so for this sender a newer one does not exist yet.
-    pub(super) fn find<S: Store>(
-        store: &mut S,
-        id: u64,
-        sender: Option<&Sender>,
-    ) -> Result<Option<Lease>, Fault> {
-        let lease = Lease::of(store.row(&lease_key(id))?)?.filter(Lease::is_alive);
-        Ok(lease.filter(|lease| sender.is_none_or(|sender| sender.may_use(id, lease.owner))))
-    }
-}
 
 /// The use for which a lease is created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,35 +28,6 @@ pub(super) enum Purpose {
     OneKey,
     /// Any keys of this client.
     Client(Option<Owner>),
-}
-
-fn ends_ns(ttl: u64, now_ns: u64) -> u64 {
-    let lasts_ns = match mutants::on(Mutant::LeaseEndsEarly) {
-        true => ttl.saturating_mul(SECOND_NS / 2),
-        false => ttl.saturating_mul(SECOND_NS).saturating_add(GRACE_NS),
-    };
-    // A timer at the highest time never fires.
-    now_ns.saturating_add(lasts_ns).min(u64::MAX - 1)
-}
-
-/// Replaces the lease `id`, and moves its timer.
-fn set<S: Store>(store: &mut S, id: u64, new: Option<Lease>) -> Result<(), Fault> {
-    let (key, object) = (lease_key(id), id.to_be_bytes());
-    let timer = |lease: Lease| Timer {
-        clock: Clock::Lease,
-        due_ns: lease.filed_ns,
-        kind: LEASE,
-        object: &object,
-    };
-    let (old, timer) = (Lease::of(store.row(&key)?)?.map(timer), new.map(timer));
-    if old != timer {
-        let mut rows = old
-            .iter()
-            .map(Timer::remove)
-            .chain(timer.iter().map(Timer::file));
-        rows.try_for_each(|row| store.set_row(row))?;
-    }
-    store.set_row((key, new.as_ref().map(Lease::encode)))
 }
 
 /// Returns an id for a new lease of the command at `at`. Ids follow from the log time, so they are not used again after a restore.
@@ -183,7 +74,7 @@ pub(super) fn grant<S: Store>(
         }
         *count = count.saturating_add(1);
     }
-    let ends_ns = ends_ns(ttl, timers::now(store, Clock::Lease, reviser.time_ns)?);
+    let ends_ns = end_of_lease(ttl, clocks::now(store, Clock::Lease, reviser.time_ns)?);
     let lease = Lease {
         ttl,
         ends_ns,
@@ -191,7 +82,7 @@ pub(super) fn grant<S: Store>(
         is_own: purpose == Purpose::OneKey,
         owner,
     };
-    set(store, id, Some(lease))?;
+    lease_rows::set(store, id, Some(lease))?;
     Ok(Ok(Done::Lease { id, ttl }))
 }
 
@@ -205,8 +96,8 @@ pub(super) fn renew<S: Store>(
     let Some(mut lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
-    lease.ends_ns = ends_ns(lease.ttl, timers::now(store, Clock::Lease, time_ns)?);
-    set(store, id, Some(lease))?;
+    lease.ends_ns = end_of_lease(lease.ttl, clocks::now(store, Clock::Lease, time_ns)?);
+    lease_rows::set(store, id, Some(lease))?;
     Ok(Ok(Done::Lease { id, ttl: lease.ttl }))
 }
 
@@ -220,7 +111,7 @@ pub(super) fn revoke<S: Store>(
     let Some(lease) = Lease::find(store, id, sender)? else {
         return Ok(Err(Rejection::LeaseNotFound));
     };
-    let now_ns = timers::now(store, Clock::Lease, reviser.time_ns)?;
+    let now_ns = clocks::now(store, Clock::Lease, reviser.time_ns)?;
     end(store, reviser, id, lease, now_ns)?;
     let mut results = vec![Done::Lease { id, ttl: lease.ttl }];
     if reviser.cluster_version(store)? >= since::BOUNDED_LEASE_ENDS
@@ -232,7 +123,7 @@ pub(super) fn revoke<S: Store>(
 }
 
 /// Handles the timer of a lease. `now_ns` is the lease time.
-pub(super) fn expire<S: Store>(
+pub(crate) fn expire<S: Store>(
     store: &mut S,
     reviser: &mut Reviser,
     timer: &Timer<'_>,
@@ -245,7 +136,7 @@ pub(super) fn expire<S: Store>(
         return end(store, reviser, id, lease, now_ns);
     }
     let filed_ns = lease.ends_ns;
-    set(store, id, Some(Lease { filed_ns, ..lease }))
+    lease_rows::set(store, id, Some(Lease { filed_ns, ..lease }))
 }
 
 /// Ends a lease and removes its keys. If they are many, later entries remove the rest.
@@ -288,7 +179,7 @@ fn end<S: Store>(
     if keys.len() < rows.len() {
         // A client may wait for the last key, so the rest comes before other leases that are due.
         let first_ns = if is_bounded {
-            timers::first(store, Clock::Lease)?
+            clocks::first(store, Clock::Lease)?
         } else {
             None
         };
@@ -297,9 +188,9 @@ fn end<S: Store>(
             filed_ns: first_ns.map_or(now_ns, |first_ns| first_ns.saturating_sub(1).min(now_ns)),
             ..lease
         };
-        set(store, id, Some(rest))?;
+        lease_rows::set(store, id, Some(rest))?;
     } else {
-        set(store, id, None)?;
+        lease_rows::set(store, id, None)?;
         if let Some(owner) = lease.owner {
             let count = reviser.lease_counts.of(store, owner)?;
             *count = count.saturating_sub(1);
@@ -312,23 +203,4 @@ fn end<S: Store>(
     keys.into_iter().try_for_each(|(key, old)| {
         reviser.change(store, Cause::LeaseEnd, revision, key, Some(old), None)
     })
-}
-
-/// Moves `key` from one lease to another. 0 stands for none.
-pub(super) fn move_key<S: Store>(
-    store: &mut S,
-    key: &[u8],
-    [old, new]: [u64; 2],
-) -> Result<(), Fault> {
-    let row = |id| [&lease_keys(id)[0], key].concat();
-    if old != 0 {
-        store.set_row((row(old), None))?;
-        if Lease::find(store, old, None)?.is_some_and(|lease| lease.is_own) {
-            set(store, old, None)?;
-        }
-    }
-    if new != 0 {
-        store.set_row((row(new), Some(Vec::new())))?;
-    }
-    Ok(())
 }

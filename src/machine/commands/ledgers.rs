@@ -3,11 +3,16 @@
 //! If a create command is repeated with the same id and fields, it changes nothing, and the reply is that the ledger
 //! exists. The only possible refusal is `exists_with_different_fields`. A command without a time zone fits a ledger with any.
 
-use super::{Balance, Decision, closes, refuse};
+use super::closes;
 use crate::bytes::{DecodeError, Reader};
-use crate::id::{self, LedgerNumber};
-use crate::reply::{Existence, fields};
-use crate::{Fault, Record, Rejection, Reply, Store};
+use crate::fault::Fault;
+use crate::id;
+use crate::record::Record;
+use crate::record::accounts::Balance;
+use crate::record::ledgers::LedgerRecord;
+use crate::reply::fields::{self, bit};
+use crate::reply::{Existence, Rejection, Reply};
+use crate::store::Store;
 
 /// Maximum length of the asset code of a ledger, in bytes.
 pub const ASSET_LEN_MAX: usize = 16;
@@ -22,19 +27,6 @@ pub struct NewLedger<'a> {
     /// Asset code such as `USD`: 1 to [`ASSET_LEN_MAX`] bytes of `[A-Za-z0-9._-]`.
     pub asset: &'a str,
     /// Number of decimal places in an amount (2 if the minor unit is a cent), at most [`SCALE_MAX`].
-    pub scale: u8,
-}
-
-/// Record of a ledger that was created. Its totals are zero.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LedgerRecord<'a> {
-    /// Number of the ledger: one more than the number of the previous ledger.
-    pub number: LedgerNumber,
-    /// Id, chosen by the client.
-    pub id: &'a str,
-    /// Asset code.
-    pub asset: &'a str,
-    /// Number of decimal places in an amount, such as 2 if the minor unit is a cent.
     pub scale: u8,
 }
 
@@ -70,19 +62,20 @@ impl<'a> NewLedger<'a> {
         time_zone: &str,
         index: u64,
     ) -> Result<Reply, Fault> {
-        let (record, reply) = self.decide(store)?;
-        if let Some(record @ Record::LedgerCreated(new)) = record {
-            store.append(&record)?;
-            closes::fix_zone(store, new.number, time_zone, index)?;
-        } else if let (Reply::Ledger { .. }, Some(number)) = (&reply, store.find_ledger(self.id))
-            && closes::time_zone(store, number)?.as_deref() != Some(time_zone)
+        let reply = self.execute(store)?;
+        if let (Reply::Ledger { existence, .. }, Some(number)) =
+            (&reply, store.find_ledger(self.id))
         {
-            return Ok(Reply::Rejected(Rejection::OtherTimeZone));
+            if *existence == Existence::Created {
+                closes::fix_zone(store, number, time_zone, index)?;
+            } else if closes::time_zone(store, number)?.as_deref() != Some(time_zone) {
+                return Ok(Reply::Rejected(Rejection::OtherTimeZone));
+            }
         }
         Ok(reply)
     }
 
-    pub(super) fn decide<S: Store>(&self, store: &mut S) -> Result<Decision<'a>, Fault> {
+    pub(super) fn execute<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
         let &NewLedger { id, asset, scale } = self;
         if let Some(number) = store.find_ledger(id) {
             let found = store.ledger(number).zip(store.ledger_asset(number));
@@ -98,10 +91,7 @@ impl<'a> NewLedger<'a> {
                 credits: ledger.credits,
             };
             let existence = Existence::Existed;
-            return Ok(unless_different(
-                different,
-                Reply::Ledger { existence, totals },
-            ));
+            return Ok(Reply::Ledger { existence, totals }.unless_different(different));
         }
         let number = store.ledger_count().checked_add(1);
         let number = number.ok_or_else(|| Fault::new("no ledger numbers are left"))?;
@@ -111,11 +101,11 @@ impl<'a> NewLedger<'a> {
             asset,
             scale,
         };
-        let reply = Reply::Ledger {
+        store.append(&Record::LedgerCreated(record))?;
+        Ok(Reply::Ledger {
             existence: Existence::Created,
             totals: Balance::default(),
-        };
-        Ok((Some(Record::LedgerCreated(record)), reply))
+        })
     }
 }
 
@@ -125,44 +115,4 @@ pub fn is_asset(asset: &[u8]) -> bool {
         && asset
             .iter()
             .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'))
-}
-
-/// Returns the decision about a create command whose id is in use. `different` has a bit for each field that differs from
-/// the existing object. If no field differs, the reply is `existed`.
-pub(super) fn unless_different<'a>(different: u16, existed: Reply) -> Decision<'a> {
-    match different {
-        0 => (None, existed),
-        fields => refuse(Rejection::ExistsWithDifferentFields { fields }),
-    }
-}
-
-/// Returns `bit` if `different` is true, and 0 otherwise.
-#[inline]
-pub(super) fn bit(different: bool, bit: u16) -> u16 {
-    if different { bit } else { 0 }
-}
-
-impl<'a> LedgerRecord<'a> {
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&[
-            self.scale,
-            id::short_len(self.id),
-            id::short_len(self.asset),
-        ]);
-        out.extend_from_slice(&self.number.to_le_bytes());
-        out.extend_from_slice(self.id.as_bytes());
-        out.extend_from_slice(self.asset.as_bytes());
-    }
-
-    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<LedgerRecord<'a>, DecodeError> {
-        let [scale, id_len, asset_len] = *reader.array("ledger record")?;
-        let record = LedgerRecord {
-            number: reader.u32("ledger number")?,
-            id: reader.text(id_len.into(), "ledger id")?,
-            asset: reader.text(asset_len.into(), "asset")?,
-            scale,
-        };
-        reader.end("the ledger record")?;
-        Ok(record)
-    }
 }

@@ -1,6 +1,5 @@
-//! Commands, which are client requests that change the replicated state. Each file contains one group of commands: their
-//! fields with the encoding for the log, the rules that decide about them, and the records of their results with the
-//! encoding for the journal. [`Command`] and [`Record`] only choose the code for the command or record at hand.
+//! Commands, which are client requests that change the replicated state. Each file has the fields of one group of commands, their
+//! encoding for the log, and their rules. The records of their results lie below, in [`crate::record`]. [`Command`] only chooses the code.
 //!
 //! The first byte of an encoded command is its kind. New kinds can be added, but the number of an existing kind must never
 //! get another meaning.
@@ -12,7 +11,7 @@
 //! | create a ledger | 3, scale u8, id length u8, asset length u8, id, asset |
 //! | create an account | 4, limits u8 (1 debits, 2 credits, 8 reversed side), code u32, id length u8, ledger id length u8, id, ledger id |
 //! | the same with metadata | as above, with 4 added to the limits, and the metadata at the end |
-//! | transfers | 5, then a count u32, rows of 64 bytes and a heap of texts: see `commands/transfers.rs` |
+//! | transfers | 5, then a count u32, rows of 64 bytes and a heap of texts: see `commands/batch.rs` |
 //! | any of these, once | 6, key length u8, key, fingerprint (32), then the bytes of the command |
 //! | change | 7, object u8 (0 account, 1 transfer, 2 account to reopen, 3 account to close, 4 all postings of a transaction), id length u8, id (with `/*` for object 4), for objects 1 and 4 the length u16 of its original metadata and this metadata, metadata |
 //! | set the retention | 8, age u64, entries u64, bytes u64 |
@@ -23,7 +22,7 @@
 //! | create an account with a credit limit | 13, credit limit u128, then as after kind 4 |
 //! | any command with its author | 14, then see [`crate::authors`] |
 //! | change of the backup policy | 15, then 1 and the id of a key u64, or 2 (full backup), or 3 (forget) |
-//! | postings with terms | 16, then see `commands/postings.rs` |
+//! | postings with terms | 16, then see `commands/postings/terms.rs` |
 //! | freeze | 17, then the [`FreezeCommand`], encoded with `postcard` |
 //! | step of a close | 18, then the [`CloseCommand`], encoded with `postcard` |
 //! | create a ledger with a time zone | 19, length of the zone's name u8, name, then as after kind 3 |
@@ -38,66 +37,78 @@
 
 mod accounts;
 mod backups;
+mod batch;
+mod chains;
 pub mod change_index;
 mod changes;
+pub(crate) mod clocks;
 pub mod closes;
 pub mod cluster_version;
 mod copies;
 mod credit;
 pub mod disputes;
 mod freezes;
-pub mod hold_state;
-mod holds;
-mod key_range;
+pub(crate) mod holds;
 mod keys;
-pub mod kinds;
-mod leases;
+mod lease_rows;
+pub(crate) mod leases;
 mod ledgers;
 mod limits;
-pub mod notes;
+mod lookup;
 mod owners;
 pub mod postings;
+mod repetition;
 mod retention;
 mod revisions;
 mod selection;
-mod step_plan;
+mod steps;
+mod stop;
 mod sweeps;
-pub mod timers;
 mod transfers;
 mod txn;
 mod work;
 
-pub use accounts::*;
+pub use accounts::NewAccount;
 pub use backups::{BackupCommand, BackupKeyId, BackupPolicy};
-pub use changes::*;
+pub use changes::{ALL_POSTINGS, Change, ChangeOf, TRANSACTION_METADATA_MAX};
+pub use clocks::GAP_MAX_NS;
 pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
-pub use credit::{CreditLimitRecord, original_limit_key};
 pub use freezes::{Freeze, FreezeCommand};
-pub use holds::*;
-pub use key_range::{KeyRange, leading_text};
-pub use keys::*;
-pub use leases::*;
-pub use ledgers::*;
-pub use limits::{Limits, NormalSide};
-pub use owners::*;
-pub use retention::*;
-pub use revisions::*;
-pub use selection::*;
-pub use sweeps::NO_MAXIMUM;
-pub use transfers::*;
-pub use txn::*;
+pub use keys::{ACCESS_KEY, Expect, KvDelete, KvPut, LARGE_VALUE_LEN_MAX, VALUE_LEN_MAX};
+pub use lease_rows::{LEASE_ROWS, Lease, lease_key, lease_keys};
+pub use leases::TTL_MAX;
+pub use ledgers::{ASSET_LEN_MAX, NewLedger, SCALE_MAX, is_asset};
+pub use owners::{LEASE_COUNT_ROWS, LEASES_MAX, OtherLeases, Owner, Sender};
+pub(crate) use revisions::Reviser;
+pub use revisions::{COUNTER_KEY, Counter, parse_revision, revision_key, revision_of_time};
+pub use selection::{Selection, SortBy, SortOrder};
+pub(crate) use transfers::Touched;
+pub use txn::{
+    Attach, Compare, KeyCommand, KeyRequest, OPS_MAX, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX,
+    Target,
+};
 pub use work::{Effort, TXN_WORK_MAX};
 
+use self::batch::{decode_batch, encode_batch};
+use self::chains::post_batch;
 use self::closes::CloseCommand;
 use self::disputes::DisputeCommand;
+use self::keys::is_long_key;
 use self::postings::Posting;
-use super::bytes::{DecodeError, Reader, from_postcard, push, to_postcard};
-use super::idempotency::KeyedCommand;
-use super::record::Record;
-use super::reply::{Rejection, Reply};
-use super::store::{Fault, Store};
-use super::{entry, id, since};
+use self::retention::truncate;
+use self::transfers::LogPoint;
+use crate::bytes::{DecodeError, Reader, from_postcard, push, to_postcard};
+use crate::fault::Fault;
+use crate::id::{self, FINGERPRINT_LEN};
 use crate::mutants::{self, Mutant};
+use crate::new_transfer::NewTransfer;
+use crate::record::Record;
+use crate::record::keys::ModIndex;
+use crate::record::replies::key_len;
+use crate::record::retention::Window;
+use crate::reply::Reply;
+use crate::since;
+use crate::store::Store;
 
 /// One client command. A log entry can hold several commands, but a command is never split across entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,7 +121,7 @@ pub enum Command<'a> {
     CreateLedger(NewLedger<'a>),
     /// Create an account in a ledger.
     CreateAccount(NewAccount<'a>),
-    /// Post 1 to [`BATCH_LEN_MAX`] transfers in order. Each transfer is posted or refused independently of the others,
+    /// Post 1 to [`BATCH_LEN_MAX`](crate::new_transfer::BATCH_LEN_MAX) transfers in order. Each transfer is posted or refused independently of the others,
     /// unless it is [linked](NewTransfer::linked) to them.
     Transfers(Vec<NewTransfer<'a>>),
     /// Change the metadata of an account or a transfer, close or reopen an account, or set its
@@ -161,6 +172,40 @@ pub enum Command<'a> {
     Dispute(DisputeCommand),
 }
 
+/// A command with an idempotency key, which is executed at most once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyedCommand<'a> {
+    /// Idempotency key, chosen by the client; see [`crate::id::is_key`].
+    pub key: &'a str,
+    /// Fingerprint of the request; see [`fingerprint`](crate::idempotency::fingerprint).
+    pub fingerprint: [u8; FINGERPRINT_LEN],
+    /// The command to execute at most once. It is never another [`Command::Keyed`].
+    pub command: Box<Command<'a>>,
+}
+
+impl<'a> KeyedCommand<'a> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let is_plain = !matches!(*self.command, Command::Keyed(_));
+        assert!(is_plain, "a command has at most one idempotency key");
+        out.push(key_len(self.key));
+        out.extend_from_slice(self.key.as_bytes());
+        out.extend_from_slice(&self.fingerprint);
+        self.command.encode(out);
+    }
+
+    fn decode(reader: &mut Reader<'a>) -> Result<KeyedCommand<'a>, DecodeError> {
+        let key_len = reader.u8("idempotency key length")?;
+        let key = reader.key(key_len.into())?;
+        let fingerprint = *reader.array("fingerprint")?;
+        let kind = reader.u8("kind")?;
+        Ok(KeyedCommand {
+            key,
+            fingerprint,
+            command: Box::new(Command::decode_plain(kind, reader)?),
+        })
+    }
+}
+
 const PUT: u8 = 1;
 const DELETE: u8 = 2;
 const LEDGER: u8 = 3;
@@ -180,15 +225,6 @@ const FREEZE: u8 = 17;
 const CLOSE: u8 = 18;
 const LEDGER_IN_ZONE: u8 = 19;
 const DISPUTE: u8 = 20;
-
-/// The decision about a command: the record of its result, or `None` if the command changes nothing, and the reply.
-type Decision<'a> = (Option<Record<'a>>, Reply);
-
-/// Returns the decision to refuse a command.
-#[inline]
-fn refuse<'a>(rejection: Rejection) -> Decision<'a> {
-    (None, Reply::Rejected(rejection))
-}
 
 impl<'a> Command<'a> {
     /// Appends the kind and the fields of the command to `out`. Panics if a field is not valid.
@@ -237,10 +273,7 @@ impl<'a> Command<'a> {
     }
 
     /// Decodes the fields of a command without an idempotency key.
-    pub(super) fn decode_plain(
-        kind: u8,
-        reader: &mut Reader<'a>,
-    ) -> Result<Command<'a>, DecodeError> {
+    fn decode_plain(kind: u8, reader: &mut Reader<'a>) -> Result<Command<'a>, DecodeError> {
         let command = match kind {
             PUT => Command::KvPut(KvPut::decode(reader)?),
             DELETE => Command::KvDelete(KvDelete::decode(reader)?),
@@ -289,15 +322,19 @@ impl<'a> Command<'a> {
         touched: &mut Touched,
         reviser: &mut Reviser,
     ) -> Result<Reply, Fault> {
-        let (record, reply) = match self {
+        let entry = LogPoint {
+            index: at.index,
+            time_ns,
+        };
+        match self {
             Command::KvPut(put) => {
                 let at = reviser.version_tag(store, at)?;
-                return put.execute(store, at, reviser);
+                put.execute(store, at, reviser)
             }
-            Command::KvDelete(delete) => return delete.execute(store, reviser),
+            Command::KvDelete(delete) => delete.execute(store, reviser),
             Command::Keys(command) => {
                 let at = reviser.version_tag(store, at)?;
-                return command.execute(store, at, reviser, None, Effort::Full);
+                command.execute(store, at, reviser, None, Effort::Full)
             }
             Command::KeysFrom(KeyRequest {
                 sender,
@@ -305,50 +342,45 @@ impl<'a> Command<'a> {
                 command,
             }) => {
                 let at = reviser.version_tag(store, at)?;
-                return command.execute(store, at, reviser, Some(sender), *effort);
+                command.execute(store, at, reviser, Some(sender), *effort)
             }
             Command::SkipRevisions { to } => {
                 reviser.begin(store)?.skip_to(*to);
                 if reviser.cluster_version(store)? >= since::TAG_RANGES {
                     reviser.begin(store)?.change_tag_range();
                 }
-                (None, Reply::Changed)
+                Ok(Reply::Changed)
             }
-            Command::Backups(command) => return command.execute(store, at.index),
-            Command::CreateLedger(new) => new.decide(store)?,
-            Command::CreateAccount(new) => return new.execute(store, None),
+            Command::Backups(command) => command.execute(store, at.index),
+            Command::CreateLedger(new) => new.execute(store),
+            Command::CreateAccount(new) => new.execute(store, None),
             Command::CreateAccountWithCredit {
                 account,
                 credit_limit,
-            } => return account.execute(store, Some(*credit_limit)),
+            } => account.execute(store, Some(*credit_limit)),
             Command::Transfers(batch) => {
-                return post_batch(store, batch, (at.index, time_ns), touched)
-                    .map(Reply::Transfers);
+                post_batch(store, batch, entry, touched).map(Reply::Transfers)
             }
             Command::Postings(postings) => {
                 let version = reviser.cluster_version(store)?;
-                return postings::execute(store, postings, (at.index, time_ns), version, touched)
-                    .map(Reply::Transfers);
+                postings::execute(store, postings, entry, version, touched).map(Reply::Transfers)
             }
-            Command::Freeze(command) => return command.execute(store),
-            Command::Close(command) => return command.execute(store, at.index),
+            Command::Freeze(command) => command.execute(store),
+            Command::Close(command) => command.execute(store, at.index),
             Command::CreateLedgerInZone { ledger, time_zone } => {
-                return ledger.create_in_zone(store, time_zone, at.index);
+                ledger.create_in_zone(store, time_zone, at.index)
             }
-            Command::Dispute(command) => return command.execute(store),
-            Command::Change(change) => return change.execute(store, at.index),
-            Command::Window(retention) => (Some(Record::Window(*retention)), Reply::Changed),
-            Command::Cut { last } => return truncate(store, reviser, *last),
-            Command::Keyed(_) => {
-                return Err(Fault::new(
-                    "an entry cannot have an idempotency key within another one",
-                ));
+            Command::Dispute(command) => command.execute(store),
+            Command::Change(change) => change.execute(store, at.index),
+            Command::Window(retention) => {
+                store.append(&Record::Window(*retention))?;
+                Ok(Reply::Changed)
             }
-        };
-        if let Some(record) = record {
-            store.append(&record)?;
+            Command::Cut { last } => truncate(store, reviser, *last),
+            Command::Keyed(_) => Err(Fault::new(
+                "an entry cannot have an idempotency key within another one",
+            )),
         }
-        Ok(reply)
     }
 
     /// Returns the cluster version that this command needs: see [`entry::CLUSTER_VERSION`].
@@ -399,14 +431,14 @@ impl<'a> Command<'a> {
             }) => since::CREDIT_LIMITS,
             Command::CreateAccount(new) if !new.metadata.is_empty() => since::CHANGES,
             Command::Change(change) if change.transaction().is_some() => since::TRANSACTION_CHANGES,
-            Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => entry::RULES,
+            Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => since::FIRST,
             Command::Change(_) => since::CHANGES,
             Command::Window(_) | Command::Cut { .. } => since::RETENTION,
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::CreateLedger(_)
             | Command::CreateAccount(_)
-            | Command::Transfers(_) => entry::RULES,
+            | Command::Transfers(_) => since::FIRST,
         }
     }
 

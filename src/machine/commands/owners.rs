@@ -10,7 +10,8 @@ use std::collections::btree_map::Entry;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Fault, Store};
+use crate::fault::Fault;
+use crate::store::Store;
 
 /// Maximum number of leases of one owner. Keys with a time to live of their own do not count.
 pub const LEASES_MAX: u64 = 1_000_000;

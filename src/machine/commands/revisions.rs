@@ -19,10 +19,14 @@ use serde::{Deserialize, Serialize};
 use super::copies::{Cause, Copies};
 use super::owners::LeaseCounts;
 use super::work::Work;
-use super::{KeyRecord, KvMeta, KvPutRecord, ModIndex, cluster_version, leases};
+use super::{cluster_version, lease_rows};
+use crate::fault::Fault;
 use crate::mutants::{self, Mutant};
 use crate::record::Record;
-use crate::{AuxiliaryRow, Fault, Rejection, Store};
+use crate::record::keys::{KeyRecord, KvMeta, KvPutRecord, ModIndex};
+use crate::reply::Rejection;
+use crate::since;
+use crate::store::{AuxiliaryRow, Store};
 
 /// Key of the auxiliary row with the [`Counter`].
 pub const COUNTER_KEY: &[u8] = b"r";
@@ -78,6 +82,7 @@ impl Counter {
 
     fn decode(row: &[u8]) -> postcard::Result<Counter> {
         let (mut counter, rest) = postcard::take_from_bytes::<Counter>(row)?;
+        // Later cluster versions have appended fields. Each row keeps the length of its version, because the digest covers it.
         if !rest.is_empty() {
             let (removals, rest) = postcard::take_from_bytes(rest)?;
             counter.removals = Some(removals);
@@ -119,6 +124,8 @@ impl Counter {
 
     fn note_removal(&mut self, revision: u64) {
         if let Some(known) = &mut self.removals {
+            // So far, `last` proves that the compacted revision has removed nothing. This removal replaces that proof, so it is kept
+            // apart.
             if known.last < self.compacted {
                 known.none_at = self.compacted;
             }
@@ -161,6 +168,7 @@ impl Counter {
     pub(super) fn change_tag_range(&mut self) {
         let by_time = self.revision / TAG_RANGE_MICROS % u64::from(TAG_RANGES);
         let range = u32::try_from(by_time).expect("a remainder of a u32") + 1;
+        // A backup of a restored cluster can have this range already, and its tags would then return.
         self.tag_range = if range == self.tag_range {
             range + 1
         } else {
@@ -200,7 +208,7 @@ pub fn parse_revision((key, value): &AuxiliaryRow) -> Option<(u64, u64)> {
 #[derive(Debug)]
 pub(crate) struct Reviser {
     pub(super) index: u64,
-    pub(super) time_ns: u64,
+    pub(crate) time_ns: u64,
     /// The counter before the entry and now. Entries that change no key do not read it.
     counters: Option<[Option<Counter>; 2]>,
     cluster_version: Option<u8>,
@@ -231,6 +239,22 @@ impl Reviser {
             none => none.insert([Counter::of(store.row(COUNTER_KEY)?)?; 2]),
         };
         Ok(now)
+    }
+
+    /// Gives the state at least this cluster version. An entry does this before everything else.
+    pub(crate) fn raise_cluster_version<S: Store>(
+        &mut self,
+        store: &mut S,
+        version: u8,
+    ) -> Result<(), Fault> {
+        // Nearly all entries name the first version, and need no read.
+        if version > since::FIRST {
+            self.begin(store)?;
+            if cluster_version::raise(store, version, self.index)? {
+                self.begin(store)?.track_removals();
+            }
+        }
+        Ok(())
     }
 
     /// Returns the cluster version. One read is enough, because an entry raises it first of all.
@@ -281,6 +305,8 @@ impl Reviser {
         if !(has_taken && mutants::on(Mutant::RevisionShared)) {
             counter.revision = counter.revision.saturating_add(1);
         }
+        // Each mark makes the next change of every key copy its old value. Rare marks save space, but a truncation gives up the past
+        // only in steps of one mark.
         if counter.mark == 0 || time_ns.saturating_sub(counter.mark_ns) >= MARK_NS {
             (counter.mark, counter.mark_ns) = (counter.revision, time_ns);
             let row = (revision_key(counter.mark), Some(index.to_le_bytes().into()));
@@ -300,12 +326,14 @@ impl Reviser {
         old: Option<KvMeta>,
         new: Option<(KvMeta, &[u8])>,
     ) -> Result<(), Fault> {
+        // Without a revision, a key has neither a past nor a lease.
         let old = old.filter(|_| revision.is_some());
         let lease = |meta: Option<KvMeta>| meta.map_or(0, |meta| meta.revisions.lease);
         let leases = [old, new.map(|(meta, _)| meta)].map(lease);
         if leases[0] != leases[1] {
-            leases::move_key(store, key, leases)?;
+            lease_rows::move_key(store, key, leases)?;
         }
+        // The copy comes before the change, while the store still has the old value.
         if let Some(meta) = old {
             self.copy(store, cause, key, meta)?;
         }
@@ -343,6 +371,8 @@ impl Reviser {
         meta: KvMeta,
     ) -> Result<(), Fault> {
         let mark = self.counter(store)?.map_or(0, |counter| counter.mark);
+        // A truncation gives up all revisions before a mark. This write is after the last mark, so it stays as long as a readable
+        // revision needs it.
         if meta.revisions.modified >= mark {
             return Ok(());
         }
@@ -372,6 +402,8 @@ impl Reviser {
         while let Some(row) = store.rows(&from, &end, 1)?.pop() {
             let (revision, index) =
                 parse_revision(&row).ok_or_else(|| Fault::damage("a mark of a revision"))?;
+            // This is the first mark that stays. The changes from here on have their copies, so the revision before it is the oldest
+            // that can be read.
             if index > last {
                 counter.compacted = counter.compacted.max(revision.saturating_sub(1));
                 return Ok(());
@@ -379,6 +411,7 @@ impl Reviser {
             from.clone_from(&row.0);
             store.set_row((row.0, None))?;
         }
+        // No mark stays, so only the present can be read. The next change sets a new mark.
         (counter.compacted, counter.mark) = (counter.revision, 0);
         counter.keep_watchable();
         Ok(())
@@ -387,6 +420,12 @@ impl Reviser {
     /// Ends the entry.
     pub(crate) fn end<S: Store>(self, store: &mut S) -> Result<(), Fault> {
         self.lease_counts.save(store)?;
+        if let Some([Some(before), Some(now)]) = &self.counters {
+            assert!(
+                before.revision <= now.revision && before.compacted <= now.compacted,
+                "no revision is taken twice, and no past returns"
+            );
+        }
         match self.counters {
             Some([before, Some(now)]) if before != Some(now) => {
                 store.set_row((COUNTER_KEY.to_vec(), Some(now.encode())))

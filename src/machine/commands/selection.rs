@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use super::{KeyRow, Revisions};
+use crate::record::keys::{KeyRow, Revisions};
 
 /// Selects keys of a range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

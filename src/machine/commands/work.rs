@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Rejection;
+use crate::reply::Rejection;
 
 /// Maximum work of a transaction. All transactions of an entry with [`Effort::Full`] share it.
 pub const TXN_WORK_MAX: usize = 256 << 20;

@@ -155,7 +155,7 @@ fn a_transaction_needs_the_version_that_knows_its_ids() {
         let chain = ids.iter().copied().map(transfer).collect();
         Command::Transfers(chain).level()
     };
-    assert_eq!(version(&["o77", "o78"]), RULES);
+    assert_eq!(version(&["o77", "o78"]), since::FIRST);
     assert_eq!(version(&["o77", "o77/2", "o77/3"]), 3);
     assert_eq!(version(&["o77", "o77/1000"]), 3);
 }

@@ -7,8 +7,8 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
-use crate::commands::{Attach, Done, Op};
-use crate::reply::Reply;
+use crate::commands::{Attach, Op};
+use crate::reply::{Done, Reply};
 
 impl Op {
     /// Returns the operation that writes a key of any bytes. The arguments are the fields of [`Op::Put`].
@@ -55,7 +55,7 @@ impl Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::{KeyRow, KvMeta, ModIndex};
+    use crate::{KeyRow, KvMeta, ModIndex};
 
     #[test]
     fn a_reply_with_keys_is_stored_in_the_variant_for_their_bytes() {

@@ -1,7 +1,7 @@
 use super::*;
-use crate::commands::{Balance, Changed, KvMeta, Limits, ModIndex};
 use crate::notes::ByPosition;
 use crate::row_write::RowBefore;
+use crate::{Balance, Changed, KvMeta, Limits, ModIndex};
 
 /// Length of the fixed part of a transfer record, in bytes.
 const TRANSFER_LEN: usize = 112;

@@ -11,6 +11,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use quorate_machine::entry;
 use quorate_machine::mutants::{self, Mutant};
+use quorate_machine::since;
 use quorate_storage::{now, pulse};
 
 use crate::core::{Member, MemberError, WriteError};
@@ -52,7 +53,7 @@ impl Members {
     pub(super) async fn ask_level(&self, id: u64, member: &Member) -> Result<u8, CallError> {
         match ask_member(&self.context.dir, &self.call, Call::Level, id, member, &[]).await {
             // Each node that knows more than the first cluster version also knows this question.
-            Err(CallError::Unsupported) => Ok(entry::RULES),
+            Err(CallError::Unsupported) => Ok(since::FIRST),
             asked => asked,
         }
     }

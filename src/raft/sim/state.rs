@@ -6,7 +6,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_machine::memory::Memory;
-use quorate_machine::{Fault, Reply, Store, entry, timers};
+use quorate_machine::next_due;
+use quorate_machine::{Fault, Reply, Store, entry};
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::{Applied, Pace};
 use quorate_storage::{Kind, LogEntry, LogId, sim, watch};
@@ -173,7 +174,7 @@ impl StateStore for MemoryState {
     fn next_due(&self) -> Result<Option<u64>, Fault> {
         let mut inner = self.lock();
         let time_ns = inner.now.memory.time_ns();
-        timers::next_due(&mut inner.now.memory, time_ns)
+        next_due(&mut inner.now.memory, time_ns)
     }
 
     fn durable(&self) -> Option<LogId> {

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use quorate_machine::{entry, testing};
+use quorate_machine::since;
+use quorate_machine::testing;
 use quorate_storage::directory::FreeSpace;
 use quorate_storage::identity::DataDir;
 use quorate_storage::log::Log;
@@ -41,7 +42,7 @@ pub(crate) fn fast() -> Options {
         quorum_loss_probe: Duration::from_millis(2000),
         flush_abort: PATIENCE,
         // The log contains only the entries of the tests.
-        level: entry::RULES,
+        level: since::FIRST,
         ..Options::default()
     }
 }

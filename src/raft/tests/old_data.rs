@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_machine::since;
 use quorate_machine::{Command, KeyCommand, entry};
 
 use crate::core::{Options, WriteError};
@@ -79,7 +80,7 @@ async fn nothing_is_written_or_raised_until_the_last_old_node_has_stopped() {
     );
     let rounds = Instant::now() + fast().heartbeat * 5;
     assert!(!handle.wait_applied(last.unwrap() + 1, rounds).await);
-    assert_eq!(cluster.nodes[&leader].state().level(), entry::RULES);
+    assert_eq!(cluster.nodes[&leader].state().level(), since::FIRST);
 
     cluster.crash(3).await;
     eventually("the version is raised", || {

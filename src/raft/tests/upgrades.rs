@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_machine::since;
 use quorate_machine::{Command, KeyCommand, entry};
 
 use crate::core::{Initialized, MemberChange, MemberError, Options, WriteError};
@@ -15,7 +16,7 @@ const GRANT: Command<'_> = Command::Keys(KeyCommand::Grant { id: 0, ttl: 1 });
 fn upgraded(base: Options) -> Options {
     Options {
         level: entry::CLUSTER_VERSION,
-        level_min: entry::RULES,
+        level_min: since::FIRST,
         tick: Duration::from_millis(20),
         ..base
     }
@@ -78,7 +79,7 @@ async fn new_commands_wait_until_every_node_knows_them() {
         told().is_some_and(|why| why.contains("quorate upgrade finish"))
     })
     .await;
-    assert_eq!(cluster.nodes[&leader].state().level(), entry::RULES);
+    assert_eq!(cluster.nodes[&leader].state().level(), since::FIRST);
     for _ in 0..2 {
         let version = cluster.handle(leader).finish_upgrade(soon()).await;
         assert_eq!(version.unwrap(), entry::CLUSTER_VERSION);

@@ -27,7 +27,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorate_machine::{Fault, entry};
+use quorate_machine::Fault;
+use quorate_machine::since;
 
 use super::archive::archiver::Archiver;
 use super::archive::catalog::Catalog;
@@ -82,7 +83,7 @@ impl Engine {
     ) -> Result<Engine, Fault> {
         let db = Db::open_scaled(path, Access::Create, tuning.cache_bytes, tuning.scale)?;
         let origin = meta::Origin {
-            format: meta::format(entry::RULES),
+            format: meta::format(since::FIRST),
             seed: Seed::random(),
         };
         let mut batch = db.batch();

@@ -2,10 +2,11 @@
 //! has such refusals.
 
 use super::{claims_key, state_with};
-use crate::commands::holds::parse_position;
-use crate::commands::kinds::Dispute;
+use crate::fault::Fault;
+use crate::position::Position;
+use crate::record::kinds::Dispute;
 use crate::reply::Obstacle;
-use crate::{Fault, Position, Store};
+use crate::store::Store;
 
 /// Maximum number of claims of one payment that a refund examines. It bounds the work of an entry.
 const CLAIMS_MAX: usize = 64;
@@ -23,7 +24,7 @@ pub(in crate::commands) fn lasting_claim<S: Store>(
         return Ok(Some(Obstacle::ManyClaims));
     }
     for (key, _) in rows {
-        let at = parse_position(&key[from.len()..]);
+        let at = Position::from_key_bytes(&key[from.len()..]);
         let at = at.ok_or_else(|| Fault::damage("the key of a claim has no position"))?;
         let left = left(store, at)?;
         if left == 0 {

@@ -2,15 +2,22 @@
 //! limits of their accounts meanwhile.
 
 use super::shares::{Refundable, divide, refunds_of_parts};
+use super::terms::{Posting, Tie};
 use super::unwritten::Unwritten;
-use super::wholes::{self, Refusal};
-use super::{Posting, Tie, old_data, reversals};
-use crate::commands::transfers::{Waiver, account, resolve};
-use crate::commands::{AccountRef, Balance, Ending, NewTransfer, Step, disputes, holds, sweeps};
+use super::wholes::{self, RefusedPosting};
+use super::{old_data, reversals};
+use crate::commands::lookup::{account, pending_pair, resolve};
+use crate::commands::steps::Waiver;
+use crate::commands::{disputes, sweeps};
+use crate::fault::Fault;
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
-use crate::reply::Obstacle;
-use crate::{Fault, Rejection, Store, since};
+use crate::new_transfer::{AccountRef, NewTransfer};
+use crate::record::accounts::Balance;
+use crate::record::step::{Ending, Step};
+use crate::reply::{Obstacle, Rejection};
+use crate::since;
+use crate::store::Store;
 
 /// A posting that has something to move or to release.
 pub(super) struct Planned<'a> {
@@ -57,10 +64,7 @@ pub(super) fn is_empty_source<S: Store>(
     };
     let accounts = [account(store, debit)?, account(store, credit)?];
     let posted = accounts.map(|account| account.balance);
-    let pending = [
-        holds::pending(store, debit)?,
-        holds::pending(store, credit)?,
-    ];
+    let pending = pending_pair(store, [debit, credit])?;
     Ok(debit != credit
         && accounts[0].ledger == accounts[1].ledger
         && sweeps::amount(terms.label.source, posted, pending).is_err())
@@ -72,19 +76,20 @@ fn refusal<S: Store>(
     group: &[Posting<'_>],
     time_ns: u64,
     cluster_version: u8,
-) -> Result<Option<Refusal>, Fault> {
+) -> Result<Option<RefusedPosting>, Fault> {
     for (place, Posting { transfer, terms }) in group.iter().enumerate() {
         if let Some(rejection) = disputes::refusal(store, transfer.step, &terms.label)? {
-            return Ok(Some(Refusal { place, rejection }));
+            return Ok(Some(RefusedPosting { place, rejection }));
         }
         if terms.label.is_reversal && reversals::payment_of(store, transfer.step)?.is_none() {
             let rejection = Rejection::WrongKind;
-            return Ok(Some(Refusal {
+            return Ok(Some(RefusedPosting {
                 place: 0,
                 rejection,
             }));
         }
     }
+    // Each log must give its first results again, so the rules of the earlier cluster versions stay.
     if cluster_version >= since::WHOLE_STEPS {
         return wholes::capture_refusal(store, group, time_ns);
     }
@@ -94,7 +99,8 @@ fn refusal<S: Store>(
     let rejection = Rejection::HoldEnded {
         how: Ending::Expired,
     };
-    Ok(old_data::expired_ledger(store, group, time_ns)?.map(|place| Refusal { place, rejection }))
+    Ok(old_data::expired_ledger(store, group, time_ns)?
+        .map(|place| RefusedPosting { place, rejection }))
 }
 
 /// Plans at least one posting of `group`, or returns the reason to refuse the group.
@@ -104,11 +110,12 @@ pub(super) fn plan<'a, S: Store>(
     group: &[Posting<'a>],
     time_ns: u64,
     cluster_version: u8,
-) -> Result<Result<Vec<Planned<'a>>, Refusal>, Fault> {
+) -> Result<Result<Vec<Planned<'a>>, RefusedPosting>, Fault> {
     if let Some(refusal) = refusal(store, group, time_ns, cluster_version)? {
         return Ok(Err(refusal));
     }
     let (mut plan, mut end, mut withheld) = (Vec::with_capacity(group.len()), 0usize, None);
+    // A family is one payment with its fee and its splits. The amounts of the parts follow from that of the payment.
     for family in group.chunk_by(|_, next| next.terms.tie == Tie::Part) {
         let start = end;
         end = start.saturating_add(family.len());
@@ -116,13 +123,13 @@ pub(super) fn plan<'a, S: Store>(
             Amounts::Move { paid, of_parts } => (paid, of_parts),
             Amounts::PartsExceed => {
                 let rejection = Rejection::PartsExceedPayment;
-                return Ok(Err(Refusal {
+                return Ok(Err(RefusedPosting {
                     place: 0,
                     rejection,
                 }));
             }
             Amounts::OnlyParts(obstacle) => {
-                withheld.get_or_insert(Refusal {
+                withheld.get_or_insert(RefusedPosting {
                     place: start,
                     rejection: Rejection::OnlyPartsLeft { obstacle },
                 });
@@ -139,6 +146,7 @@ pub(super) fn plan<'a, S: Store>(
             // A part can keep a rest, although its payment is refunded completely.
             let is_fraction =
                 posting.terms.tie == Tie::Part && cluster_version >= since::WHOLE_STEPS;
+            // A step without an amount keeps its zero, because its record must say that the client has left the amount out.
             if !takes_all || is_fraction || transfer.step.of().is_none() {
                 transfer.amount = amount;
             }
@@ -172,6 +180,10 @@ pub(super) fn plan<'a, S: Store>(
             amount: 0,
         });
     }
+    assert!(
+        plan.is_sorted_by_key(|planned| planned.place),
+        "postings keep the order of the request, from which their ids follow"
+    );
     waive(store, group, &mut plan, cluster_version)?;
     Ok(Ok(plan))
 }
@@ -205,6 +217,7 @@ fn amounts<S: Store>(
     } else {
         payment.amount
     };
+    // An ended hold is skipped, and a fixed fee must not be taken without it.
     if paid == 0 {
         let of_parts = vec![0; parts.len()];
         return Ok(Amounts::Move { paid, of_parts });
@@ -321,6 +334,9 @@ fn resolve_in_place<S: Store>(
 }
 
 /// Sets the waivers, so that the limits apply to the effect of the whole group.
+///
+/// The order within a group is the node's choice, and must refuse nothing. A seller who has received 100 and paid a fee of 3 has only
+/// 97 when the refund of 100 is posted. The next posting returns the fee, so the first one may leave a debt of 3.
 fn waive<S: Store>(
     store: &mut S,
     group: &[Posting<'_>],
@@ -335,6 +351,7 @@ fn waive<S: Store>(
             resolve_in_place(store, &mut transfer.credit)?,
         ]);
     }
+    // Each account gets one flow. A sorted list serves as the map, because groups are small and most have three accounts.
     let mut sorted = accounts.as_flattened().to_vec();
     sorted.sort_unstable();
     sorted.dedup();
@@ -355,8 +372,10 @@ fn waive<S: Store>(
         add(&mut flow.moved.credits, moved);
         add(&mut flow.counted.credits, counted);
     }
+    // From the last posting to the first, so that `later` has just the postings after the present one.
     for (planned, &[debit, credit]) in plan.iter_mut().zip(&accounts).rev() {
         let (from, to) = (&flows[debit], &flows[credit]);
+        // The group as a whole does not move a covered account towards its limit. Even one that is beyond it takes part.
         let is_covered = [
             from.counted.debits <= from.moved.credits,
             to.counted.credits <= to.moved.debits,
@@ -370,24 +389,26 @@ fn waive<S: Store>(
             ]
         });
         let is_forced = group[planned.place].terms.label.is_forced;
+        // Any other account may be in debt meanwhile, but only by what the later postings bring back.
+        let debt_max = |side: usize, returning| {
+            if is_covered[side] {
+                u128::MAX
+            } else {
+                returning
+            }
+        };
+        // A closed payee keeps nothing of a fee or a split, so the money may pass through it.
+        let parts_pass_closed_payee = cluster_version >= since::PARTS_PASS_CLOSED;
         planned.waiver = if is_forced {
             Waiver::FORCED
         } else {
             Waiver {
                 debt: [
-                    if is_covered[0] {
-                        u128::MAX
-                    } else {
-                        from.later.credits
-                    },
-                    if is_covered[1] {
-                        u128::MAX
-                    } else {
-                        to.later.debits
-                    },
+                    debt_max(0, from.later.credits),
+                    debt_max(1, to.later.debits),
                 ],
                 freeze: passes,
-                closing: passes.map(|passes| passes && cluster_version >= since::PARTS_PASS_CLOSED),
+                closing: passes.map(|passes| passes && parts_pass_closed_payee),
             }
         };
         if is_forced && mutants::on(Mutant::ForceLimited) {

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use super::Posting;
+use super::terms::Posting;
 use super::unwritten::Unwritten;
-use crate::commands::notes::{Role, Statement};
-use crate::commands::transfers::account;
-use crate::commands::{Ending, Step};
+use crate::commands::lookup::account;
+use crate::fault::Fault;
+use crate::record::notes::{Role, Statement};
+use crate::record::step::{Ending, Step};
 use crate::reply::Obstacle;
-use crate::{Fault, Store};
+use crate::store::Store;
 
 /// Returns why the refund of `family` must not return these `amounts` of its parts, although nothing is left of its payment.
 ///

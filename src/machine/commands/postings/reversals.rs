@@ -8,11 +8,14 @@
 //! | `V`, position of a transfer (big-endian) | the number of reversals of its refunds, encoded with `postcard` |
 
 use crate::bytes::to_postcard;
-use crate::commands::notes::ByPosition;
-use crate::commands::{Left, Step};
+use crate::fault::Fault;
 use crate::mutants::{self, Mutant};
-use crate::store::parse_row;
-use crate::{Fault, Position, Record, Store};
+use crate::position::Position;
+use crate::record::Record;
+use crate::record::holds::Left;
+use crate::record::notes::ByPosition;
+use crate::record::step::Step;
+use crate::store::{Store, parse_row};
 
 /// Returns the payment that `step` restores as a reversal, or `None` if it is no refund of a refund.
 pub(super) fn payment_of<S: Store>(store: &mut S, step: Step) -> Result<Option<Position>, Fault> {
@@ -52,11 +55,7 @@ pub(super) fn restore<S: Store>(
         set_left(store, at, 0)?;
     }
     let count = to_postcard(&count(store, payment)?.saturating_add(1));
-    store.append(&Record::LedgerRow(
-        &ByPosition::Reversals.key(payment),
-        Some(&count),
-    ))?;
-    Ok(())
+    store.set_ledger_row(&ByPosition::Reversals.key(payment), &count)
 }
 
 fn set_left<S: Store>(store: &mut S, at: Position, amount: u128) -> Result<(), Fault> {

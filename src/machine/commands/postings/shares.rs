@@ -117,6 +117,8 @@ pub fn refunds_of_parts(
     } else {
         payment.whole.saturating_sub(payment.left)
     };
+    // Each refund returns the difference of two rounded totals. The errors of rounding thus never add up, and the last refund
+    // completes each part.
     let [before, after] = [refunded, refunded.saturating_add(amount)]
         .map(|sum| returned(payment.whole, sum, &wholes));
     let due = after

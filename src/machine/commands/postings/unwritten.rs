@@ -7,10 +7,14 @@ use std::collections::BTreeMap;
 
 use super::reversals;
 use crate::commands::disputes::{self, PostedRefund};
-use crate::commands::notes::Label;
-use crate::commands::{NewTransfer, Step};
+use crate::fault::Fault;
+use crate::new_transfer::NewTransfer;
+use crate::position::Position;
+use crate::record::notes::Label;
+use crate::record::step::Step;
 use crate::reply::Obstacle;
-use crate::{Fault, Position, Store, since};
+use crate::since;
+use crate::store::Store;
 
 /// What the reversals of a transaction have done to one payment.
 #[derive(Clone, Copy, Default)]

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use super::shares::Refundable;
-use super::{Posting, Tie};
-use crate::commands::transfers::account;
-use crate::commands::{Ending, Step};
-use crate::reply::Obstacle;
-use crate::{Fault, Rejection, Store};
+use super::terms::{Posting, Tie};
+use crate::commands::lookup::account;
+use crate::fault::Fault;
+use crate::record::step::{Ending, Step};
+use crate::reply::{Obstacle, Rejection};
+use crate::store::Store;
 
 /// The refusal of a group.
-pub(super) struct Refusal {
+pub(super) struct RefusedPosting {
     /// The place in the group of the posting that causes it.
     pub place: usize,
     pub rejection: Rejection,
@@ -24,7 +25,7 @@ pub(super) fn capture_refusal<S: Store>(
     store: &mut S,
     group: &[Posting<'_>],
     time_ns: u64,
-) -> Result<Option<Refusal>, Fault> {
+) -> Result<Option<RefusedPosting>, Fault> {
     let captures = group.iter().enumerate().filter_map(|(place, posting)| {
         let Step::Capture { of, .. } = posting.transfer.step else {
             return None;
@@ -57,12 +58,12 @@ pub(super) fn capture_refusal<S: Store>(
         && !open.is_empty()
     {
         let rejection = Rejection::LedgerLeftOut { how };
-        return Ok(Some(Refusal { place, rejection }));
+        return Ok(Some(RefusedPosting { place, rejection }));
     }
     let is_fixed_part =
         |posting: &Posting<'_>| posting.terms.tie == Tie::Part && posting.transfer.amount > 0;
     Ok(match open[..] {
-        [place, _, ..] if group.iter().any(is_fixed_part) => Some(Refusal {
+        [place, _, ..] if group.iter().any(is_fixed_part) => Some(RefusedPosting {
             place,
             rejection: Rejection::FixedPartRepeated,
         }),

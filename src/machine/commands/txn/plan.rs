@@ -5,36 +5,28 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::{Attach, Compare, Done, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX, Target};
+use super::ops::{Attach, Compare, Op, Relation, Target};
 use crate::commands::copies::Cause;
-use crate::commands::leases::{self, Lease, Purpose};
+use crate::commands::keys::ACCESS_KEY;
+use crate::commands::lease_rows::Lease;
+use crate::commands::leases::{self, Purpose};
+use crate::commands::owners::Sender;
 use crate::commands::revisions::{Counter, RECORDS_MAX, Reviser};
-use crate::commands::work::{self, Allowance};
-use crate::commands::{
-    ACCESS_KEY, Effort, KeyRange, KeyRow, KvMeta, ModIndex, Selection, Sender, SortBy,
-};
-use crate::{Fault, Rejection, Store};
+use crate::commands::selection::{Selection, SortBy};
+use crate::commands::stop::Stop;
+use crate::commands::work::{self, Allowance, Effort};
+use crate::fault::Fault;
+use crate::key_range::KeyRange;
+use crate::record::keys::{KeyRow, KvMeta, ModIndex};
+use crate::reply::{Done, Rejection};
+use crate::store::Store;
 
+/// Maximum number of keys that a transaction compares, reads and removes. No other entry is applied meanwhile.
+pub const TXN_KEYS_MAX: usize = 100_000;
+/// Maximum size of the keys and values that a transaction returns, in bytes.
+pub const TXN_BYTES_MAX: usize = 2 << 20;
 /// Size that each returned key counts in addition, in bytes.
 const ROW_BYTES: usize = 32;
-
-/// The reason why a transaction has no plan.
-pub(super) enum Stop {
-    Refused(Rejection),
-    Failed(Fault),
-}
-
-impl From<Fault> for Stop {
-    fn from(fault: Fault) -> Stop {
-        Stop::Failed(fault)
-    }
-}
-
-impl From<Rejection> for Stop {
-    fn from(rejection: Rejection) -> Stop {
-        Stop::Refused(rejection)
-    }
-}
 
 /// The changes of a transaction, before they are made.
 pub(super) struct TxnPlan<'s, S> {

@@ -4,12 +4,14 @@
     reason = "an overflow or another reply would end the test"
 )]
 
+use crate::{ACCESS_KEY, KeyRange, LARGE_VALUE_LEN_MAX, VALUE_LEN_MAX, next_due};
+use bytes::Bytes;
+
 use super::*;
 use crate::commands::revisions::RECORDS_MAX;
 use crate::testing::{delete, put};
 use crate::{
     COPIED_LEN_MAX, Command, KeyedCommand, LEASES_MAX, Memory, OtherLeases, Owner, Record, entry,
-    timers,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -71,7 +73,7 @@ impl Keys {
     fn idle(&mut self, millis: u64) {
         let end_ns = self.now_ns + millis * 1_000_000;
         let mut last_ns = self.memory.time_ns();
-        while let Some(due_ns) = timers::next_due(&mut self.memory, last_ns)
+        while let Some(due_ns) = next_due(&mut self.memory, last_ns)
             .unwrap()
             .filter(|due| *due <= end_ns)
         {
@@ -254,7 +256,7 @@ fn a_lease_outlives_its_ttl_and_every_outage() {
         Err(Rejection::LeaseNotFound)
     );
     assert_eq!(keys.run(KeyCommand::Txn(vec![])), Ok((4, vec![])));
-    assert_eq!(timers::next_due(&mut keys.memory, 0).unwrap(), None);
+    assert_eq!(next_due(&mut keys.memory, 0).unwrap(), None);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Rows of the table `meta`. They contain metadata of the database, such as its format version and the last applied entry. All
 //! later versions of Quorate must be able to read this format.
 
+use quorate_machine::since;
 use quorate_machine::{Fault, Position, StepRecord, entry, metadata};
 use rocksdb::Snapshot;
 use serde::de::DeserializeOwned;
@@ -24,7 +25,7 @@ pub const fn format(cluster_version: u8) -> u32 {
 
 /// Returns the cluster version of a state in this format, or `None` if this program cannot read it.
 pub fn cluster_version(format: u32) -> Option<u8> {
-    (entry::RULES..=entry::CLUSTER_VERSION)
+    (since::FIRST..=entry::CLUSTER_VERSION)
         .find(|cluster_version| self::format(*cluster_version) == format)
 }
 

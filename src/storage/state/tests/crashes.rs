@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
+use quorate_machine::since;
 use quorate_machine::{AccountRef, Command, entry, testing};
 
 use super::archiving::{archive_all, open_part, small, with_truncations};
@@ -101,7 +102,7 @@ pub(super) fn check_restart(
     let is_raised = applied.is_some_and(|applied| applied >= 9);
     let cluster_version = match is_raised {
         true => entry::CLUSTER_VERSION,
-        false => entry::RULES,
+        false => since::FIRST,
     };
     assert_eq!(state.level(), cluster_version, "{what}");
     let expected = memory(applied.map_or(&[], |applied| upto(entries, applied)));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Barrier, Mutex};
 
 use quorate_machine::Fault;
-use quorate_machine::hold_state::Referred;
+use quorate_machine::Referred;
 use quorate_machine::store::{HELD, mark_key};
 use quorate_machine::testing::{account, ledger, transfer};
 use quorate_machine::timers::Clock;

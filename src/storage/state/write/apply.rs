@@ -16,17 +16,19 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorate_machine::hold_state::{Hold, HoldChange, Referred, Sequel, pending_row, timer_key};
+use quorate_machine::hold_state::{Hold, HoldChange, pending_row, timer_key};
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::row_write::{RowBefore, RowKey, RowValue, RowWrite};
+use quorate_machine::store::timers_in_rows;
 use quorate_machine::store::{KeyVisitor, parse_mark};
 use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
     Account, AuxiliaryRow, Balance, COUNTER_KEY, DecodedEntry, Fault, KeyRange, KeyRecord, KvMeta,
     Ledger, Left, NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store,
-    StoredReply, is_left_key, left_key, timers,
+    StoredReply, is_left_key, left_key,
 };
+use quorate_machine::{Referred, Sequel, next_due};
 
 use super::ahead::Ahead;
 use super::fetched_holds::FetchedHolds;
@@ -129,7 +131,7 @@ impl State {
         // The caller asks regularly, and must not make readers wait.
         let mut live = core.try_write()?;
         let mut applier = Applier::new(&core, &mut live, EntryRows::default());
-        Some(timers::next_due(&mut applier, time_ns))
+        Some(next_due(&mut applier, time_ns))
     }
 }
 
@@ -888,7 +890,7 @@ impl Store for Applier<'_> {
         due_ns: Range<u64>,
         max: usize,
     ) -> Result<Vec<RowKey>, Fault> {
-        let mut keys = timers::in_rows(self, clock, due_ns.clone(), max)?;
+        let mut keys = timers_in_rows(self, clock, due_ns.clone(), max)?;
         if clock == Clock::Log {
             let ending = self.core.ending_holds(&mut self.live.holds, due_ns, max)?;
             keys.extend(ending.into_iter().map(|(due_ns, at)| timer_key(due_ns, at)));

@@ -333,9 +333,7 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         Mutant::StandstillTwice,
-        By::Test(
-            "machine::commands::timers::tests::a_lease_does_not_end_while_the_cluster_stands_still",
-        ),
+        By::Test("machine::expiry::tests::a_lease_does_not_end_while_the_cluster_stands_still"),
         &[FAILED],
     ),
     case(

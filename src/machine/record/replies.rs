@@ -1,8 +1,8 @@
 //! The records that store the reply under an idempotency key, and that remove it.
 
-use super::bytes::{DecodeError, Reader};
-use super::id::{self, FINGERPRINT_LEN};
-use super::position::Position;
+use crate::bytes::{DecodeError, Reader};
+use crate::id::{self, FINGERPRINT_LEN};
+use crate::position::Position;
 
 /// Record of a command with an idempotency key that was executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct ReplyRecord<'a> {
 }
 
 impl<'a> ReplyRecord<'a> {
-    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         out.push(key_len(self.key));
         out.extend_from_slice(&self.time_ns.to_le_bytes());
         out.extend_from_slice(&self.fingerprint);
@@ -26,7 +26,7 @@ impl<'a> ReplyRecord<'a> {
         out.extend_from_slice(self.reply);
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<ReplyRecord<'a>, DecodeError> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<ReplyRecord<'a>, DecodeError> {
         let key_len = reader.u8("key length")?;
         Ok(ReplyRecord {
             time_ns: reader.u64("log time")?,
@@ -47,14 +47,14 @@ pub struct ForgottenRecord<'a> {
 }
 
 impl<'a> ForgottenRecord<'a> {
-    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         key_len(self.key);
         out.extend_from_slice(&self.at.index.to_le_bytes());
         out.extend_from_slice(&self.at.record.to_le_bytes());
         out.extend_from_slice(self.key.as_bytes());
     }
 
-    pub(super) fn decode(reader: &mut Reader<'a>) -> Result<ForgottenRecord<'a>, DecodeError> {
+    pub(crate) fn decode(reader: &mut Reader<'a>) -> Result<ForgottenRecord<'a>, DecodeError> {
         let at = Position {
             index: reader.u64("entry index")?,
             record: reader.u32("record number")?,
@@ -65,7 +65,7 @@ impl<'a> ForgottenRecord<'a> {
 }
 
 /// Returns the length of an idempotency key. Panics if the key is not valid.
-pub(super) fn key_len(key: &str) -> u8 {
+pub(crate) fn key_len(key: &str) -> u8 {
     assert!(
         id::is_key(key.as_bytes()),
         "idempotency key {key:?} is not valid"

@@ -6,7 +6,7 @@ use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
-use super::KEY_LEN_MAX;
+use crate::record::keys::KEY_LEN_MAX;
 
 /// The keys from one bound (inclusive) to another (exclusive), in byte order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Ending, Step};
+use super::step::{Ending, Step};
 
 /// The kind of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,5 +126,20 @@ impl Dispute {
             Dispute::Won => "won",
             Dispute::Lost => "lost",
         }
+    }
+}
+
+impl Step {
+    /// Returns the name of the step, as clients see it. An ordinary transfer has none.
+    pub fn name(&self) -> Option<&'static str> {
+        let kind = Kind::of(self);
+        (kind != Kind::Transfer).then(|| kind.name())
+    }
+}
+
+impl Ending {
+    /// Returns the name of the ending, as clients see it.
+    pub fn name(self) -> &'static str {
+        Status::from(self).name()
     }
 }

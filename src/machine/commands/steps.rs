@@ -16,18 +16,55 @@
 //! Each kind of step has an arm in [`plan`], and a method of [`Planner`] with its rules. The order of the checks in these methods is
 //! the order of the refusals, which must never change. `docs/architecture.md` lists what else a new kind needs.
 
-use super::hold_state::{Referred, Sequel};
-use super::holds::{Ending, Step, pending_of, release};
-use super::transfers::{Circumstances, account};
-use super::{Balance, NewTransfer, credit, freezes, sweeps};
+use super::holds::release;
+use super::lookup::{account, pending_of};
+use super::stop::Stop;
+use super::{credit, freezes, sweeps};
+use crate::fault::Fault;
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
-use crate::store::CLOSED;
-use crate::{Account, Fault, Position, Rejection, Store};
+use crate::new_transfer::NewTransfer;
+use crate::position::Position;
+use crate::record::accounts::{Account, Balance, CLOSED};
+use crate::record::notes::Source;
+use crate::record::step::{Ending, Step};
+use crate::reply::Rejection;
+use crate::store::Store;
+use crate::stub::{Referred, Sequel};
+
+/// The rules of its accounts that a transfer may ignore. Each pair has the debit account first.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Waiver {
+    /// How far the accounts may exceed their limits and credit limits.
+    pub debt: [u128; 2],
+    /// Whether the accounts may be frozen.
+    pub freeze: [bool; 2],
+    /// Whether the accounts may be closed.
+    pub closing: [bool; 2],
+}
+
+impl Waiver {
+    /// The waiver of a forced posting.
+    pub(super) const FORCED: Waiver = Waiver {
+        debt: [u128::MAX; 2],
+        freeze: [true; 2],
+        closing: [true; 2],
+    };
+}
+
+/// What the transaction of a posting adds to the decision about it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Circumstances {
+    pub waiver: Waiver,
+    /// What earlier reversals of the transaction have added to the remainder of the transfer that it refunds.
+    pub restored: u128,
+    /// The source of the amount of a sweep.
+    pub source: Source,
+}
 
 /// The effect of a transfer whose accounts have or get pending sums, or have a credit limit.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Plan {
+pub(super) struct StepPlan {
     /// Amount of the step. If the client has left it out, this is all that was left or available.
     pub amount: u128,
     /// Amount that moves from one account to the other.
@@ -42,24 +79,6 @@ pub(super) struct Plan {
     pub debt_max: [u128; 2],
 }
 
-/// The reason why a step has no plan.
-enum Stop {
-    Refused(Rejection),
-    Failed(Fault),
-}
-
-impl From<Rejection> for Stop {
-    fn from(refusal: Rejection) -> Stop {
-        Stop::Refused(refusal)
-    }
-}
-
-impl From<Fault> for Stop {
-    fn from(fault: Fault) -> Stop {
-        Stop::Failed(fault)
-    }
-}
-
 /// Decides what `transfer` does to the accounts with these `numbers` besides moving money. Returns the refusal if its step is
 /// not possible.
 #[inline(never)]
@@ -69,8 +88,9 @@ pub(super) fn plan<S: Store>(
     numbers: [AccountNumber; 2],
     circumstances: &Circumstances,
     time_ns: u64,
-) -> Result<Result<Plan, Rejection>, Fault> {
+) -> Result<Result<StepPlan, Rejection>, Fault> {
     let accounts = [account(store, numbers[0])?, account(store, numbers[1])?];
+    // The freeze is read here, but each kind decides whether it applies, and at which place in the order of refusals.
     let frozen = freezes::refusal(store, numbers, &accounts, circumstances.waiver.freeze)?;
     let mut planner = Planner {
         store,
@@ -119,11 +139,11 @@ struct Planner<'a, S> {
 }
 
 impl<S: Store> Planner<'_, S> {
-    fn transfer(&mut self, amount: u128) -> Result<Plan, Stop> {
+    fn transfer(&mut self, amount: u128) -> Result<StepPlan, Stop> {
         self.check_open()?;
         self.check_not_frozen()?;
         let (pending, debt_max) = (self.pending()?, self.debt_max()?);
-        Ok(Plan {
+        Ok(StepPlan {
             amount,
             moved: amount,
             ends_ns: 0,
@@ -133,12 +153,12 @@ impl<S: Store> Planner<'_, S> {
         })
     }
 
-    fn sweep(&mut self, amount_max: u128) -> Result<Plan, Stop> {
+    fn sweep(&mut self, amount_max: u128) -> Result<StepPlan, Stop> {
         let plan = self.transfer(amount_max)?;
         let posted = self.accounts.map(|account| account.balance);
         let amount =
             sweeps::amount(self.circumstances.source, posted, plan.pending)?.min(amount_max);
-        Ok(Plan {
+        Ok(StepPlan {
             amount,
             moved: amount,
             ..plan
@@ -146,14 +166,14 @@ impl<S: Store> Planner<'_, S> {
     }
 
     /// Reserves the amount that `transfer` would move.
-    fn hold(&self, transfer: Plan, lasts_ns: u64) -> Result<Plan, Stop> {
+    fn hold(&self, transfer: StepPlan, lasts_ns: u64) -> Result<StepPlan, Stop> {
         let with_hold = |sum: u128| {
             sum.checked_add(transfer.amount)
                 .ok_or(Rejection::AmountOverflow)
         };
         let [mut debit, mut credit] = transfer.pending;
         (debit.debits, credit.credits) = (with_hold(debit.debits)?, with_hold(credit.credits)?);
-        Ok(Plan {
+        Ok(StepPlan {
             moved: 0,
             ends_ns: end_of_hold(self.time_ns, lasts_ns),
             left: transfer.amount,
@@ -163,21 +183,22 @@ impl<S: Store> Planner<'_, S> {
     }
 
     /// Held money was promised before an account was closed, so only a freeze stops a capture.
-    fn capture(&mut self, of: Position, amount: u128, keep: bool) -> Result<Plan, Stop> {
+    fn capture(&mut self, of: Position, amount: u128, keep: bool) -> Result<StepPlan, Stop> {
         let hold = self.earlier(of, Sequel::CaptureOrVoid, self.numbers)?;
         let (amount, rest) = split(hold.left.amount, amount)?;
         if freezes_stop_captures() {
             self.check_not_frozen()?;
         }
+        // Without `keep`, a capture of a part ends the hold, and the payer has the rest again.
         let left = if keep { kept_of_hold(rest, amount) } else { 0 };
-        Ok(Plan {
+        Ok(StepPlan {
             moved: amount,
             ..self.reduce(&hold, amount, left)?
         })
     }
 
     /// Nothing stops a void, so that money can always be released.
-    fn void(&mut self, of: Position, amount: u128) -> Result<Plan, Stop> {
+    fn void(&mut self, of: Position, amount: u128) -> Result<StepPlan, Stop> {
         let hold = self.earlier(of, Sequel::CaptureOrVoid, self.numbers)?;
         let (amount, _) = split(hold.left.amount, amount)?;
         let mut plan = self.reduce(&hold, amount, 0)?;
@@ -187,11 +208,12 @@ impl<S: Store> Planner<'_, S> {
         Ok(plan)
     }
 
-    fn refund(&mut self, of: Position, amount: u128) -> Result<Plan, Stop> {
+    fn refund(&mut self, of: Position, amount: u128) -> Result<StepPlan, Stop> {
         let [debit, credit] = self.numbers;
+        // A refund goes the other way. What is left of the payment comes first, and then all rules of a new transfer apply.
         let payment = self.earlier(of, Sequel::Refund, [credit, debit])?;
         let (amount, left) = split(refundable(payment.left.amount, amount), amount)?;
-        Ok(Plan {
+        Ok(StepPlan {
             ends_ns: payment.ends_ns,
             left,
             ..self.transfer(amount)?
@@ -209,10 +231,12 @@ impl<S: Store> Planner<'_, S> {
         if earlier.sequel != sequel || earlier.accounts != accounts {
             return Err(Rejection::WrongKind.into());
         }
+        // An entry fires only a limited number of timers. The result must not depend on whether this one was among them.
         let is_over = earlier.is_over(self.time_ns);
         if let Some(how) = earlier.left.ended.or(is_over.then_some(Ending::Expired)) {
             return Err(Rejection::HoldEnded { how }.into());
         }
+        // A reversal in the same transaction has not written its rows yet: see `commands/postings/unwritten.rs`.
         earlier.left.amount = earlier
             .left
             .amount
@@ -221,11 +245,11 @@ impl<S: Store> Planner<'_, S> {
     }
 
     /// Returns the plan of a step of `amount` that releases all of `hold` but `left`.
-    fn reduce(&mut self, hold: &Referred, amount: u128, left: u128) -> Result<Plan, Fault> {
+    fn reduce(&mut self, hold: &Referred, amount: u128, left: u128) -> Result<StepPlan, Fault> {
         let released = hold.left.amount.checked_sub(left);
         let mut pending = self.pending()?;
         release(&mut pending, released.expect("a hold never grows"))?;
-        Ok(Plan {
+        Ok(StepPlan {
             amount,
             moved: 0,
             ends_ns: hold.ends_ns,

@@ -4,7 +4,9 @@
 )]
 
 use super::*;
+use crate::commands::clocks::first;
 use crate::entry::assemble;
+use crate::record::timers::TIMER;
 use crate::testing::{account, ledger, transfer};
 use crate::{AccountRef, Command, KeyCommand, Limits, Memory, NewTransfer, Step};
 

@@ -1,15 +1,15 @@
 //! The state of a hold, and the changes that records make to it.
 //!
-//! For the state machine, this state consists of the auxiliary rows in `commands/holds.rs`. A store
+//! For the state machine, this state consists of the auxiliary rows in `record/holds.rs`. A store
 //! may keep it in another form, and then replaces the methods of [`Store`](crate::Store) that read it.
 
-use super::holds::{HOLD, encode_sums, hold_row_key, position_bytes};
-use super::timers::{Clock, Timer};
-use super::{Balance, EndedRecord, Ending, Left, Past, Step, StepRecord};
+use super::accounts::{Balance, HELD, mark_row_key};
+use super::holds::{EndedRecord, Left, StepRecord, encode_sums, hold_row_key};
+use super::step::{Ending, Step};
+use super::timers::{Clock, HOLD, Timer};
 use crate::id::AccountNumber;
 use crate::position::Position;
 use crate::row_write::{RowBefore, RowKey, RowValue, RowWrite};
-use crate::store::{HELD, mark_row_key};
 
 /// How far the steps of a hold have come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ pub fn timer_key(due_ns: u64, at: Position) -> RowKey {
         clock: Clock::Log,
         due_ns,
         kind: HOLD,
-        object: &position_bytes(at),
+        object: &at.key_bytes(),
     };
     timer.key()
 }
@@ -149,6 +149,7 @@ impl HoldChange {
                     HoldStatus::Whole { is_linked, code },
                 )
             }
+            // A capture that keeps a rest leaves the hold open. The rows of its accounts and its timer stay.
             Step::Capture { of, .. } | Step::Void { of } if record.left > 0 => {
                 (of, record.left, HoldStatus::Partial)
             }
@@ -196,66 +197,5 @@ impl HoldChange {
                 .map(|(account, sums)| pending_row(account, sums)),
         );
         rows
-    }
-}
-
-/// The steps that can follow a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sequel {
-    /// The transfer is an accepted hold.
-    CaptureOrVoid,
-    /// The transfer has moved money.
-    Refund,
-    /// The transfer is a void, or was refused.
-    Nothing,
-}
-
-/// The transfer that a step refers to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Referred {
-    /// The steps that can follow it.
-    pub sequel: Sequel,
-    /// Debit account and credit account.
-    pub accounts: [AccountNumber; 2],
-    /// Log time at which a hold ends by itself, or 0.
-    pub ends_ns: u64,
-    /// Its remainder.
-    pub left: Left,
-}
-
-impl Referred {
-    /// Combines the stub of a transfer with its remainder.
-    pub fn new(past: &Past, left: Left) -> Referred {
-        let is_hold = matches!(past.step.recorded(), Step::Hold { .. });
-        let sequel = match past.refusal {
-            None if is_hold => Sequel::CaptureOrVoid,
-            None if past.step.moves() => Sequel::Refund,
-            None | Some(_) => Sequel::Nothing,
-        };
-        Referred {
-            sequel,
-            accounts: past.accounts,
-            // The record of a capture also has the end of its hold, which does not limit refunds.
-            ends_ns: if is_hold { past.ends_ns } else { 0 },
-            left,
-        }
-    }
-
-    /// Returns true if the transfer is a hold whose time is over at the log time `time_ns`. Its timer
-    /// may not have fired yet.
-    pub(super) fn is_over(&self, time_ns: u64) -> bool {
-        (1..=time_ns).contains(&self.ends_ns)
-    }
-}
-
-impl From<Hold> for Referred {
-    #[inline]
-    fn from(hold: Hold) -> Referred {
-        Referred {
-            sequel: Sequel::CaptureOrVoid,
-            accounts: hold.accounts,
-            ends_ns: hold.ends_ns,
-            left: hold.left(),
-        }
     }
 }

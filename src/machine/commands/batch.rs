@@ -12,17 +12,18 @@
 //! | 36..38 | flags u16: 1 linked, 2 debit account by id, 4 credit account by id |
 //! | 38..40 | length of the transfer's id u16 |
 //! | 40..42 | length of its metadata u16 |
-//! | 42..56 | what the transfer does: see `commands/holds.rs` (0 for an ordinary transfer) |
+//! | 42..56 | what the transfer does: see `record/step.rs` (0 for an ordinary transfer) |
 //! | 56..64 | reserved (0) |
 //!
 //! The strings of a transfer are stored without separators. They are its id, the id of the debit account, the id of the
 //! credit account, and the metadata. The id of an account is left out if the row contains the number of the account.
 
-use super::{AccountRef, BATCH_LEN_MAX, METADATA_LEN_MAX, NewTransfer};
 use crate::bytes::{DecodeError, Reader, fixed};
-use crate::commands::holds::{STEP_LEN, Step};
-use crate::commands::ledgers::bit;
 use crate::id;
+use crate::new_transfer::{AccountRef, BATCH_LEN_MAX, NewTransfer};
+use crate::record::step::{STEP_LEN, Step};
+use crate::record::transfers::METADATA_LEN_MAX;
+use crate::reply::fields::bit;
 
 /// Length of a row in the log, in bytes.
 const ROW_LEN: usize = 64;
@@ -37,14 +38,14 @@ const CREDIT_BY_ID: u16 = 4;
 
 /// Appends the encoded `batch` to `out`. Panics if the batch exceeds a limit, so the caller must check the limits
 /// first.
-pub(in crate::commands) fn encode_batch(batch: &[NewTransfer<'_>], out: &mut Vec<u8>) {
+pub(super) fn encode_batch(batch: &[NewTransfer<'_>], out: &mut Vec<u8>) {
     batch.iter().for_each(assert_ids);
     encode_with_valid_ids(batch.iter(), out);
 }
 
 /// Panics if an id in `transfer` is not valid. No node could decode such a transfer.
 #[inline]
-pub(in crate::commands) fn assert_ids(transfer: &NewTransfer<'_>) {
+pub(super) fn assert_ids(transfer: &NewTransfer<'_>) {
     let id = transfer.id;
     assert!(id::is_transfer(id), "transfer id {id:?} is not valid");
     for account in [transfer.debit, transfer.credit] {
@@ -55,7 +56,7 @@ pub(in crate::commands) fn assert_ids(transfer: &NewTransfer<'_>) {
 }
 
 /// Does the same as [`encode_batch`] for transfers that were decoded, or have passed [`assert_ids`].
-pub(in crate::commands) fn encode_with_valid_ids<'t>(
+pub(super) fn encode_with_valid_ids<'t>(
     batch: impl ExactSizeIterator<Item = &'t NewTransfer<'t>> + Clone,
     out: &mut Vec<u8>,
 ) {
@@ -119,7 +120,7 @@ fn encode_account(account: AccountRef<'_>) -> (u64, bool) {
 }
 
 /// Decodes a batch from all unread bytes of `reader`.
-pub(in crate::commands) fn decode_batch<'a>(
+pub(super) fn decode_batch<'a>(
     reader: &mut Reader<'a>,
 ) -> Result<Vec<NewTransfer<'a>>, DecodeError> {
     let count = reader.u32("transfer count")? as usize;

@@ -1,4 +1,4 @@
-//! Numbers that [`super::TransferRecord::refusal`] uses for the reasons of refusals. Existing numbers must never change.
+//! Numbers that [`crate::TransferRecord::refusal`] uses for the reasons of refusals. Existing numbers must never change.
 
 /// Stands for [`crate::Rejection::DebitAccountNotFound`].
 pub const DEBIT_ACCOUNT_NOT_FOUND: u16 = 1;

@@ -10,10 +10,9 @@
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::holds::{Step, parse_position, position_bytes};
+use crate::position::Position;
 use crate::row_write::RowBefore;
-use crate::store::parse_row;
-use crate::{Fault, Position, Store, since};
+use crate::since;
 
 /// The role of a *part*: a posting with which the payee passes on some of a payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,7 +122,7 @@ impl<'de> Deserialize<'de> for Label {
 }
 
 impl Label {
-    fn flags(&self) -> u8 {
+    pub(crate) fn flags(&self) -> u8 {
         let bit = |is_set, flag| if is_set { flag } else { 0 };
         bit(self.is_forced, FORCED)
             | bit(self.is_reversal, REVERSAL)
@@ -141,7 +140,7 @@ impl Label {
     }
 
     /// Returns the cluster version that a posting with this label needs.
-    pub(super) fn level(&self) -> u8 {
+    pub(crate) fn level(&self) -> u8 {
         if self.statement.is_some() {
             since::DISPUTES
         } else if self.source != Source::Available {
@@ -154,21 +153,6 @@ impl Label {
             since::POSTING_TERMS
         }
     }
-
-    /// Returns whether a request without terms cannot stand for a posting with this label and `step`.
-    ///
-    /// It can if the name is inherited, because a step in a chain of transfers drops it. It can also
-    /// stand for a fee, which is a plain posting up to cluster version 4.
-    pub(super) fn needs_terms<S: Store>(&self, store: &mut S, step: Step) -> Result<bool, Fault> {
-        if *self == Label::default() {
-            return Ok(false);
-        }
-        let is_own = match step.of() {
-            Some(earlier) => self.name != Note::read(store, earlier)?.label.name,
-            None => self.role != Some(Role::Fee),
-        };
-        Ok(is_own || self.flags() != 0)
-    }
 }
 
 /// The note of a posting.
@@ -180,16 +164,6 @@ pub struct Note {
     pub part_of: Option<usize>,
     /// Only the first posting has this.
     pub request: Option<Request>,
-}
-
-impl Note {
-    /// Returns the note of the transfer at `at`. It is the default if the transfer has none.
-    pub(super) fn read<S: Store>(store: &mut S, at: Position) -> Result<Note, Fault> {
-        match store.row(&ByPosition::Notes.key(at))? {
-            Some(row) => parse_row(&row),
-            None => Ok(Note::default()),
-        }
-    }
 }
 
 /// Returns the state of the auxiliary row `key` before the record at `at` sets it. A posting gets
@@ -232,12 +206,12 @@ impl ByPosition {
     /// Returns the key of the row for the transfer at `at`.
     pub fn key(self, at: Position) -> [u8; 13] {
         let mut key = [self as u8; 13];
-        key[1..].copy_from_slice(&position_bytes(at));
+        key[1..].copy_from_slice(&at.key_bytes());
         key
     }
 
     /// Returns the position in the result of [`ByPosition::key`].
     pub fn position(key: &[u8]) -> Option<Position> {
-        parse_position(key.get(1..)?)
+        Position::from_key_bytes(key.get(1..)?)
     }
 }

@@ -1,0 +1,183 @@
+//! All that commands can know about an earlier transfer. It is the same whether or not a node has archived the record.
+
+use serde::{Deserialize, Serialize};
+
+use crate::fault::Fault;
+use crate::id::AccountNumber;
+use crate::position::Position;
+use crate::record::accounts::Balance;
+use crate::record::hold_state::Hold;
+use crate::record::holds::{Left, StepRecord};
+use crate::record::step::Step;
+use crate::record::transfers::TransferRecord;
+use crate::record::{Record, refusal};
+use crate::reply::Rejection;
+
+/// The stub of a transfer: everything that later commands can ask about it. It stays on every node
+/// for ever, so its encoding with `postcard` must not change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Past {
+    /// The id, while the whole record is at hand. It serves only to detect damage.
+    #[serde(skip)]
+    pub id: Option<String>,
+    /// Numbers of the debit account and of the credit account, or 0 for an account that did not exist.
+    pub accounts: [AccountNumber; 2],
+    /// Ids of the accounts that did not exist. The others are empty.
+    pub missing: [String; 2],
+    /// Amount in minor units.
+    pub amount: u128,
+    /// Kind of transfer, chosen by the client.
+    pub code: u32,
+    /// True if the transfer is linked to the next one of its batch.
+    pub linked: bool,
+    /// Result of [`Past::hash`] for the original metadata.
+    pub metadata: Option<[u8; 16]>,
+    /// The remembered refusal. `None` if the transfer was accepted.
+    pub refusal: Option<Rejection>,
+    /// Effect of the transfer.
+    pub step: Step,
+    /// True if the client left the amount out, or if the transfer is a sweep.
+    pub all: bool,
+    /// Log time at which the hold ends by itself, or 0.
+    pub ends_ns: u64,
+}
+
+impl Past {
+    /// Returns the stub of `record`, or `None` if it is not the record of a transfer or a step.
+    pub fn of_record(record: &Record<'_>) -> Option<Past> {
+        let transfer = record.transfer()?;
+        let mut past = Past {
+            accounts: [transfer.debit, transfer.credit],
+            missing: [transfer.debit_id, transfer.credit_id].map(str::to_owned),
+            amount: transfer.amount,
+            code: transfer.code,
+            linked: transfer.linked,
+            metadata: Past::hash(transfer.metadata),
+            ..Past::default()
+        };
+        let mut pending = [Balance::default(); 2];
+        if let Record::Step(record) = record {
+            (past.step, past.all, past.ends_ns) = (record.step, record.all, record.ends_ns);
+            pending = record.pending;
+        }
+        past.refusal = Rejection::remembered_in(transfer, pending);
+        Some(past)
+    }
+
+    /// Decodes the record in `bytes`, which is at position `at`. The caller expects a transfer there.
+    pub fn decode(bytes: &[u8], at: Position) -> Result<Past, Fault> {
+        let wrong = |what| Fault::new(format!("record {at}: {what}"));
+        let record = Record::decode(bytes).map_err(wrong)?;
+        let past = Past::of_record(&record).ok_or_else(|| wrong("is not a transfer".to_owned()))?;
+        let id = record.transfer().map(|transfer| transfer.id.to_owned());
+        Ok(Past { id, ..past })
+    }
+
+    /// Returns the first 16 bytes of the BLAKE3 hash of `metadata`, or `None` if there is no metadata.
+    pub fn hash(metadata: &str) -> Option<[u8; 16]> {
+        let hash = (!metadata.is_empty()).then(|| blake3::hash(metadata.as_bytes()))?;
+        hash.as_bytes().first_chunk().copied()
+    }
+
+    /// Returns the record as far as it is known. It has no id, no metadata and no balances.
+    pub fn as_record(&self) -> Record<'_> {
+        let transfer = TransferRecord {
+            id: "",
+            debit: self.accounts[0],
+            credit: self.accounts[1],
+            debit_id: &self.missing[0],
+            credit_id: &self.missing[1],
+            amount: self.amount,
+            code: self.code,
+            linked: self.linked,
+            metadata: "",
+            // Only the first posting of a refused transaction has a refusal that is not remembered by itself.
+            refusal: self.refusal.map_or(0, |rejection| {
+                rejection.remembered_as().unwrap_or(refusal::CHAIN_FAILED)
+            }),
+            debit_after: Balance::default(),
+            credit_after: Balance::default(),
+        };
+        Record::Step(StepRecord {
+            transfer,
+            step: self.step,
+            all: self.all,
+            ends_ns: self.ends_ns,
+            left: 0,
+            pending: Default::default(),
+        })
+    }
+
+    /// Returns true if the transfer has changed balances.
+    #[inline]
+    pub fn is_posted(&self) -> bool {
+        self.refusal.is_none() && self.step.moves()
+    }
+
+    /// Returns true unless the transfer is known to have another id.
+    #[inline]
+    pub fn may_be(&self, id: &str) -> bool {
+        self.id.as_ref().is_none_or(|own| own == id)
+    }
+}
+
+/// The steps that can follow a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sequel {
+    /// The transfer is an accepted hold.
+    CaptureOrVoid,
+    /// The transfer has moved money.
+    Refund,
+    /// The transfer is a void, or was refused.
+    Nothing,
+}
+
+/// The transfer that a step refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Referred {
+    /// The steps that can follow it.
+    pub sequel: Sequel,
+    /// Debit account and credit account.
+    pub accounts: [AccountNumber; 2],
+    /// Log time at which a hold ends by itself, or 0.
+    pub ends_ns: u64,
+    /// Its remainder.
+    pub left: Left,
+}
+
+impl Referred {
+    /// Combines the stub of a transfer with its remainder.
+    pub fn new(past: &Past, left: Left) -> Referred {
+        let is_hold = matches!(past.step.recorded(), Step::Hold { .. });
+        let sequel = match past.refusal {
+            None if is_hold => Sequel::CaptureOrVoid,
+            None if past.step.moves() => Sequel::Refund,
+            None | Some(_) => Sequel::Nothing,
+        };
+        Referred {
+            sequel,
+            accounts: past.accounts,
+            // The record of a capture also has the end of its hold, which does not limit refunds.
+            ends_ns: if is_hold { past.ends_ns } else { 0 },
+            left,
+        }
+    }
+
+    /// Returns true if the transfer is a hold whose time is over at the log time `time_ns`. Its timer
+    /// may not have fired yet.
+    pub(crate) fn is_over(&self, time_ns: u64) -> bool {
+        (1..=time_ns).contains(&self.ends_ns)
+    }
+}
+
+impl From<Hold> for Referred {
+    #[inline]
+    fn from(hold: Hold) -> Referred {
+        Referred {
+            sequel: Sequel::CaptureOrVoid,
+            accounts: hold.accounts,
+            ends_ns: hold.ends_ns,
+            left: hold.left(),
+        }
+    }
+}
