@@ -95,7 +95,7 @@ pub struct Served {
     pub watches: Arc<Quota>,
     /// The last known [`App::etcd_url`] of each member.
     pub etcd_urls: parking_lot::Mutex<BTreeMap<u64, Option<String>>>,
-    /// See [`crate::ledger::draft::old_data`].
+    /// See [`crate::ledger::posting::old_data`].
     pub has_old_ledgers: OnceLock<bool>,
     /// The OpenAPI document. The node creates the document when a client requests it for the first time.
     pub description: LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>,

@@ -1,5 +1,6 @@
 //! The readers of requests, for the fuzzer.
 
+use crate::ledger::posting::{Chains, Sent, prepare_without_state, prepared};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
 use quorate_etcd::shape::Shape;
 use quorate_etcd::{Message, TxnRequest};
@@ -27,7 +28,7 @@ use crate::kv::form::KeyForm;
 use crate::kv::keys::{etag, read_condition, write_condition};
 use crate::kv::txn;
 use crate::ledger::ledgers::new_account;
-use crate::ledger::{batch, changes, draft, ledgers, transactions, transfer_list, transfer_query};
+use crate::ledger::{batch, changes, ledgers, transactions, transfer_list, transfer_query};
 use crate::service::request_log::request_id;
 use crate::service::site::check_host;
 use crate::{Limits, etcd};
@@ -56,8 +57,15 @@ fn access(bytes: &[u8]) {
 
 /// Reads the body of a batch of transfers.
 fn batch(bytes: &[u8]) {
-    if let Ok(drafts) = batch::read(bytes, BATCH_LEN_MAX) {
-        check_command(draft::groups::command(&drafts));
+    if let Ok(sent) = batch::read(bytes, BATCH_LEN_MAX) {
+        check_transfers(&sent, Chains::OfTransfers);
+    }
+}
+
+/// Checks the command for the `sent` transfers, if it needs nothing from the state.
+fn check_transfers(sent: &[Sent<'_>], chains: Chains) {
+    if let Some(postings) = prepare_without_state(sent, chains) {
+        check_command(prepared::command(&postings));
     }
 }
 
@@ -94,8 +102,8 @@ fn json(bytes: &[u8]) {
                 .and_then(|txn| etcd::txn::ops(&txn)),
         ),
         b'0' => {
-            if let Ok(draft) = read_object(body, draft::Draft::read) {
-                check_command(draft::groups::command(&[draft]));
+            if let Ok(sent) = read_object(body, Sent::read_in_batch) {
+                check_transfers(&[sent], Chains::OfTransfers);
             }
         }
         b'1' => {
@@ -118,7 +126,7 @@ fn json(bytes: &[u8]) {
         b'4' => drop(read_object(body, read_addition)),
         b'5' => {
             if let Ok(chain) = read_object(body, transactions::read) {
-                check_command(draft::groups::command(&chain));
+                check_transfers(&chain, Chains::Transactions);
             }
             drop(batch::read_transactions(body, 8));
         }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_machine::{
-    AccountRef, ChangeOf, Command, KeyCommand, KeyRequest, KvDelete, KvPut, NewAccount,
-    NewTransfer, Op, leading_text,
+    AccountRef, ChangeOf, Command, KeyCommand, KeyRequest, KvDelete, KvPut, NewAccount, Op,
+    leading_text,
 };
 
 use super::scopes::{Access, FORCE_LEDGER, Grant, Need, SCOPES, Scope, WRITE_LEDGER, scope_name};
@@ -140,7 +140,7 @@ impl Caller {
     }
 
     /// Checks that the caller may execute `command`. Every write passes this check, whichever endpoint it comes from. Only
-    /// `ledger/draft/permission.rs` checks postings by itself, because it knows the transfers that they refer to.
+    /// `ledger/posting/permission.rs` checks postings by itself, because it knows the transfers that they refer to.
     ///
     /// # Errors
     /// If the caller may not execute it. The text names the missing scope.
@@ -162,11 +162,14 @@ impl Caller {
                 account,
                 credit_limit,
             } => self.check_new_account(account, *credit_limit),
-            Command::Transfers(transfers) => transfers
-                .iter()
-                .try_for_each(|transfer| self.check_posting(transfer, false)),
+            Command::Transfers(transfers) => transfers.iter().try_for_each(|transfer| {
+                self.check_posting([transfer.debit, transfer.credit], false)
+            }),
             Command::Postings(postings) => postings.iter().try_for_each(|posting| {
-                self.check_posting(&posting.transfer, posting.terms.label.is_forced)
+                self.check_posting(
+                    [posting.transfer.debit, posting.transfer.credit],
+                    posting.terms.label.is_forced,
+                )
             }),
             Command::Freeze(freeze) => {
                 self.check_start(Scope::Freeze, Access::Write, &freeze.account)
@@ -210,22 +213,28 @@ impl Caller {
             })
     }
 
-    /// Checks that the caller may post a transfer of any kind between the accounts of `transfer`.
-    pub fn check_posting(&self, transfer: &NewTransfer<'_>, is_forced: bool) -> Result<(), String> {
+    /// Checks that the caller may post a transfer of any kind between these `accounts`.
+    pub fn check_posting(
+        &self,
+        accounts: [AccountRef<'_>; 2],
+        is_forced: bool,
+    ) -> Result<(), String> {
         if is_forced {
-            self.check_accounts(Scope::Force, transfer)?;
+            self.check_accounts(Scope::Force, accounts)?;
         }
-        self.check_accounts(Scope::Ledger, transfer)
+        self.check_accounts(Scope::Ledger, accounts)
     }
 
     /// Checks that the caller has `scope` for both accounts of a transfer.
-    pub fn check_accounts(&self, scope: Scope, transfer: &NewTransfer<'_>) -> Result<(), String> {
-        [transfer.debit, transfer.credit]
-            .iter()
-            .try_for_each(|account| match account {
-                AccountRef::Id(id) => self.check_start(scope, Access::Write, id),
-                AccountRef::Number(_) => self.check_start(scope, Access::Write, ""),
-            })
+    pub fn check_accounts(
+        &self,
+        scope: Scope,
+        accounts: [AccountRef<'_>; 2],
+    ) -> Result<(), String> {
+        accounts.iter().try_for_each(|account| match account {
+            AccountRef::Id(id) => self.check_start(scope, Access::Write, id),
+            AccountRef::Number(_) => self.check_start(scope, Access::Write, ""),
+        })
     }
 
     /// Checks the keys that `command` names. The endpoint checks its leases.

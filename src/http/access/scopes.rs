@@ -72,7 +72,7 @@ impl Need {
 pub enum Scope {
     /// Ledgers, accounts and transfers.
     Ledger,
-    /// Refunds and voids that give a payer the money back: see `ledger/draft/permission.rs`. Writes of [`Scope::Ledger`] include
+    /// Refunds and voids that give a payer the money back: see `ledger/posting/permission.rs`. Writes of [`Scope::Ledger`] include
     /// this scope, and it includes reads of the same accounts.
     Refund,
     /// Postings that ignore limits, freezes and closed accounts. They also need writes of [`Scope::Ledger`].

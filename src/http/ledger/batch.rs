@@ -7,6 +7,9 @@ mod file;
 use std::ops::Range;
 use std::time::Instant;
 
+use crate::ledger::posting::permission::write_postings;
+use crate::ledger::posting::results::{drop_skipped, skipped_in};
+use crate::ledger::posting::{Chains, Prepared, Sent, prepare, reasons};
 use axum::http::{HeaderValue, StatusCode};
 use quorate_client::api::batch::{BatchFate, BatchResult, BatchResults, SkippedPosting, Summary};
 use quorate_client::api::schema;
@@ -26,13 +29,7 @@ use crate::idempotency::{Terms, WRITE_PARAMS};
 use crate::input::fields::{self, Fields};
 use crate::input::json::read_list;
 use crate::input::value::{Pairs, Value};
-use crate::ledger::draft::Draft;
-use crate::ledger::draft::groups::{drop_skipped, place_in_request};
-use crate::ledger::draft::permission::write_postings;
-use crate::ledger::draft::reasons::find_units;
-use crate::ledger::draft::skipped::skipped_in;
-use crate::ledger::prepare::{Chains, prepare};
-use crate::ledger::refusals::{Earlier, REFUSED_EARLIER, TAKEN, find_earlier};
+use crate::ledger::refusals::{FirstRefusal, REFUSED_EARLIER, TAKEN, find_first_refusals};
 use crate::ledger::spreadsheet::CSV;
 use crate::ledger::transactions::{self, OTHER_POSTINGS};
 use crate::ledger::transfer_stream::NDJSON;
@@ -112,7 +109,7 @@ fn with_results(operation: Operation) -> Operation {
 }
 
 fn body(transfers_max: usize) -> Object {
-    let list = schema::list(fields::describe(Draft::read), 1, transfers_max);
+    let list = schema::list(fields::describe(Sent::read_in_batch), 1, transfers_max);
     let list = schema::described(
         list.into(),
         "The transfers, in the order in which they are posted.",
@@ -139,35 +136,28 @@ fn read_terms<'c>(
 
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, on_refusal) = read_terms(call, TRANSFERS)?;
-    let mut drafts = drafts(app, call, terms.deadline).await?;
+    let mut sent = read_body(app, call, terms.deadline).await?;
     let pointer = |place| format!("/transfers/{place}");
-    prepare(
-        app,
-        call,
-        Chains::OfTransfers,
-        pointer,
-        &mut drafts,
-        terms.deadline,
-    )
-    .await?;
+    let sent = (&mut sent[..], Chains::OfTransfers);
+    let postings = prepare(app, call, sent, pointer, terms.deadline).await?;
 
-    let pending = write_postings(app, call, &terms, &drafts);
+    let pending = write_postings(app, call, &terms, &postings);
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
-    let moved = swept_amounts(app, &drafts, results).await?;
+    let moved = swept_amounts(app, &postings, results).await?;
     let skipped = find_skipped(
-        &drafts,
+        &postings,
         results,
-        (0..drafts.len()).map(|place| place..place + 1),
+        (0..postings.len()).map(|place| place..place + 1),
     );
     let mut results = explain(
         app,
         call,
         written.index,
         Chains::OfTransfers,
-        &mut drafts,
+        &postings,
         results,
     )
     .await?;
@@ -182,29 +172,29 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
 
 /// Returns the place among `spans` of each transaction whose steps have left out postings, and these postings.
 fn find_skipped(
-    drafts: &[Draft<'_>],
+    postings: &[Prepared<'_>],
     results: &[TransferResult],
     spans: impl Iterator<Item = Range<usize>>,
 ) -> Vec<(usize, Vec<SkippedPosting>)> {
-    let of_spans = spans.map(|span| skipped_in(&drafts[span.clone()], &results[span]));
+    let of_spans = spans.map(|span| skipped_in(&postings[span.clone()], &results[span]));
     of_spans
         .enumerate()
         .filter(|(_, skipped)| !skipped.is_empty())
         .collect()
 }
 
-/// Returns the place and the amount of each transfer in `drafts` that took what was available or owed.
+/// Returns the place and the amount of each transfer in `postings` that took what was available or owed.
 async fn swept_amounts(
     app: &Shared,
-    drafts: &[Draft<'_>],
+    postings: &[Prepared<'_>],
     results: &[TransferResult],
 ) -> Result<Vec<(usize, u128)>> {
-    let wanted: Vec<_> = drafts
+    let wanted: Vec<_> = postings
         .iter()
         .enumerate()
-        .filter(|(_, draft)| draft.is_sweep())
-        .filter_map(|(place, draft)| {
-            Some((place, results[place].position()?, draft.id.to_string()))
+        .filter(|(_, posting)| posting.resolved.step.is_sweep())
+        .filter_map(|(place, posting)| {
+            Some((place, results[place].position()?, posting.id.to_string()))
         })
         .collect();
     if wanted.is_empty() {
@@ -221,17 +211,11 @@ async fn swept_amounts(
         .await
 }
 
-/// Returns the places of the postings of each transaction in `drafts`.
-fn spans_of(drafts: &[Draft<'_>]) -> Vec<Range<usize>> {
-    let mut end = 0;
-    let span = |chain: &[Draft<'_>]| {
-        end += chain.len();
-        end - chain.len()..end
-    };
-    drafts
-        .split_inclusive(|draft| !draft.linked)
-        .map(span)
-        .collect()
+/// Returns the places of the postings of each transaction. `links` says for each posting whether it is linked.
+fn spans_of(links: impl Iterator<Item = bool>) -> Vec<Range<usize>> {
+    let ends = (1..).zip(links).filter(|(_, is_linked)| !is_linked);
+    let span = |start: &mut usize, (end, _)| Some(std::mem::replace(start, end)..end);
+    ends.scan(0, span).collect()
 }
 
 /// Describes the body that [`read_transactions`] reads.
@@ -241,20 +225,18 @@ fn describe_transactions(fields: &mut Fields<'_, '_>, max: usize) {
         .objects("transactions", true, Some(&(1..=max)), transactions::read);
 }
 
-/// Reads transactions with at most `max` postings in all, each as a chain of transfers.
-pub fn read_transactions(body: &[u8], max: usize) -> Result<Vec<Vec<Draft<'_>>>> {
+/// Reads transactions with at most `max` postings in all, one chain of transfers after the other.
+pub fn read_transactions(body: &[u8], max: usize) -> Result<Vec<Sent<'_>>> {
     const NAME: &str = "transactions";
     let mut problems = Problems::default();
-    let (mut chains, mut count, mut postings) = (Vec::new(), 0, 0);
+    let (mut sent, mut count) = (Vec::new(), 0);
     let mut pairs = read_list(body, NAME, |element| {
         match element {
             // Elements beyond a limit are only counted, because the batch will be refused.
-            _ if count >= max || postings > max => {}
+            _ if count >= max || sent.len() > max => {}
             Value::Object(pairs) => {
                 let fields = Fields::new("/transactions", Some(count), pairs, &mut problems);
-                let chain = fields.read(transactions::read);
-                postings += chain.len();
-                chains.push(chain);
+                sent.extend(fields.read(transactions::read));
             }
             other => {
                 let pointer = Place::Pointer(format!("/{NAME}/{count}"));
@@ -274,16 +256,16 @@ pub fn read_transactions(body: &[u8], max: usize) -> Result<Vec<Vec<Draft<'_>>>>
     if count > max {
         return Err(too_many(NAME, count, max, "batch_transfers_max"));
     }
-    if postings > max {
+    if sent.len() > max {
         return Err(too_many(
             "or more postings",
-            postings,
+            sent.len(),
             max,
             "batch_transfers_max",
         ));
     }
     problems.finish()?;
-    Ok(chains)
+    Ok(sent)
 }
 
 /// Checks the fields that [`read_list`] has returned. Returns whether the array `name` is among them.
@@ -300,48 +282,43 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     let (terms, on_refusal) = read_terms(call, TRANSACTIONS)?;
     call.expect_json()?;
     let max = app.limits.batch_transfers_max;
-    let chains = read_transactions(&call.body, max)?;
-    let mut drafts = Vec::with_capacity(chains.iter().map(Vec::len).sum());
-    chains.into_iter().for_each(|chain| drafts.extend(chain));
-    let spans = spans_of(&drafts);
+    let mut sent = read_transactions(&call.body, max)?;
+    let sent_spans = spans_of(sent.iter().map(|posting| posting.linked));
     let pointer = |place| {
-        let which = spans.partition_point(|span| span.end <= place);
+        let which = sent_spans.partition_point(|span| span.end <= place);
         format!(
             "/transactions/{which}/postings/{}",
-            place - spans[which].start
+            place - sent_spans[which].start
         )
     };
-    prepare(
-        app,
-        call,
-        Chains::Transactions,
-        pointer,
-        &mut drafts,
-        terms.deadline,
-    )
-    .await?;
-    if drafts.len() > max {
+    let sent = (&mut sent[..], Chains::Transactions);
+    let mut postings = prepare(app, call, sent, pointer, terms.deadline).await?;
+    if postings.len() > max {
         return Err(too_many(
             "postings and fees",
-            drafts.len(),
+            postings.len(),
             max,
             "batch_transfers_max",
         ));
     }
 
-    transactions::copy_metadata(call, &mut drafts)?;
-    let turn = transactions::turn_for_added(app, &drafts, terms.deadline).await?;
-    let pending = write_postings(app, call, &terms, &drafts);
+    transactions::count_copies(call, &postings)?;
+    let turn = transactions::turn_for_added(app, &postings, terms.deadline).await?;
+    let pending = write_postings(app, call, &terms, &postings);
     let written = pending.await?;
     let Reply::Transfers(results) = &written.reply else {
         return Err(ApiError::refused(&written));
     };
     drop(turn);
-    let skipped = find_skipped(&drafts, results, spans_of(&drafts).into_iter());
-    let results = &drop_skipped(&mut drafts, results);
+    let skipped = find_skipped(
+        &postings,
+        results,
+        spans_of(postings.iter().map(|it| it.linked)).into_iter(),
+    );
+    let results = &drop_skipped(&mut postings, results);
     // The node has added postings, and the state machine has skipped some.
-    let spans = spans_of(&drafts);
-    let moved = swept_amounts(app, &drafts, results).await?;
+    let spans = spans_of(postings.iter().map(|it| it.linked));
+    let moved = swept_amounts(app, &postings, results).await?;
     // A transaction has the result of the posting that caused its refusal, or else that of its first posting.
     let is_cause = |place: &usize| matches!(results[*place], TransferResult::Refused(why) if why != Rejection::ChainFailed);
     let places = spans
@@ -349,28 +326,22 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         .map(|span| span.clone().find(is_cause).unwrap_or(span.start));
     let places: Vec<usize> = places.collect();
     let results = Vec::from_iter(places.iter().map(|place| results[*place]));
-    let requested = Vec::from_iter(spans.iter().zip(&places).map(|(span, place)| {
-        let chain = &drafts[span.clone()];
-        (
-            chain[0].id.clone(),
-            place_in_request(chain, place - span.start),
-        )
-    }));
+    let ids = Vec::from_iter(spans.iter().map(|span| postings[span.start].id.clone()));
     // The places ascend, so no swap moves a later one of these postings.
     for (which, place) in places.iter().enumerate() {
-        drafts.swap(which, *place);
+        postings.swap(which, *place);
     }
-    let postings = &mut drafts[..places.len()];
+    let causes = &postings[..places.len()];
     let mut explained = explain(
         app,
         call,
         written.index,
         Chains::Transactions,
-        postings,
+        causes,
         &results,
     )
     .await?;
-    for (which, (fate, (id, posting))) in explained.results.iter_mut().zip(requested).enumerate() {
+    for (which, (fate, id)) in explained.results.iter_mut().zip(ids).enumerate() {
         fate.id = id;
         match results[which] {
             // Only the last posting of a transaction is not linked.
@@ -379,7 +350,10 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
             {
                 fate.detail = Some(OTHER_POSTINGS.to_owned());
             }
-            TransferResult::Refused(_) => fate.posting = Some(posting),
+            TransferResult::Refused(_) => {
+                fate.posting =
+                    Some(causes[which].resolved.requested.place - sent_spans[which].start)
+            }
             TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {}
         }
     }
@@ -393,32 +367,35 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     conclude(&explained, on_refusal, &written)
 }
 
-/// Describes the `results` that `drafts` got in the log entry at `index`, with the units and the earlier refusals from the state.
+/// Describes the `results` that `postings` got in the log entry at `index`, with the units and the earlier refusals from the state.
 async fn explain<'d>(
     app: &Shared,
     call: &ClientRequest,
     index: u64,
     chains: Chains,
-    drafts: &'d mut [Draft<'_>],
+    postings: &'d [Prepared<'_>],
     results: &[TransferResult],
 ) -> Result<Results<'d>> {
-    find_units(app, drafts, results).await?;
-    let refused = drafts
+    let refused = postings
         .iter()
         .zip(results)
-        .filter_map(|(draft, result)| match result {
-            TransferResult::Refused(rejection) => Some((draft.id.to_string(), *rejection)),
+        .filter_map(|(posting, result)| match result {
+            TransferResult::Refused(rejection) => Some((posting, *rejection)),
             TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {
                 None
             }
         });
-    let earlier = find_earlier(app, refused.collect(), index).await?;
+    let refused = Vec::from_iter(refused);
+    let reasons = reasons::describe(app, &refused).await?;
+    let ids = Vec::from_iter(refused.iter().map(|(it, why)| (it.id.to_string(), *why)));
+    let firsts = find_first_refusals(app, ids, index).await?;
+    let refusals = reasons.into_iter().zip(firsts);
     let sees_all = call.check_access(Scope::Ledger, Access::Read, "").is_ok();
-    let mut described = describe(index, drafts, results, earlier, sees_all);
+    let mut described = describe(index, postings, results, refusals, sees_all);
     if described.summary.refused > 0 {
         mark_final(
             &mut described.results,
-            drafts,
+            postings,
             results,
             chains,
             call.is_keyed(),
@@ -430,19 +407,19 @@ async fn explain<'d>(
 /// Says in each refusal among `rows` whether another copy of the request can still post its transfer.
 fn mark_final(
     rows: &mut [BatchResult<'_>],
-    drafts: &[Draft<'_>],
+    postings: &[Prepared<'_>],
     results: &[TransferResult],
     chains: Chains,
     is_keyed: bool,
 ) {
     // A transaction has one row, so only transfers fail because of other rows.
-    let lies_in_chain = |draft: &Draft<'_>| chains == Chains::OfTransfers && draft.linked;
+    let lies_in_chain = |posting: &Prepared<'_>| chains == Chains::OfTransfers && posting.linked;
     let mut start = 0;
-    for chain in drafts.split_inclusive(|draft| !lies_in_chain(draft)) {
+    for chain in postings.split_inclusive(|posting| !lies_in_chain(posting)) {
         let span = start..start + chain.len();
         start = span.end;
         let has_lasting_cause = chain.iter().zip(&results[span.clone()]).any(|pair| {
-            matches!(pair, (draft, TransferResult::Refused(why)) if draft.is_refused_for_ever(why))
+            matches!(pair, (posting, TransferResult::Refused(why)) if posting.is_refused_for_ever(why))
         });
         let refused = rows[span]
             .iter_mut()
@@ -452,11 +429,11 @@ fn mark_final(
 }
 
 /// Reads the transfers of a body, in the format that its `Content-Type` declares.
-async fn drafts<'c>(
+async fn read_body<'c>(
     app: &Shared,
     call: &'c ClientRequest,
     deadline: Instant,
-) -> Result<Vec<Draft<'c>>> {
+) -> Result<Vec<Sent<'c>>> {
     match file_options(&call.headers) {
         Some(options) => read_file(app, call, &options, deadline).await,
         None => {
@@ -470,16 +447,16 @@ async fn drafts<'c>(
 }
 
 /// Reads the transfers of a JSON body. A batch may have at most `max` transfers.
-pub fn read(body: &[u8], max: usize) -> Result<Vec<Draft<'_>>> {
+pub fn read(body: &[u8], max: usize) -> Result<Vec<Sent<'_>>> {
     let mut problems = Problems::default();
-    let (mut drafts, mut count) = (Vec::new(), 0);
+    let (mut sent, mut count) = (Vec::new(), 0);
     let mut pairs = read_list(body, LIST, |element| {
         match element {
             // Elements beyond the limit are only counted, because the batch will be refused.
             _ if count >= max => {}
             Value::Object(pairs) => {
                 let fields = Fields::new("/transfers", Some(count), pairs, &mut problems);
-                drafts.push(fields.read(Draft::read));
+                sent.push(fields.read(Sent::read_in_batch));
             }
             other => {
                 let pointer = Place::Pointer(format!("/transfers/{count}"));
@@ -497,7 +474,7 @@ pub fn read(body: &[u8], max: usize) -> Result<Vec<Draft<'_>>> {
         return Err(too_many("transfers", count, max, "batch_transfers_max"));
     }
     problems.finish()?;
-    Ok(drafts)
+    Ok(sent)
 }
 
 type Results<'a> = BatchResults<BatchResult<'a>>;
@@ -507,24 +484,23 @@ fn is_repeated(results: &Results<'_>) -> bool {
     results.results.iter().any(|fate| fate.refused_at.is_some())
 }
 
-/// Describes the results of a batch. `earlier` has one element for each refused transfer. If an earlier request had already received
-/// the refusal, the element describes the first refusal. Unless `sees_all` is set, the answer does not describe existing transfers.
+/// Describes the results of a batch. `refusals` has the reason for each refused transfer, and its first refusal if an earlier
+/// request had already received that. Unless `sees_all` is set, the answer does not describe existing transfers.
 fn describe<'d>(
     index: u64,
-    drafts: &'d [Draft<'_>],
+    postings: &'d [Prepared<'_>],
     results: &[TransferResult],
-    earlier: Vec<Option<Earlier>>,
+    mut refusals: impl Iterator<Item = (String, Option<FirstRefusal>)>,
     sees_all: bool,
 ) -> Results<'d> {
     assert_eq!(
-        drafts.len(),
+        postings.len(),
         results.len(),
         "the machine answers every transfer"
     );
     let mut summary = Summary::default();
-    let mut earlier = earlier.into_iter();
-    let results = drafts.iter().zip(results).map(|(draft, result)| {
-        let mut fate = BatchResult::new(&*draft.id, BatchFate::Created);
+    let results = postings.iter().zip(results).map(|(posting, result)| {
+        let mut fate = BatchResult::new(&*posting.id, BatchFate::Created);
         match result {
             TransferResult::Created(at) => {
                 summary.created += 1;
@@ -544,11 +520,13 @@ fn describe<'d>(
                 fate.result = BatchFate::Refused;
                 fate.code = Some(rejection.code().into());
                 let is_taken = matches!(rejection, Rejection::ExistsWithDifferentFields { .. });
-                let reason = match is_taken && !sees_all {
-                    true => TAKEN.to_owned(),
-                    false => draft.refusal(rejection),
+                let (reason, first) = refusals.next().expect("each refusal has a reason");
+                let reason = if is_taken && !sees_all {
+                    TAKEN.to_owned()
+                } else {
+                    reason
                 };
-                fate.detail = Some(match earlier.next().flatten() {
+                fate.detail = Some(match first {
                     None => reason,
                     Some(first) => {
                         let detail = first.describe(&reason);

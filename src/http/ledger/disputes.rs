@@ -13,8 +13,8 @@ use crate::core::{ApiError, ClientRequest, Code, Cost, Repeat, Response, Result,
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::draft::old_data;
 use crate::ledger::facts::{Facts, Recorded};
+use crate::ledger::posting::old_data;
 use crate::ledger::transactions::transaction_body;
 use crate::ledger::transfer_row::{Details, check_both_accounts};
 use crate::ledger::transfers::TRANSFERS;

@@ -108,6 +108,13 @@ impl<'a> Facts<'a> {
         Ok(found.into_iter().map(recorded).collect())
     }
 
+    /// Returns whether the transaction of the posting `id` is recorded.
+    pub async fn is_recorded(self, id: &str) -> Result<bool> {
+        let transaction = id.split('/').next().unwrap_or(id).to_owned();
+        let read = move |history: &History<'_>| Ok(history.transfer(&transaction)?.is_some());
+        self.read(Cost::Short, read).await
+    }
+
     /// Calls `read` with what has been recorded.
     pub async fn read<T: Send + 'static>(
         self,

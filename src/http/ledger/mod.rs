@@ -20,9 +20,7 @@
 //!
 //! | File | Shared by the endpoints |
 //! |---|---|
-//! | [`draft`] | the fields of a transfer in a request |
-//! | [`parts`] | the fields of a fee or a split |
-//! | [`prepare`] | turns the transfers of a request into those of its command |
+//! | [`posting`] | turns the transfers of a request into those of its command |
 //! | [`facts`] | all that this may read: facts that never change |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
 //! | [`fact_body`] | what an event has changed, in a history and in the feed |
@@ -42,16 +40,14 @@ pub mod changes;
 pub mod closes;
 pub mod dates;
 pub mod disputes;
-pub mod draft;
 pub mod fact_body;
 pub mod facts;
 pub mod freezes;
 pub mod history;
 pub mod ledgers;
 pub mod metadata;
-pub mod parts;
 pub mod past;
-pub mod prepare;
+pub mod posting;
 pub mod references;
 pub mod refusals;
 pub mod scales;

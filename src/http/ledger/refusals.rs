@@ -1,16 +1,13 @@
 //! The errors for transfers that the ledger has refused, in this request or in an earlier one.
 
-use std::slice;
-
+use crate::ledger::posting::{Prepared, reasons};
 use axum::http::{HeaderName, HeaderValue};
+use quorate_machine::Rejection;
 use quorate_machine::calendar::rfc3339;
-use quorate_machine::{Rejection, TransferResult};
 use quorate_raft::Written;
 
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Cost, Problem, Result};
-use crate::ledger::draft::Draft;
-use crate::ledger::draft::reasons::find_units;
 use crate::ledger::transfer_row::check_seen;
 
 /// Description of a refusal if the client may not see the existing transfer.
@@ -20,46 +17,46 @@ pub const TAKEN: &str = "the id belongs to another transfer";
 pub async fn refused(
     app: &Shared,
     call: &ClientRequest,
-    draft: &mut Draft<'_>,
+    posting: &Prepared<'_>,
     rejection: Rejection,
     written: &Written,
 ) -> Result<ApiError> {
-    let result = TransferResult::Refused(rejection);
-    find_units(app, slice::from_mut(draft), &[result]).await?;
     let detail = match rejection {
         Rejection::ExistsWithDifferentFields { fields } => {
-            differences(app, call, draft, fields).await?
+            differences(app, call, posting, fields).await?
         }
-        _ => Some(draft.refusal(&rejection)),
+        _ => reasons::describe(app, &[(posting, rejection)]).await?.pop(),
     };
-    let problem = Problem::from(rejection).final_if(draft.is_refused_for_ever(&rejection));
+    let problem = Problem::from(rejection).final_if(posting.is_refused_for_ever(&rejection));
     let error = ApiError::from(problem.written(written));
     let error = match detail {
         Some(detail) => error.explained(detail),
         None => without_fields(error),
     };
-    let refused = vec![(draft.id.to_string(), rejection)];
-    let earlier = find_earlier(app, refused, written.index).await?.remove(0);
-    Ok(match earlier {
-        Some(earlier) => earlier.added_to(error),
+    let refused = vec![(posting.id.to_string(), rejection)];
+    let first = find_first_refusals(app, refused, written.index)
+        .await?
+        .remove(0);
+    Ok(match first {
+        Some(first) => first.added_to(error),
         None => error,
     })
 }
 
-/// Describes the differences between `draft` and the existing transfer with the same id. Returns `None` if the client may not see
+/// Describes the differences between `posting` and the existing transfer with the same id. Returns `None` if the client may not see
 /// that transfer.
 async fn differences(
     app: &Shared,
     call: &ClientRequest,
-    draft: &Draft<'_>,
+    posting: &Prepared<'_>,
     fields: u16,
 ) -> Result<Option<String>> {
-    let (reader, id) = (app.state.reader(), draft.id.clone().into_owned());
+    let (reader, id) = (app.state.reader(), posting.id.clone().into_owned());
     let found = reader
         .ledger(Cost::Short, move |reading| Ok(reading.transfer(&id)?))
         .await?;
     let seen = found.filter(|row| check_seen(&call.caller, row).is_ok());
-    Ok(seen.map(|row| draft.differences(&row, fields)))
+    Ok(seen.map(|row| posting.differences(&row, fields)))
 }
 
 /// Removes everything about an existing transfer from the error for a request with the same id, because the client may not see the
@@ -80,14 +77,14 @@ pub const REFUSED_EARLIER: HeaderName = HeaderName::from_static("quorate-refused
 
 /// The first refusal of a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Earlier {
+pub struct FirstRefusal {
     /// Log time when the transfer was first refused.
     pub at: String,
     /// Log index of the first refusal.
     pub index: u64,
 }
 
-impl Earlier {
+impl FirstRefusal {
     /// Describes the first refusal with its time and its `reason`, and advises the client to use a new id.
     pub fn describe(&self, reason: &str) -> String {
         format!(
@@ -112,11 +109,11 @@ impl Earlier {
 
 /// Returns the first refusal of each transfer in `refused`, or `None` if the transfer had not been refused before this request.
 /// `refused` contains the ids of the transfers, and the reasons why they were refused at log index `index`.
-pub async fn find_earlier(
+pub async fn find_first_refusals(
     app: &Shared,
     refused: Vec<(String, Rejection)>,
     index: u64,
-) -> Result<Vec<Option<Earlier>>> {
+) -> Result<Vec<Option<FirstRefusal>>> {
     // The replicated state does not store refusals of these kinds, so there is no first refusal to find.
     if refused
         .iter()
@@ -133,7 +130,7 @@ pub async fn find_earlier(
                 };
                 let row = reading.transfer(id)?;
                 let row = row.filter(|row| row.refusal == remembered && row.position.index < index);
-                Ok(row.map(|row| Earlier {
+                Ok(row.map(|row| FirstRefusal {
                     at: rfc3339(row.time_ns),
                     index: row.position.index,
                 }))

@@ -54,6 +54,9 @@ pub async fn of_transfers(
     transfers: Vec<AccountPair<'_>>,
     deadline: Instant,
 ) -> Result<Vec<u8>> {
+    if transfers.is_empty() {
+        return Ok(Vec::new());
+    }
     // An error must not reveal the scale or the existence of another client's account.
     for account in transfers.iter().flatten() {
         call.check_access(Scope::Ledger, Access::Read, account)?;

@@ -7,6 +7,11 @@
 use std::borrow::Cow;
 use std::time::Instant;
 
+use crate::ledger::posting::permission::write_postings;
+use crate::ledger::posting::prepared::added;
+use crate::ledger::posting::results::{drop_skipped, show_as_made, skipped_in};
+use crate::ledger::posting::sent::{link, repeated};
+use crate::ledger::posting::{Chains, Prepared, Sent, prepare};
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{SkippedPosting, TransactionBody, TransferBody};
 use quorate_machine::entry::ENTRY_LEN_MAX;
@@ -26,12 +31,7 @@ use crate::core::{
 use crate::idempotency::Terms;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::draft::groups::{drop_skipped, link, place_in_request};
-use crate::ledger::draft::permission::write_postings;
-use crate::ledger::draft::skipped::skipped_in;
-use crate::ledger::draft::{Draft, repeated, show_as_made};
 use crate::ledger::metadata::read_metadata;
-use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::references::postings;
 use crate::ledger::refusals::refused;
 use crate::ledger::transfer_row::{Details, check_seen, transfer_body};
@@ -94,39 +94,37 @@ pub fn example(id: &str) -> Value {
 }
 
 /// Reads a transaction, and returns it as a linked chain of transfers. The first one has the metadata.
-pub fn read<'a>(fields: &mut Fields<'_, 'a>) -> Vec<Draft<'a>> {
+pub fn read<'a>(fields: &mut Fields<'_, 'a>) -> Vec<Sent<'a>> {
     let id = fields
         .about("The id, chosen by the client. No other transaction or transfer can have it.")
         .id("id");
     let metadata = read_metadata(fields);
     let mut chain = fields
         .about("The postings, in the order in which they are posted. Each has the fields of a transfer.")
-        .objects("postings", true, Some(&(1..=POSTINGS_MAX)), Draft::read_posting);
-    if let Some(name) = repeated(chain.iter().filter_map(Draft::name)) {
+        .objects("postings", true, Some(&(1..=POSTINGS_MAX)), Sent::read_posting);
+    if let Some(name) = repeated(
+        chain
+            .iter()
+            .filter_map(|sent| sent.options().label.name.as_deref()),
+    ) {
         fields.wrong("postings", format!("two postings have the name {name}"));
     }
     link(&mut chain, id, metadata);
     chain
 }
 
-/// Gives each later posting in `drafts` a copy of the metadata of its transaction. Searches and statements then show the order number and
-/// the date also for a fee.
-pub fn copy_metadata(call: &ClientRequest, drafts: &mut [Draft<'_>]) -> Result<()> {
-    let mut bytes = 0;
-    for place in 1..drafts.len() {
-        if !is_posting(&drafts[place].id) {
-            continue;
-        }
-        // The copies can be much larger than the body, so they are counted before they are made.
-        bytes += drafts[place - 1].metadata.len();
-        if bytes > ENTRY_LEN_MAX {
-            let detail = format!(
-                "each posting gets the metadata of its transaction, and together they can have at most {}",
-                schema::size(ENTRY_LEN_MAX)
-            );
-            return Err(ApiError::new(Code::BodyTooLarge, detail));
-        }
-        drafts[place].metadata = drafts[place - 1].metadata.clone();
+/// Counts the copies of the metadata that the later `postings` of transactions get in the command. They can be much larger than the body.
+pub fn count_copies(call: &ClientRequest, postings: &[Prepared<'_>]) -> Result<()> {
+    let later = postings.iter().filter(|posting| is_posting(&posting.id));
+    let bytes = later
+        .map(|posting| posting.resolved.requested.metadata.len())
+        .sum();
+    if bytes > ENTRY_LEN_MAX {
+        let detail = format!(
+            "each posting gets the metadata of its transaction, and together they can have at most {}",
+            schema::size(ENTRY_LEN_MAX)
+        );
+        return Err(ApiError::new(Code::BodyTooLarge, detail));
     }
     call.draw(bytes)
 }
@@ -152,17 +150,10 @@ pub fn transaction_body(postings: Vec<TransferBody>, index: u64) -> TransactionB
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/transactions")?;
-    let mut chain = read_object(&call.body, read)?;
+    let mut sent = read_object(&call.body, read)?;
     let pointer = |place| format!("/postings/{place}");
-    prepare(
-        app,
-        call,
-        Chains::Transactions,
-        pointer,
-        &mut chain,
-        terms.deadline,
-    )
-    .await?;
+    let sent = (&mut sent[..], Chains::Transactions);
+    let chain = prepare(app, call, sent, pointer, terms.deadline).await?;
     post(app, call, &terms, chain, "postings").await
 }
 
@@ -171,10 +162,10 @@ pub async fn post(
     app: &Shared,
     call: &ClientRequest,
     terms: &Terms<'_>,
-    mut chain: Vec<Draft<'_>>,
+    mut chain: Vec<Prepared<'_>>,
     field: &str,
 ) -> Result {
-    copy_metadata(call, &mut chain)?;
+    count_copies(call, &chain)?;
     let url = format!("{TRANSACTIONS}{}", chain[0].id);
     let turn = turn_for_added(app, &chain, terms.deadline).await?;
     let pending = write_postings(app, call, terms, &chain);
@@ -185,13 +176,17 @@ pub async fn post(
     drop(turn);
     let skipped = skipped_in(&chain, results);
     let results = &drop_skipped(&mut chain, results);
-    for (place, result) in results.iter().enumerate() {
+    for (posting, result) in chain.iter().zip(results) {
         if let TransferResult::Refused(rejection) = *result
             && rejection != Rejection::ChainFailed
         {
-            let (place, draft) = (place_in_request(&chain, place), &mut chain[place]);
-            let error = refused(app, call, draft, rejection, &written).await?;
-            return Err(in_posting(field, place, draft.of.as_deref(), error));
+            let error = refused(app, call, posting, rejection, &written).await?;
+            return Err(in_posting(
+                field,
+                posting.resolved.requested.place,
+                posting.resolved.reference(),
+                error,
+            ));
         }
     }
     let answer = posted(app, &chain, results, skipped, &written);
@@ -199,19 +194,15 @@ pub async fn post(
     Ok(location(app.budget.run_if(is_heavy, answer).await?, &url))
 }
 
-/// Waits for the turn of a large write if the node has added many of `drafts`, because admission control
+/// Waits for the turn of a large write if the node has added many of `postings`, because admission control
 /// has judged the request by its short body.
 pub async fn turn_for_added<'a>(
     app: &'a Shared,
-    drafts: &[Draft<'_>],
+    postings: &[Prepared<'_>],
     deadline: Instant,
 ) -> Result<Option<MutexGuard<'a, ()>>> {
-    if drafts
-        .iter()
-        .filter(|draft| draft.is_added && draft.of.is_some())
-        .count()
-        < QUICK_STEPS_MAX
-    {
+    let steps = added(postings).filter(|it| it.resolved.earlier.is_some());
+    if steps.count() < QUICK_STEPS_MAX {
         return Ok(None);
     }
     app.turn_for_large_write(deadline).await.map(Some)
@@ -220,7 +211,7 @@ pub async fn turn_for_added<'a>(
 /// Returns the answer for the transaction `chain`, which was posted with these `results`.
 async fn posted(
     app: &Shared,
-    chain: &[Draft<'_>],
+    chain: &[Prepared<'_>],
     results: &[TransferResult],
     skipped: Vec<SkippedPosting>,
     written: &Written,
@@ -243,9 +234,9 @@ async fn posted(
         mut index,
         value: (notes, mut postings),
     } = read.await?;
-    for (posting, draft) in postings.iter_mut().zip(chain) {
-        if posting.archived.is_some() {
-            posting.id = draft.id.to_string();
+    for (row, posting) in postings.iter_mut().zip(chain) {
+        if row.archived.is_some() {
+            row.id = posting.id.to_string();
         }
     }
     if existence == reply::Existence::Created {

@@ -3,6 +3,9 @@
 
 use std::slice;
 
+use crate::ledger::posting::permission::write_postings;
+use crate::ledger::posting::results::{show_as_made, skipped_in};
+use crate::ledger::posting::{Chains, Prepared, Sent, prepare};
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{PostedBody, TransferBody};
 use quorate_machine::notes::Note;
@@ -19,10 +22,6 @@ use crate::core::{
 use crate::idempotency::Terms;
 use crate::input::fields::describe;
 use crate::input::json::read_object;
-use crate::ledger::draft::permission::write_postings;
-use crate::ledger::draft::skipped::skipped_in;
-use crate::ledger::draft::{Draft, show_as_made};
-use crate::ledger::prepare::{Chains, prepare};
 use crate::ledger::refusals::refused;
 use crate::ledger::transactions;
 use crate::ledger::transfer_row::{Details, check_seen, transfer_body};
@@ -48,7 +47,7 @@ pub fn routes() -> Routes {
                  refund or a void, the scope `ledger:refund` can be enough.",
             )
             .writes()
-            .takes(describe(Draft::read_alone), example("t1"))
+            .takes(describe(Sent::read_alone), example("t1"))
             .answers::<PostedBody>(201, "The transfer was posted.")
             .answers::<PostedBody>(200, "The transfer was posted earlier, with the same fields.")
             .sends(&["Location"]),
@@ -80,16 +79,9 @@ pub fn example(id: &str) -> Value {
 async fn create(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/transfers")?;
-    let mut chain = vec![read_object(&call.body, Draft::read_alone)?];
-    prepare(
-        app,
-        call,
-        Chains::Transactions,
-        |_| String::new(),
-        &mut chain,
-        terms.deadline,
-    )
-    .await?;
+    let mut sent = [read_object(&call.body, Sent::read_alone)?];
+    let sent = (&mut sent[..], Chains::Transactions);
+    let mut chain = prepare(app, call, sent, |_| String::new(), terms.deadline).await?;
     if chain.len() == 1 {
         post(app, call, &terms, chain.remove(0)).await
     } else {
@@ -102,12 +94,12 @@ async fn post(
     app: &Shared,
     call: &ClientRequest,
     terms: &Terms<'_>,
-    mut draft: Draft<'_>,
+    posting: Prepared<'_>,
 ) -> Result {
-    let pending = write_postings(app, call, terms, slice::from_ref(&draft));
+    let pending = write_postings(app, call, terms, slice::from_ref(&posting));
     let written = pending
         .await
-        .map_err(|error| error.check(|| format!("{TRANSFERS}{}", draft.id)))?;
+        .map_err(|error| error.check(|| format!("{TRANSFERS}{}", posting.id)))?;
     let outcome = match &written.reply {
         Reply::Transfers(results) if results.len() == 1 => results[0],
         _ => return Err(ApiError::refused(&written)),
@@ -117,12 +109,15 @@ async fn post(
         TransferResult::Exists(at) => (reply::Existence::Existed, at),
         TransferResult::Skipped => return Err(ApiError::lost("transfer")),
         TransferResult::Refused(rejection) => {
-            return Err(refused(app, call, &mut draft, rejection, &written).await?);
+            return Err(refused(app, call, &posting, rejection, &written).await?);
         }
     };
     // A transfer that was just applied is still in memory, and has a note only if the request has terms.
     let is_new = existence == reply::Existence::Created;
-    let (id, is_plain) = (draft.id.to_string(), is_new && !draft.has_terms());
+    let (id, is_plain) = (
+        posting.id.to_string(),
+        is_new && posting.resolved.terms.is_none(),
+    );
     let cost = if is_plain { Cost::Point } else { Cost::Short };
     let reader = app.state.reader();
     let read = reader.ledger_after(&written, cost, move |reading| {
@@ -139,16 +134,16 @@ async fn post(
         value: (mut row, note),
     } = read.await?;
     if is_new {
-        show_as_made(slice::from_mut(&mut row), slice::from_ref(&draft));
+        show_as_made(slice::from_mut(&mut row), slice::from_ref(&posting));
         index = written.index;
     }
     let mut transfer = transfer_body(row, note);
     let (status, result) = created_status(existence);
     transfer.result = Some(result);
     transfer.index = Some(index);
-    transfer.skipped = skipped_in(slice::from_ref(&draft), &[outcome]);
+    transfer.skipped = skipped_in(slice::from_ref(&posting), &[outcome]);
     let answer = Response::json(&transfer).status(status).written(&written);
-    Ok(location(answer, &format!("{TRANSFERS}{}", draft.id)))
+    Ok(location(answer, &format!("{TRANSFERS}{}", posting.id)))
 }
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {

@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use crate::ledger::posting::Sent;
+use crate::ledger::posting::origins::follow_origins;
 use axum::http::{HeaderMap, header};
 use quorate_interchange::{Amount, Format, Options, Transfer, Unreadable};
 
@@ -10,8 +12,6 @@ use crate::app::Shared;
 use crate::core::{
     ApiError, ClientRequest, Code, Place, Problem, Result, ValidationErrors, too_many,
 };
-use crate::ledger::draft::Draft;
-use crate::ledger::draft::printed::follow_origins;
 use crate::ledger::scales;
 
 /// Media types of the supported files, with their formats.
@@ -73,7 +73,7 @@ pub async fn read_file(
     call: &ClientRequest,
     options: &Options<'_>,
     deadline: Instant,
-) -> Result<Vec<Draft<'static>>> {
+) -> Result<Vec<Sent<'static>>> {
     check_file_size(&call.body, options)?;
     let transfers = quorate_interchange::read_transfers(&call.body, options).map_err(|why| {
         let has_lines = call.body.iter().any(|byte| b"\r\n".contains(byte));
@@ -100,12 +100,12 @@ pub async fn read_file(
     let amounts = minor_units(app, call, &transfers, deadline).await?;
     let lines = Vec::from_iter(transfers.iter().map(|row| row.line));
     let rows = transfers.into_iter().zip(amounts);
-    let mut drafts = Vec::from_iter(rows.map(|(row, amount)| Draft::of_row(row, amount)));
+    let mut sent = Vec::from_iter(rows.map(|(row, amount)| Sent::of_row(row, amount)));
     let mut wrong = Unreadable::default();
-    for (place, why) in follow_origins(app, call, &mut drafts, deadline).await? {
+    for (place, why) in follow_origins(app, call, &mut sent, deadline).await? {
         wrong.add(quorate_interchange::Problem::new(lines[place], why));
     }
-    wrong.unless(drafts).map_err(|why| refused_file(&why))
+    wrong.unless(sent).map_err(|why| refused_file(&why))
 }
 
 /// Returns the amount of each row in minor units.

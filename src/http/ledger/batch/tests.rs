@@ -1,9 +1,12 @@
+use std::iter::{empty, once};
+
 use axum::response::IntoResponse;
 use http_body_util::BodyExt;
 use quorate_machine::{BATCH_LEN_MAX, Position};
 use serde_json::{Value, json};
 
 use super::*;
+use crate::ledger::posting::prepare_without_state;
 
 fn body(transfers: &Value) -> Vec<u8> {
     json!({ "transfers": transfers }).to_string().into_bytes()
@@ -34,7 +37,8 @@ fn a_full_batch_is_read_and_one_more_is_refused() {
 #[tokio::test]
 async fn the_answer_tells_the_fate_of_each_in_order() {
     let text = body(&json!([transfer("a"), transfer("b"), transfer("c")]));
-    let drafts = read(&text, BATCH_LEN_MAX).unwrap();
+    let sent = read(&text, BATCH_LEN_MAX).unwrap();
+    let postings = prepare_without_state(&sent, Chains::OfTransfers).unwrap();
     let at = Position {
         index: 4,
         record: 1,
@@ -44,7 +48,14 @@ async fn the_answer_tells_the_fate_of_each_in_order() {
         TransferResult::Exists(at),
         TransferResult::Refused(Rejection::ChainFailed),
     ];
-    let some = answer(&describe(5, &drafts, &results, vec![None], true)).into_response();
+    let some = answer(&describe(
+        5,
+        &postings,
+        &results,
+        once((String::new(), None)),
+        true,
+    ))
+    .into_response();
     assert_eq!(some.status(), StatusCode::MULTI_STATUS);
     assert!(!some.headers().contains_key(REFUSED_EARLIER));
     let json: Value =
@@ -59,6 +70,6 @@ async fn the_answer_tells_the_fate_of_each_in_order() {
     );
     assert_eq!(json["results"][1]["created_index"], "4");
     assert_eq!(json["results"][2]["code"], "chain_failed");
-    let all = answer(&describe(5, &drafts[..1], &results[..1], Vec::new(), true)).into_response();
+    let all = answer(&describe(5, &postings[..1], &results[..1], empty(), true)).into_response();
     assert_eq!(all.status(), StatusCode::OK);
 }

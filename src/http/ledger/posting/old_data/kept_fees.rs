@@ -10,8 +10,8 @@ use quorate_storage::state::{ReadFault, Reading};
 use crate::access::Caller;
 use crate::app::Shared;
 use crate::core::{ApiError, Code, Cost, Result};
-use crate::ledger::draft::Draft;
-use crate::ledger::draft::permission::{LONE_PART, explain};
+use crate::ledger::posting::permission::{LONE_PART, explain};
+use crate::ledger::posting::prepared::Prepared;
 
 /// A refund of all that is left of a payment and of its parts, by a caller who may not return a part alone.
 struct WholeRefund {
@@ -43,37 +43,31 @@ impl WholeRefund {
 pub async fn check(
     app: &Shared,
     caller: &Caller,
-    drafts: &[Draft<'_>],
+    postings: &[Prepared<'_>],
     deadline: Instant,
 ) -> Result<()> {
     if caller.is_unlimited() || app.raft.cluster_version() >= since::WHOLE_STEPS {
         return Ok(());
     }
     let mut refunds = Vec::new();
-    for chain in drafts.split_inclusive(|draft| !draft.linked) {
-        let families = chain.chunk_by(|_, next| next.tie() == Tie::Part);
-        let is_whole = |family: &&[Draft<'_>]| {
-            matches!(
-                family,
-                [
-                    Draft {
-                        step: Step::Refund { .. },
-                        amount: 0,
-                        ..
-                    },
-                    _,
-                    ..
-                ]
-            )
+    for chain in postings.split_inclusive(|posting| !posting.linked) {
+        let families = chain.chunk_by(|_, next| next.resolved.tie() == Tie::Part);
+        let is_whole = |family: &&[Prepared<'_>]| {
+            family.len() > 1
+                && family[0].amount == 0
+                && matches!(family[0].resolved.step, Step::Refund { .. })
         };
         for family in families.filter(is_whole) {
             let mut parts = family[1..].iter();
             if let Some(missing) =
-                parts.find_map(|part| caller.check_posting(&part.command(), false).err())
+                parts.find_map(|part| caller.check_posting(part.resolved.accounts(), false).err())
             {
                 refunds.push(WholeRefund {
                     transaction: chain[0].id.to_string(),
-                    earlier: family.iter().filter_map(|draft| draft.step.of()).collect(),
+                    earlier: family
+                        .iter()
+                        .filter_map(|posting| posting.resolved.step.of())
+                        .collect(),
                     missing,
                 });
             }

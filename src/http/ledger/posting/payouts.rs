@@ -6,23 +6,23 @@
 use quorate_machine::{Balance, Limits, Position, Step};
 use quorate_storage::state::{ReadFault, Reading};
 
-use super::Draft;
+use super::resolved::Resolved;
 use crate::access::Caller;
 use crate::app::Shared;
 use crate::core::{Cost, Result};
 
-/// Marks the refunds and voids in `drafts` that would undo a payout, unless `caller` may post anything between their accounts.
-pub async fn mark(app: &Shared, caller: &Caller, drafts: &mut [Draft<'_>]) -> Result<()> {
+/// Marks the refunds and voids in `postings` that would undo a payout, unless `caller` may post anything between their accounts.
+pub async fn mark(app: &Shared, caller: &Caller, postings: &mut [Resolved<'_>]) -> Result<()> {
     if caller.is_unlimited() {
         return Ok(());
     }
     let (mut steps, mut payments) = (Vec::new(), Vec::new());
-    for draft in drafts {
-        if let Step::Refund { of } | Step::Void { of } = draft.step
-            && caller.check_posting(&draft.command(), false).is_err()
-            && let Some(referred) = &mut draft.referred
+    for posting in postings {
+        if let Step::Refund { of } | Step::Void { of } = posting.step
+            && caller.check_posting(posting.accounts(), false).is_err()
+            && let Some(earlier) = &mut posting.earlier
         {
-            steps.push(referred);
+            steps.push(earlier);
             payments.push(of);
         }
     }
@@ -33,8 +33,8 @@ pub async fn mark(app: &Shared, caller: &Caller, drafts: &mut [Draft<'_>]) -> Re
     let read = reader.ledger(cost.max(Cost::Short), move |reading| {
         Ok(which_are_payouts(reading, &payments)?)
     });
-    for (referred, is_payout) in steps.into_iter().zip(read.await?) {
-        referred.is_payout = is_payout;
+    for (earlier, is_payout) in steps.into_iter().zip(read.await?) {
+        earlier.is_payout = is_payout;
     }
     Ok(())
 }

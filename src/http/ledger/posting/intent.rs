@@ -5,24 +5,25 @@ use quorate_machine::Step;
 use quorate_machine::notes::Statement;
 use quorate_machine::postings::Tie;
 
-use super::Draft;
-use super::old_data::statements::is_recorded;
+use super::resolved::Resolved;
 use crate::core::{ApiError, Result};
 use crate::ledger::facts::Facts;
 
 /// Refuses the `steps` for one posting of a request if it leaves their meaning open. `wrong` creates the error for a field.
 pub async fn check(
     facts: Facts<'_>,
-    steps: &[Draft<'_>],
+    steps: &[Resolved<'_>],
     wrong: impl Fn(&str, String) -> ApiError,
 ) -> Result<()> {
     for step in steps.iter().filter(|step| step.takes_refund_back()) {
-        let of = step.of.as_deref().unwrap_or_default();
-        let is_of_chargeback = step.referred.as_ref().is_some_and(|it| it.is_chargeback);
+        let of = step.reference().unwrap_or_default();
+        let sent = step.requested.sent;
+        let denies_reversal = sent.options().denies_reversal;
+        let is_of_chargeback = step.earlier.as_ref().is_some_and(|it| it.is_chargeback);
         if is_of_chargeback {
             let is_stated = step.is_reversal() && step.statement().is_some();
-            // Old data has chargebacks that the payer has paid again. Such a repetition posts nothing.
-            if is_stated || (step.denies_reversal && is_recorded(facts, &step.id).await?) {
+            // A repetition posts nothing, so no rule that is newer than its first request may refuse it.
+            if is_stated || (denies_reversal && facts.is_recorded(&sent.id).await?) {
                 continue;
             }
             let detail = format!(
@@ -31,7 +32,7 @@ pub async fn check(
             );
             return Err(wrong("dispute", detail));
         }
-        if !step.is_reversal() && !step.denies_reversal {
+        if !step.is_reversal() && !denies_reversal {
             let detail = format!(
                 "{of} is a refund: write \"reversal\": true to make its payment refundable again, or false if the payer pays \
                  again and the payment stays refunded"
@@ -42,14 +43,14 @@ pub async fn check(
     Ok(())
 }
 
-impl Draft<'_> {
+impl Resolved<'_> {
     /// Returns whether this is a refund of a refund, unless the state machine refuses it whatever it says.
     fn takes_refund_back(&self) -> bool {
         let is_refund = |step: Step| matches!(step, Step::Refund { .. });
         is_refund(self.step)
             && self.tie() != Tie::Part
             && self.statement() != Some(Statement::Chargeback)
-            && self.referred.as_ref().is_some_and(|earlier| {
+            && self.earlier.as_ref().is_some_and(|earlier| {
                 is_refund(earlier.step) && !earlier.is_refused && !earlier.is_reversal
             })
     }

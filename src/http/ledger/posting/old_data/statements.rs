@@ -8,26 +8,19 @@ use quorate_machine::postings::Tie;
 use quorate_storage::state::ReadFault;
 
 use crate::core::{Cost, Result};
-use crate::ledger::draft::Draft;
 use crate::ledger::facts::{Facts, History};
+use crate::ledger::posting::prepared::Prepared;
 
-/// Returns whether the transaction of the posting `id` is recorded.
-pub async fn is_recorded(facts: Facts<'_>, id: &str) -> Result<bool> {
-    let transaction = id.split('/').next().unwrap_or(id).to_owned();
-    let read = move |history: &History<'_>| Ok(history.transfer(&transaction)?.is_some());
-    facts.read(Cost::Short, read).await
-}
-
-/// Takes the statements from the steps in `drafts` that are recorded without them.
-pub async fn restore(facts: Facts<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
-    let has_statement = |draft: &Draft<'_>| draft.statement().is_some();
-    let chains = drafts.split_inclusive_mut(|draft| !draft.linked);
+/// Takes the statements from the steps in `postings` that are recorded without them.
+pub async fn restore(facts: Facts<'_>, postings: &mut [Prepared<'_>]) -> Result<()> {
+    let has_statement = |posting: &Prepared<'_>| posting.resolved.statement().is_some();
+    let chains = postings.split_inclusive_mut(|posting| !posting.linked);
     let chains = Vec::from_iter(chains.filter(|chain| chain.iter().any(has_statement)));
     if chains.is_empty() {
         return Ok(());
     }
     let ids_of =
-        |chain: &[Draft<'_>]| Vec::from_iter(chain.iter().map(|draft| draft.id.to_string()));
+        |chain: &[Prepared<'_>]| Vec::from_iter(chain.iter().map(|posting| posting.id.to_string()));
     let ids = Vec::from_iter(chains.iter().map(|chain| ids_of(chain)));
     let cost = Cost::of_objects(ids.iter().map(Vec::len).sum()).max(Cost::Short);
     let read = facts.read(cost, move |history| {
@@ -36,7 +29,7 @@ pub async fn restore(facts: Facts<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
     let recorded: Vec<Vec<Option<Label>>> = read.await?;
     for (chain, labels) in chains.into_iter().zip(recorded) {
         let mut start = 0;
-        for group in chain.chunk_by_mut(|_, next| next.tie() != Tie::First) {
+        for group in chain.chunk_by_mut(|_, next| next.resolved.tie() != Tie::First) {
             restore_group(group, &labels[start..]);
             start += group.len();
         }
@@ -59,39 +52,42 @@ fn labels(history: &History<'_>, ids: &[String]) -> Result<Vec<Option<Label>>, R
 }
 
 /// The steps of a `group` come from one posting of the request, so one record shows what all of them have said.
-fn restore_group(group: &mut [Draft<'_>], labels: &[Option<Label>]) {
+fn restore_group(group: &mut [Prepared<'_>], labels: &[Option<Label>]) {
     let stating = || {
         let pairs = group.iter().zip(labels);
-        pairs.filter(|(draft, _)| draft.statement().is_some())
+        pairs.filter(|(posting, _)| posting.resolved.statement().is_some())
     };
     let Some(recorded) = stating().find_map(|(_, label)| label.as_ref()) else {
         return;
     };
-    if recorded.statement.is_some() || !stating().all(|(draft, _)| was_implied(draft)) {
+    if recorded.statement.is_some() || !stating().all(|(posting, _)| was_implied(posting)) {
         return;
     }
     // A win implies force, but a reversal without force has won a dispute too.
-    let drops_force = group[0].statement() == Some(Statement::Win) && !recorded.is_forced;
-    for terms in group.iter_mut().filter_map(|draft| draft.terms.as_mut()) {
+    let drops_force = group[0].resolved.statement() == Some(Statement::Win) && !recorded.is_forced;
+    for terms in group
+        .iter_mut()
+        .filter_map(|posting| posting.resolved.terms.as_mut())
+    {
         terms.label.statement = None;
         terms.label.is_forced &= !drops_force;
     }
 }
 
-/// Returns whether `draft` means the same without its statement.
-fn was_implied(draft: &Draft<'_>) -> bool {
-    let (Some(terms), Some(earlier)) = (&draft.terms, &draft.referred) else {
+/// Returns whether `posting` means the same without its statement.
+fn was_implied(posting: &Prepared<'_>) -> bool {
+    let (Some(terms), Some(earlier)) = (&posting.resolved.terms, &posting.resolved.earlier) else {
         return false;
     };
     let is_of_payment = terms.label.role.is_none() && !matches!(earlier.step, Step::Refund { .. });
-    let implied = if denies_dispute(&draft.id, &Label::default()) {
+    let implied = if denies_dispute(&posting.id, &Label::default()) {
         Statement::NoChargeback
-    } else if draft.is_reversal() && earlier.is_chargeback {
+    } else if posting.resolved.is_reversal() && earlier.is_chargeback {
         Statement::Win
-    } else if !draft.is_reversal() && is_of_payment {
+    } else if !posting.resolved.is_reversal() && is_of_payment {
         Statement::Chargeback
     } else {
         Statement::NoChargeback
     };
-    draft.statement() == Some(implied)
+    posting.resolved.statement() == Some(implied)
 }

@@ -10,8 +10,8 @@ use quorate_machine::kinds::Kind;
 use quorate_machine::notes::Label;
 use quorate_raft::Written;
 
-use super::Draft;
-use super::groups::command;
+use super::prepared::{Prepared, command};
+use super::resolved::Resolved;
 use crate::access::{Caller, Scope};
 use crate::app::Served;
 use crate::core::{ApiError, ClientRequest, Code, Result};
@@ -19,41 +19,40 @@ use crate::idempotency::{Terms, write_if};
 
 pub(super) const LONE_PART: &str = "returning a fee or a split without its payment";
 
-/// Writes the command that posts `drafts`, if the caller may send all of them.
+/// Writes the command that posts `postings`, if the caller may send all of them.
 pub fn write_postings<'c>(
     app: &Served,
     call: &'c ClientRequest,
     terms: &Terms<'_>,
-    drafts: &[Draft<'_>],
+    postings: &[Prepared<'_>],
 ) -> impl Future<Output = Result<Written>> + Send + use<'c> {
-    let permission = check_permitted(&call.caller, drafts);
-    write_if(permission, app, call, terms, command(drafts))
+    let permission = check_permitted(&call.caller, postings.iter().map(|it| &it.resolved));
+    write_if(permission, app, call, terms, command(postings))
 }
 
-/// Checks the `drafts` whose amounts need the scale of their ledger. The look-up of that scale would otherwise be refused first, and
+/// Checks the `postings` whose amounts need the scale of their ledger. The look-up of that scale would otherwise be refused first, and
 /// name a scope for reads.
-pub fn check_unresolved(caller: &Caller, drafts: &[Draft<'_>]) -> Result<()> {
-    let unresolved = drafts.iter().filter(|draft| draft.unresolved.is_some());
-    check_permitted(caller, unresolved).map_err(|detail| ApiError::new(Code::Forbidden, detail))
+pub fn check_before_scales(caller: &Caller, postings: &[Resolved<'_>]) -> Result<()> {
+    let unscaled = postings.iter().filter(|posting| posting.needs_scale());
+    check_permitted(caller, unscaled).map_err(|detail| ApiError::new(Code::Forbidden, detail))
 }
 
-/// Checks that `caller` may send `drafts`, whose accounts must be known. The text of the error names the missing scope.
+/// Checks that `caller` may send `postings`. The text of the error names the missing scope.
 fn check_permitted<'d>(
     caller: &Caller,
-    drafts: impl IntoIterator<Item = &'d Draft<'d>>,
+    postings: impl IntoIterator<Item = &'d Resolved<'d>>,
 ) -> Result<(), String> {
     if caller.is_unlimited() {
         return Ok(());
     }
-    for draft in drafts {
-        let transfer = draft.command();
-        let Err(missing) = caller.check_posting(&transfer, draft.is_forced()) else {
+    for posting in postings {
+        let Err(missing) = caller.check_posting(posting.accounts(), posting.is_forced()) else {
             continue;
         };
-        let for_refunds = caller.check_accounts(Scope::Refund, &transfer);
-        match (draft.beyond_refunds(), for_refunds) {
+        let for_refunds = caller.check_accounts(Scope::Refund, posting.accounts());
+        match (posting.beyond_refunds(), for_refunds) {
             (None, for_refunds) => for_refunds?,
-            (Some(what), Ok(())) if !draft.is_forced() => return Err(explain(&missing, what)),
+            (Some(what), Ok(())) if !posting.is_forced() => return Err(explain(&missing, what)),
             (Some(_), _) => return Err(missing),
         }
     }
@@ -64,19 +63,12 @@ pub(super) fn explain(missing: &str, what: &str) -> String {
     format!("{missing}, and ledger:refund does not permit {what}")
 }
 
-impl Draft<'_> {
-    /// Returns the scope without which no step of this kind is permitted.
-    pub(super) fn least_scope(&self) -> Scope {
-        match self.step {
-            Step::Refund { .. } | Step::Void { .. } => Scope::Refund,
-            _ => Scope::Ledger,
-        }
-    }
-
+impl Resolved<'_> {
     /// Describes the posting if `ledger:refund` is not enough for it. The rule lists what is permitted, so that a new kind of
     /// transfer or a new term needs `ledger:write`.
     fn beyond_refunds(&self) -> Option<&'static str> {
-        let (Scope::Refund, Some(earlier)) = (self.least_scope(), &self.referred) else {
+        let (Step::Refund { .. } | Step::Void { .. }, Some(earlier)) = (self.step, &self.earlier)
+        else {
             return Some("other postings than refunds and voids");
         };
         let has_plain_label = self.terms.as_ref().is_none_or(|terms| {
@@ -100,7 +92,7 @@ impl Draft<'_> {
             Some("undoing a payout, whose money has left the books")
         } else if earlier.is_lone_part {
             Some(LONE_PART)
-        } else if date_text(&self.metadata).is_some() {
+        } else if date_text(self.requested.metadata).is_some() {
             Some("the metadata \"date\", which moves a step to another day")
         } else {
             None

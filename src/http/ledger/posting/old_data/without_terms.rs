@@ -5,18 +5,19 @@
 use std::collections::BTreeSet;
 
 use quorate_machine::id::named_transfer;
+use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{Tie, divide};
 use quorate_machine::{Fault, Position, Rejection, since};
 use quorate_storage::state::ReadFault;
 
 use crate::core::{Cost, Problem, Result};
-use crate::ledger::draft::Draft;
-use crate::ledger::draft::groups::link;
 use crate::ledger::facts::{Facts, History};
+use crate::ledger::posting::prepared::Prepared;
+use crate::ledger::posting::prepared::renumber;
 
-/// Gives this form to the transactions in `drafts` whose ids are recorded in it.
-pub async fn restore(facts: Facts<'_>, drafts: &mut Vec<Draft<'_>>) -> Result<()> {
-    let chains = || drafts.split_inclusive(|draft| !draft.linked);
+/// Gives this form to the transactions in `postings` whose ids are recorded in it.
+pub async fn restore(facts: Facts<'_>, postings: &mut Vec<Prepared<'_>>) -> Result<()> {
+    let chains = || postings.split_inclusive(|posting| !posting.linked);
     let is_batch = chains().nth(1).is_some();
     let possible = chains().filter(|chain| is_possible(chain, is_batch));
     let mut ids = BTreeSet::from_iter(possible.map(|chain| chain[0].id.to_string()));
@@ -30,7 +31,7 @@ pub async fn restore(facts: Facts<'_>, drafts: &mut Vec<Draft<'_>>) -> Result<()
     if ids.is_empty() {
         return Ok(());
     }
-    let mut converted = Vec::with_capacity(drafts.len());
+    let mut converted = Vec::with_capacity(postings.len());
     for chain in Vec::from_iter(chains()) {
         if ids.contains(&*chain[0].id) && is_possible(chain, is_batch) {
             converted.extend(convert(facts, chain).await?);
@@ -38,26 +39,42 @@ pub async fn restore(facts: Facts<'_>, drafts: &mut Vec<Draft<'_>>) -> Result<()
             converted.extend_from_slice(chain);
         }
     }
-    *drafts = converted;
+    *postings = converted;
     Ok(())
 }
 
 /// Returns whether `chain` has terms that plain transfers can express.
-fn is_possible(chain: &[Draft<'_>], is_batch: bool) -> bool {
-    if !chain.iter().any(Draft::has_terms) || chain.iter().any(|draft| draft.needs_terms) {
+fn is_possible(chain: &[Prepared<'_>], is_batch: bool) -> bool {
+    if !chain.iter().any(|it| it.resolved.terms.is_some()) || chain.iter().any(needs_terms) {
         return false;
     }
-    if chain.iter().any(|draft| draft.tie() == Tie::Sibling) {
-        return chain[1..].iter().all(|draft| draft.tie() == Tie::Sibling);
+    if chain
+        .iter()
+        .any(|posting| posting.resolved.tie() == Tie::Sibling)
+    {
+        return chain[1..]
+            .iter()
+            .all(|posting| posting.resolved.tie() == Tie::Sibling);
     }
     // The leader could not know what other steps of the same request would leave of a hold.
     !chain.windows(2).any(|two| {
         let is_shared = two[0]
-            .referred
+            .resolved
+            .earlier
             .as_ref()
             .is_some_and(|hold| is_batch || hold.is_shared);
-        two[1].tie() == Tie::Part && two[0].amount == 0 && is_shared
+        two[1].resolved.tie() == Tie::Part && two[0].amount == 0 && is_shared
     })
+}
+
+/// Returns whether the request for `posting` has no form without terms. Of all labels, only that of a new fee has one.
+fn needs_terms(posting: &Prepared<'_>) -> bool {
+    let (resolved, plain) = (&posting.resolved, Label::default());
+    let options = resolved.requested.sent.options();
+    options.keeps_fee
+        || options.label != plain
+        || options.parts.iter().any(|part| part.role == Role::Split)
+        || (resolved.earlier.is_some() && resolved.label().is_some_and(|label| *label != plain))
 }
 
 fn recorded_without_terms(
@@ -76,20 +93,22 @@ fn recorded_without_terms(
     Ok(recorded)
 }
 
-async fn convert<'a>(facts: Facts<'_>, chain: &[Draft<'a>]) -> Result<Vec<Draft<'a>>> {
-    let mut plain: Vec<Draft<'a>> = Vec::with_capacity(chain.len());
-    for draft in chain {
-        let mut next = Draft {
-            terms: None,
-            ..draft.clone()
-        };
+async fn convert<'a>(facts: Facts<'_>, chain: &[Prepared<'a>]) -> Result<Vec<Prepared<'a>>> {
+    let mut plain: Vec<Prepared<'a>> = Vec::with_capacity(chain.len());
+    for posting in chain {
+        let mut next = posting.clone();
+        next.resolved.terms = None;
         let number = plain.len();
-        if let (Tie::Part, Some(terms), Some(payment)) =
-            (draft.tie(), &draft.terms, plain.last_mut())
-        {
-            if let (0, Some(at), Some(hold)) =
-                (payment.amount, payment.step.of(), payment.of.as_deref())
-            {
+        if let (Tie::Part, Some(terms), Some(payment)) = (
+            posting.resolved.tie(),
+            &posting.resolved.terms,
+            plain.last_mut(),
+        ) {
+            if let (0, Some(at), Some(hold)) = (
+                payment.amount,
+                payment.resolved.step.of(),
+                payment.resolved.reference(),
+            ) {
                 let (id, hold) = (
                     chain[number - 1].id.to_string(),
                     named_transfer(hold).to_owned(),
@@ -98,7 +117,7 @@ async fn convert<'a>(facts: Facts<'_>, chain: &[Draft<'a>]) -> Result<Vec<Draft<
             }
             let fee = divide(
                 payment.amount,
-                [(draft.amount, terms.share)].into_iter(),
+                [(posting.amount, terms.share)].into_iter(),
                 since::POSTING_TERMS - 1,
             );
             next.amount = fee.ok_or_else(|| Problem::from(Rejection::PartsExceedPayment))?[0];
@@ -108,16 +127,17 @@ async fn convert<'a>(facts: Facts<'_>, chain: &[Draft<'a>]) -> Result<Vec<Draft<
         }
         plain.push(next);
     }
-    if chain.iter().any(|draft| draft.tie() == Tie::Sibling) {
+    if chain
+        .iter()
+        .any(|posting| posting.resolved.tie() == Tie::Sibling)
+    {
         plain.reverse();
-        (0..)
-            .zip(&mut plain)
-            .for_each(|(place, draft)| draft.is_added = place > 0);
     }
-    link(&mut plain, chain[0].id.clone(), chain[0].metadata.clone());
-    // The ledger refuses a chain without an end.
-    let last = plain.len() - 1;
-    plain[last].linked = chain[chain.len() - 1].linked;
+    renumber(
+        &mut plain,
+        chain[0].id.clone(),
+        chain[chain.len() - 1].linked,
+    );
     Ok(plain)
 }
 

@@ -10,26 +10,27 @@ use quorate_machine::{Command, Position, Step, since};
 
 use crate::app::Shared;
 use crate::core::{Cost, Result};
-use crate::ledger::draft::Draft;
 use crate::ledger::facts::Facts;
+use crate::ledger::posting::prepared::Prepared;
 
 /// Number of claims in one command. Other writes wait while it is applied.
 const CLAIMS_AT_ONCE: usize = 512;
 
-/// Returns the payments whose claims the state machine needs to decide about `drafts`: those of wins, and those of refunds that
+/// Returns the payments whose claims the state machine needs to decide about `postings`: those of wins, and those of refunds that
 /// could return only a fee.
-pub fn payments_in_question(drafts: &[Draft<'_>], cluster_version: u8) -> Vec<Position> {
+pub fn payments_in_question(postings: &[Prepared<'_>], cluster_version: u8) -> Vec<Position> {
     let returns_kept_fees = cluster_version < since::WHOLE_STEPS;
-    let payment = |family: &[Draft<'_>]| match (family[0].step, family[0].statement()) {
-        (_, Some(Statement::Win)) => family[0].referred.as_ref()?.step.of(),
-        (Step::Refund { of }, _)
-            if returns_kept_fees && family.len() > 1 && family[0].amount == 0 =>
-        {
-            Some(of)
-        }
-        _ => None,
-    };
-    let families = drafts.chunk_by(|_, next| next.tie() == Tie::Part);
+    let payment =
+        |family: &[Prepared<'_>]| match (family[0].resolved.step, family[0].resolved.statement()) {
+            (_, Some(Statement::Win)) => family[0].resolved.earlier.as_ref()?.step.of(),
+            (Step::Refund { of }, _)
+                if returns_kept_fees && family.len() > 1 && family[0].amount == 0 =>
+            {
+                Some(of)
+            }
+            _ => None,
+        };
+    let families = postings.chunk_by(|_, next| next.resolved.tie() == Tie::Part);
     families.filter_map(payment).collect()
 }
 

@@ -4,7 +4,6 @@
 //! | File | Data | Written by | Folder in `tests/formats` |
 //! |---|---|---|---|
 //! | [`without_terms`] | fees and steps for whole transactions as plain chains | 0.1.3, 0.1.4 | `0.1.4` |
-//! | [`unmarked_fees`] | fees without a role | up to 0.1.4 | `0.1.4/extra` |
 //! | [`codes`] | steps that have not inherited a code | 0.1.3 to 0.1.5 | `0.1.5` |
 //! | [`claims`] | chargebacks and repayments that their payment does not list | 0.1.3 to 0.1.6 | `0.1.6` |
 //! | [`statements`] | steps of disputes that do not say so | 0.1.5 to 0.1.7 | `0.1.6`, `0.1.7/extra` |
@@ -17,8 +16,7 @@
 mod claims;
 mod codes;
 mod kept_fees;
-pub(super) mod statements;
-pub(super) mod unmarked_fees;
+mod statements;
 mod without_terms;
 
 use std::time::Instant;
@@ -26,29 +24,36 @@ use std::time::Instant;
 use quorate_machine::{Position, since};
 use quorate_raft::ReadLevel;
 
-use super::Draft;
+use super::prepared::Prepared;
 use crate::access::Caller;
 use crate::app::Shared;
 use crate::core::{Cost, Result};
 use crate::ledger::facts::Facts;
 
-/// Gives each repetition in `drafts` the form in which it was recorded, and tells the state machine what it needs to decide about
+/// Gives each repetition in `postings` the form in which it was recorded, and tells the state machine what it needs to decide about
 /// the others.
 pub async fn adapt(
     app: &Shared,
     caller: &Caller,
-    drafts: &mut Vec<Draft<'_>>,
+    postings: &mut Vec<Prepared<'_>>,
     deadline: Instant,
 ) -> Result<()> {
+    // Ordinary transfers have always had the same form.
+    if postings
+        .iter()
+        .all(|it| it.resolved.requested.sent.is_ordinary())
+    {
+        return Ok(());
+    }
     let facts = Facts::new(app, deadline);
-    kept_fees::check(app, caller, drafts, deadline).await?;
-    statements::restore(facts, drafts).await?;
+    kept_fees::check(app, caller, postings, deadline).await?;
+    statements::restore(facts, postings).await?;
     if !may_exist(app, deadline).await? {
         return Ok(());
     }
-    without_terms::restore(facts, drafts).await?;
-    codes::restore(facts, drafts).await?;
-    let payments = claims::payments_in_question(drafts, facts.cluster_version());
+    without_terms::restore(facts, postings).await?;
+    codes::restore(facts, postings).await?;
+    let payments = claims::payments_in_question(postings, facts.cluster_version());
     claims::recall(app, payments, deadline).await
 }
 

@@ -6,36 +6,36 @@ use quorate_machine::{Step, since};
 use quorate_storage::state::ReadFault;
 
 use crate::core::{Cost, Result};
-use crate::ledger::draft::{Draft, DraftCode};
 use crate::ledger::facts::{Facts, History};
+use crate::ledger::posting::prepared::Prepared;
 
-fn inherits(draft: &Draft<'_>) -> bool {
-    matches!(draft.code, DraftCode::Inherited(_))
+fn inherits(posting: &Prepared<'_>) -> bool {
+    let resolved = &posting.resolved;
+    resolved.earlier.is_some() && resolved.requested.sent.code.is_none() && resolved.code != 0
 }
 
-/// Takes the inherited codes from the transactions in `drafts` that are recorded without them.
-pub async fn restore(facts: Facts<'_>, drafts: &mut [Draft<'_>]) -> Result<()> {
-    if !drafts.iter().any(inherits) {
+/// Takes the inherited codes from the transactions in `postings` that are recorded without them.
+pub async fn restore(facts: Facts<'_>, postings: &mut [Prepared<'_>]) -> Result<()> {
+    if !postings.iter().any(inherits) {
         return Ok(());
     }
-    let transactions = drafts.chunk_by_mut(|_, next| is_posting(&next.id));
-    let transactions =
-        Vec::from_iter(transactions.filter(|postings| postings.iter().any(inherits)));
+    let transactions = postings.chunk_by_mut(|_, next| is_posting(&next.id));
+    let transactions = Vec::from_iter(transactions.filter(|chain| chain.iter().any(inherits)));
     let heirs = Vec::from_iter(
         transactions
             .iter()
-            .filter_map(|postings| Heir::first_in(postings)),
+            .filter_map(|chain| Heir::first_in(chain)),
     );
     let read = facts.read(Cost::of_objects(heirs.len()), move |history| {
         heirs.iter().map(|heir| heir.is_older(history)).collect()
     });
     let are_older: Vec<bool> = read.await?;
-    for (postings, is_older) in transactions.into_iter().zip(are_older) {
-        for draft in postings
+    for (chain, is_older) in transactions.into_iter().zip(are_older) {
+        for posting in chain
             .iter_mut()
-            .filter(|draft| is_older && inherits(draft))
+            .filter(|posting| is_older && inherits(posting))
         {
-            draft.code = DraftCode::Absent;
+            posting.resolved.code = 0;
         }
     }
     Ok(())
@@ -49,12 +49,12 @@ struct Heir {
 }
 
 impl Heir {
-    fn first_in(postings: &[Draft<'_>]) -> Option<Heir> {
-        let heir = postings.iter().find(|draft| inherits(draft))?;
+    fn first_in(chain: &[Prepared<'_>]) -> Option<Heir> {
+        let heir = chain.iter().find(|posting| inherits(posting))?;
         Some(Heir {
-            transaction: postings[0].id.to_string(),
+            transaction: chain[0].id.to_string(),
             id: heir.id.to_string(),
-            step: heir.step,
+            step: heir.resolved.step,
         })
     }
 
