@@ -3,13 +3,11 @@
 import { Endpoints } from "./endpoints.js";
 import { EventParser } from "./events.js";
 import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
+import type { Json } from "./json.js";
 import { dropNames, restoreNames } from "./minor-units.js";
 import { type Token, plainTokenRefusal } from "./token.js";
 import { END_MARK, Limit, type Reply, TIMER_MAX, type Transport, withoutEndMark } from "./transport.js";
 import { Turns } from "./turns.js";
-
-/** An object of the HTTP API. */
-export type Json = Record<string, any>;
 
 /** The level of reads. */
 export type Level = "leader" | "lease" | "follower";

@@ -1,11 +1,12 @@
 // The requests of the client.
 
 import { type Amount, type Available, type MinorUnits, type Owed, amountText, checkAmounts, isDoubtful, minorText } from "./amounts.js";
-import { type Caller, type Json, type Level, type Query, keyed, only, segment, sleep } from "./call.js";
+import { type Caller, type Level, type Query, keyed, only, segment, sleep } from "./call.js";
 import { Refused, Unknown } from "./errors.js";
 import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
 import { accountQuery, momentQuery, periodQuery, transactionList, transferList, turnoverQuery } from "./filters.js";
 import { type Fact, type HistoryOptions, historyList, toFact } from "./history.js";
+import type { Json } from "./json.js";
 import { type Comparison, type KeyTransaction, type Operation, comparisonRow, operationRow, toKeyTransaction } from "./key-transactions.js";
 import { type Lock, locked } from "./lock.js";
 import { amountsOf, isAboutAmount, postingRow, toSkipped } from "./postings.js";

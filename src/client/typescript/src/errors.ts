@@ -1,6 +1,6 @@
 // The three ways in which a call can fail.
 
-import type { Json } from "./call.js";
+import type { Json } from "./json.js";
 
 /** A call has failed. The subclass tells whether it may have changed something. */
 export class QuorateError extends Error {}

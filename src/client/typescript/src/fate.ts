@@ -1,7 +1,7 @@
 // Combines the failed attempts of a call into its outcome.
 
-import type { Json } from "./call.js";
 import { type QuorateError, Unavailable, Unknown, describe, toRefusal } from "./errors.js";
+import type { Json } from "./json.js";
 import type { Message } from "./transport.js";
 
 /** Marks headers whose idempotency key the client has made, so that no earlier call can have used it. */

@@ -1,7 +1,8 @@
 // What an event has changed, in the feed and in the history of an account or a payment.
 
 import { type Amount, toDecimal } from "./amounts.js";
-import { type Json, type Source, only, segment } from "./call.js";
+import { type Source, only, segment } from "./call.js";
+import type { Json } from "./json.js";
 
 /** Some fields of a ledger, an account or a transfer. */
 export interface FieldValues {

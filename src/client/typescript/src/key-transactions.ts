@@ -1,6 +1,7 @@
 // The conditions, operations and results of a transaction on keys.
 
-import { type Json, only } from "./call.js";
+import { only } from "./call.js";
+import type { Json } from "./json.js";
 import { type Entry, toBytes, toEntry } from "./records.js";
 import { type Duration, toDuration } from "./times.js";
 

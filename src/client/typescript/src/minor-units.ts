@@ -1,8 +1,8 @@
 // Minor units for nodes of 0.1.7, which know no names such as `amount_minor`, and read digits under the plain name as minor units.
 // No node reads either spelling as another amount, and an idempotency key takes both for the same request.
 
-import type { Json } from "./call.js";
 import type { Request } from "./fate.js";
+import type { Json } from "./json.js";
 
 const SUFFIX = /_minor$/;
 const MIXED = "a node and its leader have different versions, and share no spelling of minor units: write a decimal amount, or list all nodes";

@@ -1,8 +1,9 @@
 // Writes postings as the API takes them.
 
 import { type Amount, Available, type Fee, type MinorUnits, Owed, type Split, amountText, minorText } from "./amounts.js";
-import { type Json, only } from "./call.js";
+import { only } from "./call.js";
 import { Refused } from "./errors.js";
+import type { Json } from "./json.js";
 import type { NewPosting, SkippedPosting } from "./records.js";
 import { toDuration } from "./times.js";
 

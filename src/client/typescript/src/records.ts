@@ -3,8 +3,8 @@
 import {
   type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Split, placesOf, toDecimal, toOptionalDecimal,
 } from "./amounts.js";
-import type { Json } from "./call.js";
 import type { Fact } from "./history.js";
+import type { Json } from "./json.js";
 import { type Duration, parseSeconds } from "./times.js";
 
 /** Names and values that the caller chooses. */
