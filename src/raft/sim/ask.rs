@@ -11,16 +11,7 @@ use quorate_storage::now;
 
 use crate::core::{MemberChange, MemberError, ReadError, ReadLevel, WriteError, Written};
 use crate::handle::RaftHandle;
-use crate::sim::state::MemoryState;
-
-/// Value of a key, with the write that set it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Value {
-    /// Value as text.
-    pub text: String,
-    /// Index of the write.
-    pub tag: ModIndex,
-}
+use crate::sim::state::{MemoryState, Value};
 
 /// Request of a client to a node.
 #[derive(Clone, Debug)]

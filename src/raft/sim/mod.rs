@@ -13,6 +13,7 @@
 //! The fault tests choose the events of a run and the requests to the cluster, and judge the results.
 
 pub(crate) mod ask;
+pub(crate) mod bounds;
 pub(crate) mod dice;
 pub(crate) mod disk;
 pub(crate) mod invariants;
@@ -24,12 +25,12 @@ pub(crate) mod state;
 pub(crate) mod trace;
 pub(crate) mod watched;
 
-pub use self::ask::{Ask, Said, Slot, Value};
+pub use self::ask::{Ask, Said, Slot};
 pub(crate) use self::dice::is_simulated;
 pub use self::disk::Speed;
 pub use self::net::Way;
 pub use self::runtime::Runtime;
-pub use self::state::SNAPSHOT_BYTES;
+pub use self::state::{SNAPSHOT_BYTES, Value};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -43,12 +44,12 @@ use quorate_storage::snapshot::state_dir;
 
 use crate::core::{Health, Member, Options, Role, Status};
 use crate::handle::RaftHandle;
+use crate::sim::bounds::Bounds;
 use crate::sim::dice::Dice;
 use crate::sim::invariants::Invariants;
 use crate::sim::net::clients::Fate;
 use crate::sim::net::{Door, Net};
 use crate::sim::node::{Node, Surroundings, member};
-use crate::sim::space::Bounds;
 use crate::sim::state::{Checkpoints, MemoryState};
 use crate::sim::trace::Trace;
 use crate::store::StateStore;

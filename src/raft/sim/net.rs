@@ -19,7 +19,6 @@ use bytes::Bytes;
 
 use crate::network::connect::{Connect, Lane};
 use crate::sim::dice::Dice;
-use crate::sim::net::io::Io;
 use crate::sim::trace::Trace;
 
 /// Number of bytes that one direction of a connection takes before the sender has to wait.
@@ -119,6 +118,41 @@ struct Pipe {
     is_dead: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
+}
+
+/// One end of a connection.
+pub struct Io {
+    net: Net,
+    node: u64,
+    out: u64,
+    into: u64,
+}
+
+impl Io {
+    fn new(net: Net, node: u64, out: u64, into: u64) -> Io {
+        Io {
+            net,
+            node,
+            out,
+            into,
+        }
+    }
+}
+
+impl std::fmt::Debug for Io {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "connection {}/{} of node {}",
+            self.out, self.into, self.node
+        )
+    }
+}
+
+impl Drop for Io {
+    fn drop(&mut self) {
+        self.net.lock().close(self.node, self.out, self.into);
+    }
 }
 
 impl Net {

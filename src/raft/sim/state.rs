@@ -6,18 +6,25 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_machine::memory::Memory;
-use quorate_machine::next_due;
-use quorate_machine::{Fault, Reply, Store, entry};
+use quorate_machine::{Fault, ModIndex, Reply, Store, entry, next_due};
 use quorate_storage::snapshot::SnapshotManifest;
 use quorate_storage::state::{Applied, Pace};
 use quorate_storage::{Kind, LogEntry, LogId, sim, watch};
 
-use crate::sim::ask::Value;
 use crate::sim::dice;
 use crate::store::StateStore;
 
 /// Size of every snapshot, so that the rate of a transfer decides how long it takes.
 pub const SNAPSHOT_BYTES: usize = 48 << 10;
+
+/// Value of a key, with the write that set it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Value {
+    /// Value as text.
+    pub text: String,
+    /// Index of the write.
+    pub tag: ModIndex,
+}
 
 /// State in memory. A crash loses everything that was not flushed. Clones share it.
 #[derive(Clone)]

@@ -1,4 +1,4 @@
-//! Ends of simulated connections, and the listener that accepts them.
+//! Reads and writes on simulated connections, and the listener that accepts them.
 
 use std::io;
 use std::pin::Pin;
@@ -7,36 +7,7 @@ use std::task::{Context, Poll};
 use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::sim::net::{CAPACITY, Net};
-
-/// One end of a connection.
-pub struct Io {
-    net: Net,
-    node: u64,
-    out: u64,
-    into: u64,
-}
-
-impl Io {
-    pub(crate) fn new(net: Net, node: u64, out: u64, into: u64) -> Io {
-        Io {
-            net,
-            node,
-            out,
-            into,
-        }
-    }
-}
-
-impl std::fmt::Debug for Io {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "connection {}/{} of node {}",
-            self.out, self.into, self.node
-        )
-    }
-}
+use crate::sim::net::{CAPACITY, Io, Net};
 
 impl AsyncRead for Io {
     fn poll_read(
@@ -122,12 +93,6 @@ impl AsyncWrite for Io {
             pipe.closed.get_or_insert(at);
         }
         Poll::Ready(Ok(()))
-    }
-}
-
-impl Drop for Io {
-    fn drop(&mut self) {
-        self.net.lock().close(self.node, self.out, self.into);
     }
 }
 
