@@ -1,9 +1,10 @@
 //! Files that import each other can only be understood together, so there are no such cycles.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 
 use crate::names::is_product;
-use crate::source::Source;
+use crate::source::{self, Source};
 use crate::{assert_clean, project};
 
 /// A path from the folder `src`, such as `raft::handle::RaftHandle`.
@@ -183,9 +184,7 @@ impl<'a> House<'a> {
         }
         let absolute = paths.iter().filter_map(|path| self.absolute(&module, path));
         let files = absolute.filter_map(|path| self.definition(&path, 8));
-        files
-            .filter(|file| is_product(file) && *file != source.path)
-            .collect()
+        files.filter(|file| *file != source.path).collect()
     }
 }
 
@@ -281,6 +280,40 @@ fn folders_in_a_circle(sources: &[Source]) -> Vec<String> {
         .collect()
 }
 
+/// The simulation is no part of the product, so [`files_in_a_circle`] skips it.
+fn simulation_files_in_a_circle(sources: &[Source]) -> Vec<String> {
+    let house = House::new(sources);
+    let mut arrows: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for source in sources {
+        if source.path.starts_with("src/raft/sim/") {
+            arrows.insert(source.path.as_str(), house.imports(source));
+        }
+    }
+    let circles = cycles(&arrows).into_iter();
+    circles
+        .map(|circle| format!("these files import each other: {}", circle.join(" ")))
+        .collect()
+}
+
+/// `modules` has the text of each TypeScript file of one folder, by its name without the extension.
+fn typescript_files_in_a_circle(modules: &BTreeMap<String, String>) -> Vec<String> {
+    let mut arrows: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (name, text) in modules {
+        let paths = text.split("from \"./").skip(1);
+        let imported = paths.filter_map(|path| path.split(".js\"").next());
+        arrows.insert(name.as_str(), imported.collect());
+    }
+    let circles = cycles(&arrows).into_iter();
+    circles
+        .map(|circle| {
+            format!(
+                "these TypeScript files import each other: {}",
+                circle.join(" ")
+            )
+        })
+        .collect()
+}
+
 #[test]
 fn folders_within_a_layer_have_an_order() {
     assert_clean(&folders_in_a_circle(&project()));
@@ -313,4 +346,32 @@ fn no_files_import_each_other() {
     ];
     assert_eq!(files_in_a_circle(&circle).len(), 1);
     assert_clean(&files_in_a_circle(&circle[..3]));
+}
+
+#[test]
+fn no_files_of_the_simulation_import_each_other() {
+    assert_clean(&simulation_files_in_a_circle(&project()));
+    let file = |path, text| Source::new(path, text);
+    let circle = [
+        file("src/raft/lib.rs", "mod sim;"),
+        file("src/raft/sim/mod.rs", "mod a;\nmod b;"),
+        file("src/raft/sim/a.rs", "use crate::sim::b::B;\npub struct A;"),
+        file("src/raft/sim/b.rs", "use crate::sim::a::A;\npub struct B;"),
+    ];
+    assert_eq!(simulation_files_in_a_circle(&circle).len(), 1);
+    assert_clean(&simulation_files_in_a_circle(&circle[..3]));
+}
+
+#[test]
+fn no_files_of_the_typescript_client_import_each_other() {
+    let mut modules = BTreeMap::new();
+    for path in source::files(&["src/client/typescript/src"], "ts") {
+        let name = path.file_stem().expect("a file has a name");
+        let text = fs::read_to_string(&path).expect("source files are UTF-8");
+        modules.insert(name.to_string_lossy().into_owned(), text);
+    }
+    assert_clean(&typescript_files_in_a_circle(&modules));
+    let upward = "import type { Client } from \"./client.js\";";
+    modules.insert("json".to_owned(), upward.to_owned());
+    assert_eq!(typescript_files_in_a_circle(&modules).len(), 1);
 }
