@@ -110,6 +110,8 @@ fn plan(inner: &Inner, range: Range<u64>, bytes_max: u64) -> Plan {
     };
     let mut bytes: u64 = 0;
     for index in range {
+        // The cache must be asked first. Until a truncation is written, `index` still has the place of the entry that was
+        // replaced.
         let found = inner.cache.get(index);
         let place = match found {
             Some(_) => None,
@@ -139,6 +141,10 @@ fn plan(inner: &Inner, range: Range<u64>, bytes_max: u64) -> Plan {
 
 impl Plan {
     fn add(&mut self, inner: &Inner, index: u64, place: Place) {
+        assert!(
+            self.cached.is_empty(),
+            "the entries on the disk precede those in the cache"
+        );
         if let Some(run) = self.runs.last_mut() {
             let (first, last) = (run.places[0], run.places[run.places.len() - 1]);
             let near =
@@ -148,6 +154,7 @@ impl Plan {
                 return;
             }
         }
+        // The plan keeps the file open, so a purge may delete the segment before it is read.
         let file = inner
             .files
             .get(&place.segment())

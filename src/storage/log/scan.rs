@@ -199,6 +199,8 @@ impl Scan {
                 head.segment
             )));
         }
+        // The segments before the first one may be deleted, so its head must be believed. Each later head must match, which is
+        // how the loss of the last records of a full segment is noticed.
         if self.segments.is_empty() {
             self.shape = head.shape;
             self.chain = head.chain;
@@ -227,6 +229,7 @@ impl Scan {
                 segment: number,
                 offset: at as u64,
             };
+            // The sync mark can lag after a power cut, so its position may lie anywhere in the stream, and not only at the end.
             self.compare_sync_mark()?;
             match read_record(&bytes, at, self.chain) {
                 Err(reason) => break reason,
@@ -305,6 +308,8 @@ impl Scan {
         let blocks = (end.next_multiple_of(BLOCK_LEN)..bytes.len()).step_by(BLOCK_LEN);
         for at in blocks.filter(|at| *at > end) {
             let found = find_group(bytes, at);
+            // The body of an entry can contain bytes that look like a group record. Only one that names this log and this very
+            // position is a proof.
             let proof = found.is_some_and(|group| {
                 let here = (self.end.segment, at as u64);
                 group.tag == self.tag && (group.position.segment, group.position.offset) == here

@@ -281,6 +281,7 @@ impl Shared {
     pub fn complete(&self, batch: &QueuedWork, written: WrittenGroup) {
         let mut inner = self.lock();
         inner.files.extend(written.files);
+        // The order matters: one batch can append an entry, truncate it, and append another one with the same index.
         let mut places = written.places.into_iter();
         for op in &batch.ops {
             match op {
@@ -299,6 +300,12 @@ impl Shared {
             inner.last_write = finished - queued.max(inner.disk_finished);
         }
         inner.in_flight = Queue::default();
+        debug_assert!(
+            inner.written <= batch.upto,
+            "batches are completed in order"
+        );
+        // This lets the entries leave the cache. It happens under the same lock as the update of `index`, so a reader always
+        // finds an entry in one of the two.
         inner.written = batch.upto;
         inner.disk_finished = finished;
         inner.cache.evict(self.options.cache_bytes, batch.upto);
@@ -392,6 +399,12 @@ impl Cache {
     /// Adds an entry after the last one. `op` is the number of the operation that appends it, or 0 if the entry is already on the
     /// disk.
     pub fn append(&mut self, entry: LogEntry, op: u64) {
+        debug_assert!(
+            self.entries
+                .back()
+                .is_none_or(|(last, _)| last.id.index + 1 == entry.id.index),
+            "the cache has no gaps"
+        );
         self.bytes += weight(&entry);
         self.entries.push_back((entry, op));
     }

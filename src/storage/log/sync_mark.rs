@@ -174,6 +174,8 @@ impl SyncMarkFile {
     pub fn sync(&mut self) -> io::Result<()> {
         if self.dirty {
             self.file.sync()?;
+            // The slot changes only here. If each write changed it, both slots could be unsynced, and a power cut could tear
+            // both.
             self.hot = 1 - self.hot;
             self.dirty = false;
         }

@@ -84,6 +84,8 @@ impl<D: Disk> Wal<D> {
             let mut places = Vec::new();
             let mut rest = ops;
             while !rest.is_empty() {
+                // A group never spans two segments, so the operations may become several groups. Each is synced before the next
+                // one is written, because a start takes a group as proof that everything before it was durable.
                 let count = wal.fitting(rest);
                 if count == 0 {
                     wal.roll(group_len(&rest[..1]))?;
@@ -166,6 +168,10 @@ impl<D: Disk> Wal<D> {
     pub fn chores_done(&mut self, result: io::Result<Option<Next>>) -> io::Result<()> {
         self.guarded(|wal| {
             if let Some(next) = result? {
+                assert!(
+                    matches!(wal.next, Next::Away),
+                    "only one spare file is prepared at a time"
+                );
                 wal.next = next;
             }
             Ok(())
@@ -202,6 +208,16 @@ impl<D: Disk> Wal<D> {
     }
 
     fn write_part(&mut self, ops: &[Op], places: &mut Vec<Place>) -> io::Result<()> {
+        // A write into a synced block could tear it in a power cut, and destroy acknowledged records.
+        assert!(
+            self.end.offset.is_multiple_of(BLOCK),
+            "each group begins on a new block"
+        );
+        assert_eq!(
+            self.end.segment,
+            self.active().number,
+            "only the last segment is written"
+        );
         let mut head = Vec::with_capacity(2 * HEADER_LEN * (ops.len() + 2));
         let mut encoder = Encoder {
             out: &mut head,
@@ -233,6 +249,11 @@ impl<D: Disk> Wal<D> {
         encoder.pad(bytes);
         let chain = encoder.chain;
         let parts = interleave(&head, ops, &bodies);
+        debug_assert_eq!(
+            parts.iter().map(|part| part.len()).sum::<usize>(),
+            padded(bytes),
+            "a group has the length from which the places of its entries were computed"
+        );
         let file = &self.active().file;
         crash::at("log:begin");
         file.write(self.end.offset, &parts)?;
@@ -245,8 +266,12 @@ impl<D: Disk> Wal<D> {
         for op in ops {
             self.shape.apply(op);
         }
+        // The sync mark must follow the sync: if it were ahead of the log, a harmless power cut would look like a loss. It must
+        // precede the acknowledgement, or damage to this group could pass for a torn tail.
         self.mark_now()?;
         crash::at("log:witnessed");
+        // Segments are released only now that the purge is durable. A start would otherwise miss their entries, and refuse the
+        // log.
         if ops.iter().any(|op| matches!(op, Op::Purge(_))) {
             self.release_segments()?;
         }
@@ -286,12 +311,15 @@ impl<D: Disk> Wal<D> {
             file, length, name, ..
         } = spare;
         let number = self.active().number + 1;
+        // The head repeats the whole state, because a purge may delete the segment with the record of the last vote.
         let head = Head {
             uuid: self.uuid.clone(),
             segment: number,
             chain: self.chain,
             shape: self.shape,
         };
+        // The head is durable before the file gets its name, because a start refuses a segment without a head. The name is
+        // durable before the first group is written, or a power cut could take the file away with acknowledged entries in it.
         file.write(0, &[IoSlice::new(&head.encode())])?;
         file.sync()?;
         crash::at("roll:headed");
@@ -320,6 +348,7 @@ impl<D: Disk> Wal<D> {
     pub fn release_segments(&mut self) -> io::Result<()> {
         let first = self.shape.first;
         let before = self.unneeded.len();
+        // The search ends at the first segment that is needed, even if a later one is not. A start takes a gap for a lost file.
         while self.segments.len() > 1
             && self.segments[0]
                 .highest
@@ -626,6 +655,8 @@ impl<D: Disk> Wal<D> {
 /// Creates a log in a directory where no log was ever opened. The file [`FRESH`] is removed last. If the node crashes before
 /// that, the next start creates the log again. No data is lost, because nothing was acknowledged yet.
 fn create<D: Disk>(disk: &D, uuid: &str, options: &LogOptions) -> io::Result<()> {
+    // The marker is durable before any other file exists. Without it, a half-created log would look like one that has lost
+    // files.
     if disk.list()?.is_empty() {
         disk.create(FRESH)?;
         disk.sync_dir()?;
@@ -656,6 +687,8 @@ fn create<D: Disk>(disk: &D, uuid: &str, options: &LogOptions) -> io::Result<()>
         state: LogState::default(),
     };
     SyncMarkFile::create(disk, &mark)?;
+    // This sync cannot be merged with the last one. A power cut could then keep the removal of the marker, and lose the new
+    // files.
     disk.sync_dir()?;
     disk.remove(FRESH)?;
     disk.sync_dir()
@@ -754,9 +787,11 @@ fn rewrite_tail<D: Disk>(disk: &D, scan: &mut Scan) -> io::Result<()> {
         out: &mut bytes,
         chain: scan.chain,
     };
+    // The stream can end in the middle of a group. The records before that point stay, and the next group needs a new block.
     encoder.pad(written);
     scan.chain = encoder.chain;
     let length = last.length.max(bytes.len() as u64);
+    // The old file has acknowledged entries, so it is never changed. A crash leaves either that file or the complete new one.
     let Spare { file, .. } = Spare::make(disk, TAIL, length)?;
     file.write(0, &[IoSlice::new(&bytes)])?;
     file.sync()?;

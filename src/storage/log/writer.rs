@@ -60,6 +60,10 @@ impl<D: Disk> LogWriter<D> {
 
     /// Takes all queued operations. This is the first half of [`LogWriter::step`], for simulations where a write takes time.
     pub fn begin(&mut self) {
+        assert!(
+            self.begun.is_none(),
+            "the operations that were taken are written before further ones are taken"
+        );
         self.begun = Some(self.take());
     }
 
@@ -136,6 +140,7 @@ impl<D: Disk> LogWriter<D> {
     ) -> io::Result<()> {
         match result {
             Ok(written) => {
+                // This comes first, so that a caller that is notified finds its entries in `Log::flushed`.
                 self.shared.complete(&batch, written);
                 for done in batch.waiting {
                     done(Ok(()));
@@ -204,6 +209,8 @@ impl<D: Disk> LogWriter<D> {
                     tracing::warn!(%error, "cannot close the log cleanly");
                 }
             }
+            // A failed log must not be marked as clean. Its tail may exist only in the page cache, so the next start must
+            // rewrite it.
             Err(error) => tracing::error!(%error, "the log failed"),
         }
     }
@@ -220,6 +227,8 @@ impl<D: Disk> LogWriter<D> {
                 }
                 Wake::Stop => return self.step(),
             }
+            // Under constant load, the writer never wakes as idle, and the sync mark on the disk would fall behind without
+            // limit.
             if self.is_witness_due() {
                 self.sync_witness()?;
             }

@@ -192,6 +192,7 @@ pub(super) fn names(dir: &Path) -> io::Result<Vec<String>> {
 
 /// Completes the snapshot in `dir`: syncs the directory of the state files, and then writes the manifest.
 pub(super) fn finish(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> {
+    // The manifest declares the snapshot complete, so the names of all its files must be durable first.
     sync_dir(&state_dir(dir))?;
     let disk = RealDisk::new(dir);
     let new = checksummed::write_beside(&disk, MANIFEST, manifest.encode().as_bytes())?;
@@ -199,5 +200,6 @@ pub(super) fn finish(dir: &Path, manifest: &SnapshotManifest) -> io::Result<()> 
     disk.rename(&new, MANIFEST)?;
     crash::at("manifest:renamed");
     disk.sync_dir()?;
+    // The log is purged on the strength of this snapshot, so its own name must survive a power cut, too.
     dir.parent().map_or(Ok(()), sync_dir)
 }

@@ -57,6 +57,7 @@ impl Staging {
         let mut missing = Vec::new();
         let mut seen = BTreeSet::new();
         for (file, entry) in staging.manifest.files.iter().enumerate() {
+            // Files with the same content share one staged file, which must be requested only once.
             if !seen.insert(entry.hash) {
                 continue;
             }
@@ -154,6 +155,7 @@ impl Staging {
         }
         synced(&out, &path)?;
         crash::at("staging:file");
+        // The whole file is read again, because its beginning may come from an earlier transfer or from another node.
         match check_file(&path, &entry) {
             Ok(()) => Ok(true),
             Err(error) => {

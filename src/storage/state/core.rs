@@ -230,9 +230,12 @@ impl Core {
     /// log entry whose results are durable in the database.
     pub fn flush(&self) -> Result<Option<LogId>, Fault> {
         self.point("flush")?;
+        // This is read before the flush, which may miss rows that are written meanwhile. If their entries counted as durable,
+        // the Raft log could be purged of entries that a start must apply again.
         let written = *self.written.lock();
         self.db.flush().map_err(|fault| self.fail(fault))?;
         let mut durable = self.durable.lock();
+        // Several threads can flush at once, and may arrive here in any order.
         *durable = (*durable).max(written);
         Ok(*durable)
     }

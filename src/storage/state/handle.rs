@@ -375,6 +375,8 @@ impl State {
         core.point("checkpoint:flushed")?;
         core.db.checkpoint(dir)?;
         core.point("checkpoint:linked")?;
+        // Entries are applied and archived meanwhile, so only the checkpoint itself can tell where it ends and which periods it
+        // has.
         let inspected = Db::read_only(dir).and_then(|db| {
             let meta::IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
             Ok((Stamps::read(&db)?, Period::all(&db)?, ids))
@@ -481,9 +483,11 @@ impl State {
         old.core.point("install:opened")?;
         dirs::set_current(&self.root.dir, &next).map_err(failed)?;
         old.core.point("install:current")?;
+        // The alarm marks the whole state directory. Damage in a copy that never became current must not condemn the old state.
         new.core.db.set_alarm(Some(self.root.alarm.clone()));
         new.flusher.resume()?;
         *self.root.engine.write() = new;
+        // This lets the old directory be deleted, so it must not happen while `CURRENT` on the disk can still name it.
         old.retire();
         Ok(())
     }

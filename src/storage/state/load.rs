@@ -392,6 +392,8 @@ impl Replay {
         let mut rows = db.rows(Table::Journal, Range::whole(&from), None);
         while let Some((key, value)) = rows.next()? {
             let chunk = Chunk::read(db, key, value)?;
+            // A flush point lies before this chunk, so the chunk is derived afterwards. An entry can have several chunks, and
+            // `trail.end` keeps a flush point from splitting it.
             if let Some(to) = self.interrupted.take_if(|to| chunk.index > *to) {
                 let flush_point = self.cut(live, to);
                 flush_state.prepare_repeat(live, flush_point);
@@ -439,6 +441,9 @@ impl Replay {
             )));
         }
         self.trail.follow(chunk).map_err(damaged)?;
+        // The rows were written in one batch with their journal records, so the tables have them. The replay begins at the
+        // stored balances, which can be older than the last index flush. The transfers in between would otherwise be listed
+        // twice.
         let reach = Reach {
             rows: false,
             auxiliary_rows: false,
@@ -485,6 +490,7 @@ impl Replay {
             )));
         }
         load_marks(db, live)?;
+        // The last entries may have left nothing in the journal, such as a change of the members.
         live.index = last;
         live.old = OldValues::new(last, self.tuning.old_values_bytes);
         live.access = load_access(db)?;

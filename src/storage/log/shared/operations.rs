@@ -18,6 +18,8 @@ impl Log {
     pub fn append(&self, entries: Vec<LogEntry>, done: Done) {
         let shared = self.shared();
         shared.submit(done, |inner| {
+            // All entries are checked on a copy first. Other threads go on after the panic, and must not find half of the
+            // append.
             let mut after = inner.view;
             for entry in &entries {
                 if !after.takes(entry.id) {
@@ -32,6 +34,8 @@ impl Log {
             for entry in entries {
                 inner.queue.bytes += weight(&entry);
                 inner.push(Op::Append(entry.clone()));
+                // This follows `push`, which gives the operation its number. With the previous number, the entry could leave
+                // the cache before it is on the disk.
                 inner.cache.append(entry, inner.submitted);
             }
             inner.cache.evict(shared.options.cache_bytes, inner.written);
@@ -72,6 +76,7 @@ impl Log {
         }
         let end = inner.view.end();
         inner.cache.truncate(end);
+        // The writer may be writing the removed entries right now. It must not report them as durable when it has finished.
         inner.queue.truncations.push(last);
         inner.snapshot = lower(inner.snapshot, last);
         inner.push(Op::Truncate(last));

@@ -236,6 +236,8 @@ impl Archiver {
         }
         let (floor, period) = scan.finish()?;
         core.point("close:rows")?;
+        // The floor and its period share a batch. A floor without the period would hide the entries, and name no file that has
+        // them.
         let mut batch = core.db.batch();
         meta::put(&mut batch, &floor);
         if let Some((key, value)) = period.as_ref().map(Period::row) {
@@ -269,8 +271,10 @@ impl Archiver {
             Ok::<_, Fault>(rows.next()?.is_some())
         };
         if swept.dropped < floor && is_left()? {
+            // Files are dropped on the disk at once, while the floor and the stubs may still be only in the memtables.
             core.flush()?;
             core.point("close:flushed")?;
+            // RocksDB includes the end of this range, so `end` could drop the first row of a retained entry.
             core.db
                 .drop_files(Table::Journal, &journal_key(floor, u16::MAX))?;
             core.point("close:dropped")?;
@@ -451,6 +455,7 @@ impl<'a> PeriodScan<'a> {
                 let record = Record::decode(bytes).map_err(damaged)?;
                 self.add(at, chunk.time_ns, &record, bytes)?;
             }
+            // This is the smallest key after `key`. A scan that goes on after a pause must not archive a chunk twice.
             self.next.clear();
             self.next.extend_from_slice(key);
             self.next.push(0);
@@ -463,6 +468,10 @@ impl<'a> PeriodScan<'a> {
     /// Completes the file and the rows after the scan. Returns the new floor, and the period if it
     /// has a file.
     fn finish(self) -> Result<(Floor, Option<Period>), Fault> {
+        assert_eq!(
+            self.originals.0, 0,
+            "all scanned records are written before the floor rises"
+        );
         let PeriodScan {
             core,
             mut floor,
@@ -498,6 +507,7 @@ impl<'a> PeriodScan<'a> {
         match record {
             Record::Answered(_) => {
                 replies.count += 1;
+                // An idempotency key can outlive the retention of its entry, and a repetition must still get the same reply.
                 if self.forgotten < Some(at) {
                     let key = list_key(KEPT_REPLIES, at);
                     self.replies.put(&key, &checksummed(&key, &[bytes]))?;

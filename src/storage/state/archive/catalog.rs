@@ -65,6 +65,7 @@ impl Catalog {
     /// Raises the floor. The period comes first, because a reader that sees the new floor looks
     /// for it.
     pub(super) fn publish(&self, floor: Floor, period: Option<Period>) {
+        assert!(floor.index > self.floor().index, "the floor only rises");
         self.periods.lock().extend(period);
         *self.floor.lock() = floor;
     }

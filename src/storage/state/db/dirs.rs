@@ -112,6 +112,7 @@ pub fn set_current(root: &Path, database: &Path) -> io::Result<()> {
     let name = name.ok_or_else(|| io::Error::other("a database's directory has a name"))?;
     let line = format!("quorate-state {FORMAT} {name}");
     let text = format!("{line} {:08x}\n", crc32c::crc32c(line.as_bytes()));
+    // The name of the database must be durable first. A power cut could otherwise leave a `CURRENT` that names nothing.
     sync_dir(root)?;
     let fresh = root.join("CURRENT.new");
     write_file(&fresh, text.as_bytes())?;
@@ -383,6 +384,7 @@ impl Alarm {
     /// Sends `fault` to all receivers, unless an earlier fault was sent. If `fault` is the first one that reports damage, also
     /// writes the file [`MARK`].
     pub fn raise(&self, fault: &Fault) {
+        // The file comes first, because a receiver may end the process at once.
         if let Fault::Corrupt(what) = fault
             && self.marked.set(()).is_ok()
             && let Err(error) = mark(&self.root, what)

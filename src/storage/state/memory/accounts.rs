@@ -235,6 +235,11 @@ impl Accounts {
 
     /// Puts an account into memory that is not there yet.
     fn insert(&mut self, number: u64, account: Account, round: u32) {
+        // Two copies would get different balances.
+        debug_assert!(
+            self.cached(number).is_none(),
+            "an account is in memory at most once"
+        );
         let state = AccountState {
             account,
             head: 0,
@@ -260,6 +265,7 @@ impl Accounts {
     /// costs far less than reading them one by one.
     pub fn fetch(&mut self, db: &Db, numbers: impl Iterator<Item = u64>) -> Result<(), Fault> {
         let (round, count) = (self.round, self.count);
+        // Those of `numbers` that are in memory are pinned first. Inserting a missing account could otherwise evict one of them.
         let mut missing = Vec::new();
         for number in numbers.filter(|number| (1..=count).contains(number)) {
             match self.cached_mut(number) {
@@ -311,6 +317,8 @@ impl Accounts {
     /// Unpins the accounts that have not changed in the current round, because an index flush has
     /// written the pages of all earlier rounds.
     pub fn unpin(&mut self) {
+        // An account that has changed during the index flush stays pinned, because its page may have been copied before the
+        // change.
         self.written = self.round - 1;
         for state in std::mem::take(&mut self.spilled).iter() {
             if state.round > self.written {

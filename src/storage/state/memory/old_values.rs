@@ -107,6 +107,8 @@ impl<K: Ord + Clone, V: Clone> Versions<K, V> {
         if generations.len() == GENERATIONS
             && let Some(oldest) = generations.pop_front()
         {
+            // Readers of earlier entries must fail from now on. They would find no old value, and take the present one for
+            // theirs.
             self.since = oldest.last;
         }
         generations.push_back(Generation {
@@ -127,6 +129,8 @@ impl<K: Ord + Clone, V: Clone> Versions<K, V> {
     pub fn get(&self, index: u64, key: &K) -> Result<Option<V>, Forgotten> {
         let (later, mut found) = ((key.clone(), index + 1)..(key.clone(), u64::MAX), None);
         self.visit(index, |sorted| {
+            // Only the first change after `index` has overwritten the reader's value. Later ones have values that it must not
+            // see.
             if found.is_none() {
                 let first = sorted.range(&later.start..&later.end).next();
                 found = first.map(|(_, old)| old.clone());

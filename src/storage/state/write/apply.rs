@@ -291,6 +291,7 @@ impl Core {
                 Ok((outcome, rows))
             }
             Err(fault) => {
+                // Half of the entry may be applied. The flag is set before the lock is released, so no reader sees that half.
                 live.broken = true;
                 Err(fault)
             }
@@ -321,6 +322,8 @@ impl Core {
                 meta::put(&mut batch, &live.replies.row);
             }
             let applied = self.applied.lock();
+            // This row must be in the batch of the results. Otherwise, a start after a crash could skip entries or apply them
+            // twice.
             let row = AppliedRow {
                 log_id: applied.log_id,
                 progress: live.progress(applied.time_ns, applied.digest),
@@ -374,10 +377,12 @@ impl Core {
                 self.catalog.add_mark(id.index, applied.digest);
             }
         }
+        // The overlay is emptied only now that the tables have its rows, so a reader always finds a row in one of the two.
         let overlay = {
             let mut live = self.write()?;
             let mut overlay = std::mem::take(&mut live.overlay);
             let cells = Arc::unwrap_or_clone(std::mem::take(&mut overlay.kv));
+            assert_eq!(cells.len(), hashes.len(), "each changed key has one hash");
             for ((key, cell), hash) in cells.into_iter().zip(hashes) {
                 match cell {
                     Some(cell) => live.keys.set(&key, CachedKey::unread(cell, hash)),
@@ -758,6 +763,8 @@ impl Store for Applier<'_> {
         self.core.counters.id_check(|| {
             let hash = self.live.seed.hash(id.as_bytes());
             self.ahead.asked(self.live, hash);
+            // Recent ids reach the filter only with their index flush. If it were asked first, a repetition would be posted
+            // again.
             if let Some(at) = self.live.find_recent(hash, id) {
                 return Ok(Some(at));
             }
@@ -921,6 +928,7 @@ impl Store for Applier<'_> {
         }
         match record {
             Record::Transfer(transfer) => self.refused += u64::from(transfer.refusal != 0),
+            // This must precede `derive`. Once the key is in the overlay, its old row would stay in the table checksum.
             Record::Key(change) => self.before_change(change)?,
             _ => {
                 self.refused += u64::from(record.transfer().is_some_and(|new| new.refusal != 0));
@@ -943,6 +951,7 @@ impl Store for Applier<'_> {
     fn undo_to(&mut self, mark: u32) -> Result<(), Fault> {
         assert_eq!(Some(mark), self.mark.get(), "only the latest mark is valid");
         self.first_of_ledger.take_if(|first| *first >= mark);
+        // A reversal restores the value from just before its record, so the newest record must be reversed first.
         while self.rows.len() > mark {
             let newest = self.rows.len() - 1;
             let bytes = self

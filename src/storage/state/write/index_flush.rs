@@ -152,6 +152,7 @@ impl Flusher {
     /// Returns whether no start of the node will need the journal up to `index`, once the tables
     /// are flushed. Otherwise, starts an index flush unless one is running.
     pub fn catch_up_to(self: &Arc<Flusher>, index: u64) -> Result<bool, Fault> {
+        // A start replays from the stored balances, which lag behind `indexed` if `balances_every` is above 1.
         if self.core.read()?.balanced >= index {
             return Ok(true);
         }
@@ -249,6 +250,10 @@ impl Flusher {
         let job = {
             let mut flush_state = self.flush_state.lock();
             let mut live = self.core.write()?;
+            assert!(
+                live.overlay.entries.is_empty(),
+                "the journal up to the flush point is in the memtables"
+            );
             let flush_point = FlushPoint {
                 index: live.index,
                 progress: live.progress(applied.time_ns, applied.digest),
@@ -347,11 +352,18 @@ impl Flusher {
         self.core.point("seal:stamped")?;
         (flush_state.indexed, flush_state.ids) = (indexed, ids);
         {
+            // `indexed` and `frozen` change under one lock. A reader in between could find the transfers twice, or not at all.
             let mut live = self.core.write()?;
+            let frozen = live.frozen.as_ref();
+            assert!(
+                frozen.is_some_and(|frozen| Arc::ptr_eq(frozen, &job.transfer_index)),
+                "the index that is dropped is the one that was written"
+            );
             live.indexed_ids = ids.rows();
             live.indexed = job.flush_point.index;
             live.frozen = None;
             live.holds.end_flush(job.flush_point.index);
+            // An account that left memory before its page is written would come back with an old balance.
             if indexed.balances == job.flush_point {
                 live.balanced = job.flush_point.index;
                 live.accounts.unpin();
@@ -453,6 +465,7 @@ fn freeze(live: &mut Live, flush_state: &mut FlushState, flush_point: FlushPoint
     flush_state
         .dirty
         .resize(flush_state.dirty.len().max(dirty.len()), 0);
+    // The bits of earlier rounds stay, because `balances_every` can let an index flush skip the balances.
     let pages = flush_state.dirty.iter_mut().zip(dirty);
     pages.for_each(|(into, bits)| *into |= bits);
     Job {
@@ -559,6 +572,7 @@ fn write_balances(core: &Core, dirty: &[u64], pages: &mut BalancePages) -> Resul
                 batch.put(Table::Balances, key, &value);
             }
             meta::put(&mut batch, &BalancesTally(pages.tally));
+            // This is read under the same lock as the balances, so no page includes a later entry.
             live.index
         };
         core.point("balances:copied")?;
