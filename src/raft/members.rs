@@ -125,9 +125,12 @@ impl Members {
             let hello = self.dial_back(id, &addr).await?;
             member.uuid.clone_from(&hello.node_uuid);
             let member = member.clone();
+            // The first plan lacks the data directory of the node, which is known only now.
             planned = self.decide(&change, deadline).await?;
             if matches!(planned, Plan::Propose(_)) {
                 self.check_client_url(id, &member).await?;
+                // This precedes the question for the cluster version, because a node without a cluster refuses all calls but
+                // the handshake.
                 self.adopt(id, &addr, hello).await?;
                 self.check_formats(id, &member).await?;
             }
@@ -453,6 +456,8 @@ impl Members {
         let proposal = Proposal {
             changes: ChangeMembers::SetNodes(nodes),
             retain: true,
+            // The membership may have changed while the nodes were asked. The proposal then fails, and overwrites no newer
+            // record.
             decided_on: *committed.log_id(),
         };
         if let Err(why) = self.write(proposal).await {

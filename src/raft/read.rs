@@ -264,6 +264,8 @@ impl Checker {
             // After a suspension of this machine, a lease seems younger than it is, so messages sent before the suspension do not
             // count.
             let woke = wakes.last();
+            // The age counts from the sending of the message. The promise of the voter began no earlier than that, but may have
+            // begun long before its response arrived.
             let counts = |Ack { sent, promise }| {
                 asked.saturating_duration_since(sent) < self.lease_age_max.min(usable(promise))
                     && woke.is_none_or(|woke| sent > woke)
@@ -316,6 +318,8 @@ impl Checker {
     /// Waits until a quorum has confirmed this leader by answering new requests, but at most until `last`. Returns the log index
     /// that must be applied before a view may be used.
     async fn confirm(&self, last: Instant) -> Result<u64, Refusal> {
+        // All requests of this check have arrived by now. A response to an earlier message may have been delayed in the network
+        // while another leader acknowledged a write, so only later messages count.
         let began = now();
         loop {
             let left = last.saturating_duration_since(now());
@@ -391,6 +395,7 @@ impl Checker {
         let mut applied = self.applied.clone();
         let last = views.iter().map(|(deadline, _)| *deadline).max();
         let last = last.unwrap_or_else(now);
+        // The wait has a task of its own, so that a slow state does not hold up the checks for later requests.
         tokio::spawn(async move {
             let reached = tokio::time::timeout_at(last.into(), applied.wait_for(is_applied)).await;
             let result = match reached {

@@ -201,6 +201,7 @@ where
     N: RaftNetworkFactory<Types>,
     N::Network: NetSnapshot<Types, SnapshotData = SnapshotData>,
 {
+    // This precedes `open_snapshots`, which can delete the only proof that the state may be ahead of the log.
     forget_what_the_state_is_past(&parts.log, &parts.state).await?;
     // A crash may have interrupted the recovery of a lost cluster. If so, the recovery is finished here, before the core reads
     // the log.

@@ -40,10 +40,12 @@ impl Promises {
             }
         };
         let mut own = lease;
+        // The saved time must not fall yet. If this process ends soon, the next one must still outlast the earlier promise.
         if lease > saved
             && let Err(error) = dir.save_promise(lease.max(earlier))
         {
             tracing::warn!("cannot save the file promise, so lease reads may be slower: {error}");
+            // The next process would not know of a longer promise, and could vote while a leader still relies on it.
             own = saved;
         }
         Promises { earlier, own }

@@ -247,6 +247,7 @@ impl LogCompactor {
         } = &*self.context;
         let needs = self.needs(seen, purged.unwrap_or(0));
         let bytes_max = lag_max(options, snapshots.bytes()).min(health.space.spare());
+        // A member that needs too much is left out altogether. A part of its entries would not spare it the snapshot.
         let affordable = needs
             .values()
             .copied()
@@ -259,6 +260,7 @@ impl LogCompactor {
         } else {
             options.snapshots.log_keep_bytes
         };
+        // There may be a newer snapshot on the disk, but the core purges only up to the one that it knows.
         let known = seen.snapshot.map(convert::log_id);
         let upto = upto(known, log.purgeable(keep), needs_after);
         let upto = upto.filter(|upto| Some(*upto) > purged)?;

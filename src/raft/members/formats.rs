@@ -141,6 +141,8 @@ impl Members {
                     checked = self.raise_cluster_version().await.map(drop);
                 }
             } else if matches!(checked, Err(MemberError::TooOld(_))) {
+                // Only a member with a lower version restarts the day, not one that is merely down. The raise asks all members
+                // again anyway.
                 (since, was_old) = (None, true);
             }
             let why = checked.map_or_else(|error| error.to_string(), |()| CAN_FINISH.to_owned());

@@ -107,6 +107,7 @@ impl HandOver {
             });
         }
         let target = self.find_target(reason, to, deadline).await?;
+        // The target is told before it leads, or it could hand over to a voter with a higher priority first.
         if reason == Reason::Request {
             tracing::info!("an operator has asked for another leader");
             self.announce_choice(target, &seen).await;
@@ -346,6 +347,7 @@ impl HandOver {
                 until = until.min(last_call(began, self.waits.lease));
             }
         }
+        // The responses have taken time, in which this node may have lost the leadership, or the target its vote.
         let seen = self.raft.metrics().borrow_watched().clone();
         check_target(&seen, to)?;
         Ok((poll, seen))

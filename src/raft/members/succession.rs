@@ -116,6 +116,8 @@ impl Succession {
                 Some(_) if mutants::on(Mutant::FailedLeaderStays) => {}
                 Some(cause) => self.escape(cause).await,
                 None => {
+                    // A problem that comes and goes keeps its record. Each pause would otherwise restart the backoff, and this
+                    // leader might never make way.
                     let memory = times::probation(&self.context.options);
                     self.trouble
                         .take_if(|trouble| now() - trouble.last_seen > memory);
@@ -198,6 +200,7 @@ impl Succession {
         };
         let voters = seen.membership_config.voter_ids();
         let better: BTreeMap<u64, u64> = voters.filter_map(priority_if_better).collect();
+        // A probation must be unbroken, so a voter with any flaw begins again.
         self.healthy_since.retain(|id, _| better.contains_key(id));
         let probation = times::probation(&self.context.options);
         let mut best = None;
@@ -215,6 +218,7 @@ impl Succession {
             .transfer(Reason::Priority, Some(id), deadline);
         if let Err(why) = transfer.await {
             tracing::warn!("cannot transfer leadership to node {id}: {why}");
+            // An attempt can interrupt the writes, so a voter that keeps failing to take over is tried ever more rarely.
             self.losses.add(id, probation);
         }
         self.healthy_since.clear();

@@ -107,6 +107,8 @@ impl Fence {
     /// is closed, because the sender must have given up its connection.
     pub fn admit(self: &Arc<Fence>, header: &Header) -> Result<Admission, Refusal> {
         let mut roster = self.roster.lock();
+        // The check is repeated under the lock that registers the stream. Two nodes with the same id could otherwise both pass
+        // it.
         roster.check_uuid(header)?;
         roster.admitted += 1;
         let close = CancellationToken::new();
@@ -132,6 +134,7 @@ impl Drop for Admission {
     fn drop(&mut self) {
         let mut roster = self.fence.roster.lock();
         let live = roster.streams.get(&self.node);
+        // A newer stream of the same peer may have replaced this one, and must stay registered.
         if live.is_some_and(|live| live.number == self.number) {
             roster.streams.remove(&self.node);
         }

@@ -310,6 +310,7 @@ impl Transfer<'_> {
         if header != due {
             return Err(Refusal::new("sender", "the sender of a snapshot changed"));
         }
+        // A transfer can take long, and its sender may have been removed from the cluster since the offer.
         self.server.admit(&header)?;
         (self.header, self.line.seq) = (header, header.seq);
         check_disk(&self.server.context.health.space)?;
@@ -355,6 +356,8 @@ impl Transfer<'_> {
             let raft = self.server.raft()?;
             let installing = raft.install_full_snapshot(vote, snapshot.clone());
             let response = self.line.busy(installing).await?.map_err(failed)?;
+            // A higher vote means that an election came in between, and the core has ignored the snapshot. It is then offered
+            // again in the name of the new leader, so that the transfer is not wasted.
             if response.vote <= vote {
                 let incoming = self.server.context.snapshots.incoming();
                 blocking::io(move || Staging::clear(&incoming)).await?;

@@ -60,12 +60,16 @@ impl Freshness {
     pub async fn wait(&self, age_max: Duration, deadline: Instant) -> bool {
         let arrived = Moment::now();
         let is_enough = |asked: Moment| match age_max.is_zero() {
+            // The response to an earlier question can miss a write that was acknowledged since. Equal times do not show the
+            // order.
             true => asked > arrived,
             false => asked.age() <= age_max,
         };
         let (mut applied, mut answered) = (self.applied.clone(), self.answered.clone());
         let proven = async {
             loop {
+                // Both values are marked as seen before the proofs are read, so that no later change is missed by the waits
+                // below.
                 let reached = applied.borrow_and_update().map_or(0, |id| id.index);
                 answered.borrow_and_update();
                 if self.proofs.current_at(reached).is_some_and(is_enough) {
@@ -150,6 +154,8 @@ impl Prober {
                 // The pause ends early if a reader needs a newer proof.
                 let _ = tokio::time::timeout_at(until.into(), demand.changed()).await;
             }
+            // A proof dates from its question. The response can be delayed for any time, and would make an old state look
+            // recent.
             let asked = Moment::now();
             match self.ask().await {
                 Ok(index) => {

@@ -145,6 +145,8 @@ impl Remains {
             node: self.node,
             index: self.last.index + 1,
         };
+        // The identity changes before the log does. With the new entry but the old cluster id, this node would lead alone after
+        // a crash, and the old members would accept entries from it that no majority has agreed to.
         let cluster_id = self.dir.recover(at)?;
         finish(&self.dir.identity(), &self.log, &self.state).await?;
         Ok(cluster_id)
@@ -319,6 +321,7 @@ fn access_of(state: &State) -> anyhow::Result<AccessRow> {
 
 /// Saves a vote that makes this node the leader in the term of `entry`, and appends `entry` to the log.
 async fn lead_alone(log: &Log, entry: LogEntry) -> io::Result<()> {
+    // The vote comes first, because `finish` takes the entry as proof that nothing is left to do.
     written(|done| log.save_vote(entry.id.vote(), done)).await?;
     written(|done| log.append(vec![entry], done)).await
 }

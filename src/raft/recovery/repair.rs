@@ -89,6 +89,7 @@ impl Opening {
                     drop(state);
                     self.renew(&why).await?
                 }
+                // A rebuilt state would fit the shorter log, and hide that this node has lost entries which it acknowledged.
                 Fit::Ahead => return self.ahead(state),
             },
             Err(Unusable::Refused(error)) => return Err(error.into()),
@@ -153,6 +154,8 @@ impl Opening {
         };
         let members = self.members().await?;
         let (path, manifest) = self.fetch(members, purged.index).await?;
+        // The order matters. `make_way` can shorten the log, and the note must name the end that a start will find. The note
+        // precedes the installation, or a start after a crash would take the state for a sign of lost entries.
         let last = self.make_way(&manifest).await?;
         let (over, log_end) = (path.clone(), self.log.state().last);
         blocking::io(move || snapshot::note_log(&over, log_end)).await?;
@@ -258,6 +261,7 @@ impl Opening {
                 held.purged.map_or(0, |purged| purged.index + 1)
             )));
         }
+        // The index alone proves nothing, because entries of different leaders can have the same one.
         let logged = entry_id(&self.log, applied.index)?;
         Ok(match logged == Some(applied) {
             true => Fit::Good,
@@ -306,6 +310,8 @@ impl Opening {
             last.index
         );
         self.log.truncate_after(before.flatten());
+        // A truncation has no callback, so an empty append waits for it. A crash must not bring the entries back once the state
+        // contradicts them.
         written(|done| self.log.append(Vec::new(), done)).await?;
         Ok(last)
     }

@@ -237,6 +237,8 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<RaftLogId>) -> io::Result<()> {
+        // No wait is needed. Operations become durable in order, so no new entry is acknowledged before this truncation is
+        // durable.
         self.log.truncate_after(last.map(convert::log_id));
         Ok(())
     }
@@ -254,6 +256,7 @@ impl RaftLogStorage<Types> for LogStore {
         {
             blocking::io(move || make_durable(&*state, upto)).await?;
         }
+        // Only now may the entries go. After a crash, the log is the source of everything that the state had not flushed.
         crash::at("purge:checked");
         self.log.purge(upto);
         Ok(())

@@ -225,6 +225,8 @@ impl Snapshots {
         };
         let incoming = self.incoming();
         let clearing = move || {
+            // The work goes on even if its caller is dropped. It therefore holds the turn itself, or it could delete the files
+            // of the next transfer.
             let _turn = turn;
             if incoming.exists() {
                 tracing::info!(
@@ -290,6 +292,10 @@ impl Snapshots {
         files: PeriodFiles,
     ) -> io::Result<SnapshotData> {
         let _one = self.inner.making.lock();
+        assert!(
+            name.parse::<u64>().is_err(),
+            "only regular snapshots have numbers as names"
+        );
         let path = self.inner.dir.join(name);
         directory::remove(&path)?;
         let manifest = self.make_at(|at| state.checkpoint_with(at, files), &path, true)?;
@@ -424,6 +430,7 @@ impl Snapshots {
         }
         snapshot.snapshot.keep();
         let old = current.replace(snapshot);
+        // Dropping the last handle deletes the directory, which is too slow to do under the lock.
         drop(current);
         if let Some(old) = old {
             old.snapshot.keep.store(false, Ordering::Relaxed);

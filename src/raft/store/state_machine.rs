@@ -100,6 +100,7 @@ impl StateMachine {
             chunk.responders.len(),
             "one list of replies per entry"
         );
+        // This releases the reads that wait for these entries, so it must not happen before the state has them.
         self.applied.send_replace(Some(last));
         for (responder, replies) in chunk.responders.into_iter().zip(replies) {
             if let Some(responder) = responder {

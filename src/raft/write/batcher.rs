@@ -172,6 +172,8 @@ impl Task {
             if last_len > 1 || self.queue.pending() > 1 {
                 blocking::let_others_run().await;
             }
+            // This can wait, so it precedes `take`. A command whose deadline passes in the queue is certainly not applied,
+            // while a taken one would be unknown. All commands may therefore be gone afterwards.
             let stamp_ns = self.clock.stamp_ns(times::lease(&self.options)).await;
             let batch = self
                 .queue
@@ -244,10 +246,16 @@ impl Task {
             self.counters.queued.record(queued);
         }
         let (batch, mut bytes) = assemble(batch, stamp_ns);
+        // A larger entry could enter the log of this node, but never reach another node, and would block all entries after it.
+        assert!(
+            bytes.len() <= entry::ENTRY_LEN_MAX,
+            "every entry can be sent to the other nodes"
+        );
         if self.space.room() > DiskLevel::Enough {
             entry::save_space(&mut bytes, self.state.level());
         }
         let (commands, len) = (batch.len(), bytes.len());
+        // The entry is counted before it is proposed, because the responder can run before that call returns.
         self.in_flight.add(commands);
         let (queue, in_flight) = (self.queue.clone(), self.in_flight.clone());
         let counters = self.counters.clone();
@@ -273,6 +281,7 @@ impl Task {
                 };
                 (log_id, replies, stages)
             };
+            // This precedes `wake`. The task could otherwise find no room, and sleep again with nothing left to wake it.
             in_flight.remove(commands);
             hand_out(&queue, batch, proposed, answers.map(stages));
             queue.wake();

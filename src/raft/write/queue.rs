@@ -272,6 +272,10 @@ impl Queue {
             taken.push(first.remove());
         }
         inner.waiting_bytes -= bytes;
+        debug_assert!(
+            !inner.waiting.is_empty() || inner.waiting_bytes == 0,
+            "only waiting commands count as waiting bytes"
+        );
         if let Some(first) = taken.first() {
             inner.handed_over.insert(first.number, first.since);
         }
@@ -357,6 +361,10 @@ impl Queue {
     fn release(&self, inner: &mut Inner, weight: usize) {
         inner.commands -= 1;
         inner.bytes -= weight;
+        debug_assert!(
+            inner.commands > 0 || inner.bytes == 0,
+            "each command gives back the weight with which it entered"
+        );
         self.shortened.notify_one();
     }
 }
