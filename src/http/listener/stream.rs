@@ -322,7 +322,7 @@ impl AsyncWrite for Watched {
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         // The client does not expect the short limit, and may just have sent a write. Without a response, its outcome would be unknown.
         if self.activity.is_displaced.swap(false, Ordering::Relaxed)
-            && let Some(refuse) = &self.refuse
+            && let Some(refuse) = self.refuse.clone()
         {
             self.part_with(refuse(Refused::Displaced));
         }
