@@ -458,8 +458,8 @@ fn subtract(after: &Stats, before: &Stats) -> Stats {
         encode: after.encode - before.encode,
         write: after.write - before.write,
         stall: after.stall - before.stall,
-        seals: after.seals - before.seals,
-        seal: after.seal - before.seal,
+        index_flushes: after.index_flushes - before.index_flushes,
+        index_flush: after.index_flush - before.index_flush,
         journal_bytes: after.journal_bytes - before.journal_bytes,
         rolled_bytes: after.rolled_bytes,
     }
@@ -502,8 +502,8 @@ fn report(args: &Args, run: &Run) -> Vec<(&'static str, f64)> {
         ("wall_us_encode_crc", each(run.stats.encode)),
         ("wall_us_write", each(run.stats.write)),
         ("wall_us_waiting_for_seals", each(run.stats.stall)),
-        ("wall_us_seals_in_background", each(run.stats.seal)),
-        ("seals", run.stats.seals as f64),
+        ("wall_us_seals_in_background", each(run.stats.index_flush)),
+        ("seals", run.stats.index_flushes as f64),
         ("snapshots", f64::from(run.snapshots)),
         (
             "snapshot_ms_mean",

@@ -101,7 +101,7 @@ impl Tenths {
 
     /// Records that the state has applied `made` transfers.
     pub fn note(&mut self, state: &State, made: u64) {
-        let (tenth, index_flushes) = (made * 10 / self.transfers, state.stats().seals);
+        let (tenth, index_flushes) = (made * 10 / self.transfers, state.stats().index_flushes);
         let has_ended = tenth > self.began.made * 10 / self.transfers;
         // A list of all files is too slow for each entry, and hardly a file comes and goes between two index flushes.
         if std::mem::replace(&mut self.index_flushes, index_flushes) == index_flushes && !has_ended

@@ -27,7 +27,7 @@ use crate::repository::Repository;
 
 /// A restore serves no reads, so it needs less memory than a node.
 const STATE_OPTIONS: StateOptions = StateOptions {
-    seal_journal_bytes: 128 << 20,
+    index_flush_journal_bytes: 128 << 20,
     cache_bytes: 64 << 20,
     accounts_bytes: 256 << 20,
     id_filter_bytes: 512 << 20,

@@ -221,7 +221,7 @@ impl Bench {
             self.warmup_seconds
         };
         let from = Instant::now() + Duration::from_secs(warmup);
-        let plan = Arc::new(Plan {
+        let plan = Arc::new(Measurement {
             shape: shape.clone(),
             from,
             until: self
@@ -262,7 +262,7 @@ impl Bench {
     }
 
     /// Shows a progress bar until all client threads have finished. Without a terminal, returns at once.
-    fn watch(&self, plan: &Plan, threads: &[std::thread::JoinHandle<Result<Tally>>]) {
+    fn watch(&self, plan: &Measurement, threads: &[std::thread::JoinHandle<Result<Tally>>]) {
         let total = self.ops.unwrap_or(self.seconds);
         let mut progress = Progress::new("measuring", total);
         while progress.is_shown() && threads.iter().any(|thread| !thread.is_finished()) {
@@ -277,7 +277,7 @@ impl Bench {
 
 /// The plan of the measurement, which all clients share.
 #[derive(Debug)]
-struct Plan {
+struct Measurement {
     shape: Shape,
     /// Start of the measurement. Requests that are answered earlier are not counted. Those that are
     /// under way count, and make up for those at the end. Otherwise slow requests would get too low
@@ -297,7 +297,7 @@ struct Plan {
     shares_ids: bool,
 }
 
-impl Plan {
+impl Measurement {
     /// Returns the number of the next request, or `None` if the measurement is over.
     fn start(&self) -> Option<u64> {
         let number = self.started.fetch_add(1, Ordering::Relaxed);
@@ -312,7 +312,11 @@ async fn leader(global: &Global, client: &Client) -> Result<String> {
     authority(view.leader_url().unwrap_or_default()).map_err(Failure::refused)
 }
 
-fn run_clients(plan: &Arc<Plan>, endpoints: &[Endpoint], clients: Vec<u64>) -> Result<Tally> {
+fn run_clients(
+    plan: &Arc<Measurement>,
+    endpoints: &[Endpoint],
+    clients: Vec<u64>,
+) -> Result<Tally> {
     let mut all = Tally::new();
     asking(async {
         let mut running = JoinSet::new();
@@ -328,7 +332,7 @@ fn run_clients(plan: &Arc<Plan>, endpoints: &[Endpoint], clients: Vec<u64>) -> R
     Ok(all)
 }
 
-async fn run_client(plan: Arc<Plan>, endpoint: Endpoint, client: u64) -> Tally {
+async fn run_client(plan: Arc<Measurement>, endpoint: Endpoint, client: u64) -> Tally {
     let mut tally = Tally::new();
     let mut maker = Maker::new(&plan.shape, &endpoint.headers, client);
     let mut request = Vec::new();

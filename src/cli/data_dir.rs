@@ -145,7 +145,7 @@ impl Findings {
             accounts: Text(state.accounts),
             ledgers: Text(state.ledgers),
             keys: Text(state.keys),
-            seals: Text(state.seals),
+            seals: Text(state.index_flushes),
             periods: Text(state.periods),
             problem_count: Text(state.problem_count),
             closed_index: Text(state.floor),

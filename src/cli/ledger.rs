@@ -29,7 +29,7 @@ use super::history::HistoryOptions;
 use super::import::CreateAll;
 use super::list::{Length, list, list_with};
 use super::output::{Result, hint};
-use super::past::{ClosedDays, Past, zone};
+use super::past::{ClosedDays, PastFlags, zone};
 use super::statement::Statement;
 use super::unit::{account_unit, ledger_unit};
 use close::Close;
@@ -247,7 +247,7 @@ pub enum Account {
         #[arg(long, value_parser = ["negative", "frozen", "closed"], conflicts_with = "at")]
         status: Option<String>,
         #[command(flatten)]
-        past: Past,
+        past: PastFlags,
         #[command(flatten)]
         amount: Length,
     },
@@ -263,7 +263,7 @@ pub enum Account {
         #[arg(value_parser = checked_id)]
         id: String,
         #[command(flatten)]
-        past: Past,
+        past: PastFlags,
     },
     /// List who changed the limits, the freeze or the metadata of an account, or closed it.
     #[command(after_help = "Example:\n  quorate account history users:alice --newest-first")]

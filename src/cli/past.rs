@@ -25,7 +25,7 @@ pub enum By {
 
 /// Selects past balances.
 #[derive(Debug, Args)]
-pub struct Past {
+pub struct PastFlags {
     /// Show the balances of the dates before this day, or of what was posted before this time.
     #[arg(long, value_name = "DAY|TIME")]
     pub at: Option<String>,
@@ -36,7 +36,7 @@ pub struct Past {
     zone: ZoneOption,
 }
 
-impl Past {
+impl PastFlags {
     /// Adds the parameters of these options to the request `ask`.
     pub fn of(&self, ask: Ask) -> Ask {
         let at = [("at", self.at.as_deref())];

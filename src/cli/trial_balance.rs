@@ -13,7 +13,7 @@ use super::format::{
 use super::ledger::accounts;
 use super::list::{Length, list_with, print_spreadsheet};
 use super::output::{Failure, Result, is_lost, note};
-use super::past::Past;
+use super::past::PastFlags;
 use super::unit::Unit;
 
 /// Show the sums over all accounts of a ledger, and whether they balance.
@@ -28,7 +28,7 @@ pub struct TrialBalance {
     #[arg(value_parser = checked_id)]
     ledger: String,
     #[command(flatten)]
-    past: Past,
+    past: PastFlags,
 }
 
 impl TrialBalance {

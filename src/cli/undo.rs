@@ -20,7 +20,7 @@ use quorate_client::Error;
 use self::dates::Dates;
 use self::incident::Incident;
 use self::payments::Payments;
-use self::plan::Plan;
+use self::plan::UndoPlan;
 use self::planner::Planner;
 use self::post::{Outcome, Poster};
 use self::report::{Mode, Report};
@@ -107,7 +107,7 @@ impl Undo {
                 dated.push((dates.of(poster.global, &payment).await?, payment));
             }
             let plans = stream::iter(dated).map(|(date, payment)| planner.plan(payment, date));
-            let mut plans: Vec<Plan> = plans
+            let mut plans: Vec<UndoPlan> = plans
                 .buffered(READS_MAX)
                 .try_collect()
                 .await
@@ -132,7 +132,11 @@ impl Undo {
 }
 
 /// Posts `plans`. Only a refusal shows that a date is closed, because a close could overtake a read.
-async fn post_all(poster: &Poster<'_>, mut plans: Vec<Plan>, report: &mut Report<'_>) -> Result {
+async fn post_all(
+    poster: &Poster<'_>,
+    mut plans: Vec<UndoPlan>,
+    report: &mut Report<'_>,
+) -> Result {
     while !plans.is_empty() {
         let outcomes = poster.post_some(&plans).await;
         let outcomes = outcomes.map_err(|error| Failure::of(error, poster.client))?;

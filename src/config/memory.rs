@@ -74,8 +74,8 @@ impl Part {
                 config.state.accounts_bytes = share.of(config.state.accounts_bytes, 4 * MIB);
             }
             Part::Recents => {
-                config.state.seal_journal_bytes =
-                    share.of(config.state.seal_journal_bytes, 16 * MIB);
+                config.state.index_flush_journal_bytes =
+                    share.of(config.state.index_flush_journal_bytes, 16 * MIB);
             }
             Part::LogCache => config.log.cache_bytes = share.of(config.log.cache_bytes, 4 * MIB),
             // A filter grows by halves of its limit. With a power of two, its stored copy still suits after a change of the limit.

@@ -226,7 +226,7 @@ settings! {
         "Initial size of a log file, rounded up to 4 KiB"
     STORAGE: log_cache_bytes, Bytes(0, 64 * GIB), log.cache_bytes;
         "Memory for log entries that followers may still need"
-    STORAGE: seal_journal_bytes, Bytes(16 * KIB, 64 * GIB), state.seal_journal_bytes;
+    STORAGE: seal_journal_bytes, Bytes(16 * KIB, 64 * GIB), state.index_flush_journal_bytes;
         "Size of the new changes after which a node writes their index and the balances to disk; a start replays up to twice this much"
     STORAGE: state_cache_bytes, Bytes(MIB, 1024 * GIB), state.cache_bytes;
         "Memory for cached keys, leases, account ids and blocks of the state"
@@ -236,7 +236,7 @@ settings! {
         "Maximum memory for the filter that shows that a transfer id is new; with less than a byte for each id, batches with random ids become gradually slower"
     STORAGE: history_dirs, List("DIR,DIR..."), raft.history_dirs, unset "only the folder periods in the data directory";
         "Folders to which you have moved period files, which hold old transfers"
-    STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.cut_every;
+    STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.truncation_every;
         "Minimum time between two removals of old changes because of their age; `quorate history set` chooses that age"
 
     STORAGE: disk_low_bytes, Bytes(0, 1024 * GIB), raft.space.low_bytes;

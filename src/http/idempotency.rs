@@ -29,7 +29,7 @@ use quorate_client::api::text::Text;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{KEY_LEN_MAX, is_key};
 use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
-use quorate_machine::{Command, KeyedCommand, Rejection, Reply, TransferResult};
+use quorate_machine::{Command, KeyedCommand, Refusal, Reply, TransferResult};
 use quorate_raft::Written;
 use quorate_storage::state::ReplyRow;
 use serde::Serialize;
@@ -198,7 +198,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let quoted = quoted_key(&wanted);
     let (stored, shown) = permit
         .single(Cost::Short, move |view| {
-            view.first_answer(&[&wanted, &quoted])
+            view.first_reply(&[&wanted, &quoted])
         })
         .await?;
     let held = stored.map(|stored| held(key.clone(), &stored));
@@ -220,7 +220,7 @@ fn held(key: String, stored: &ReplyRow) -> Held {
 /// fingerprint of the request.
 fn result(reply: &Reply) -> Value {
     match reply {
-        Reply::Rejected(rejection) => refusal(rejection),
+        Reply::Refused(why) => refusal(why),
         Reply::KvPut(meta) => json!({
             "result": "put",
             "mod_index": meta.modified.to_string(),
@@ -246,14 +246,14 @@ fn transfer(result: &TransferResult) -> Option<Value> {
     let (name, at) = match result {
         TransferResult::Created(at) => ("created", at),
         TransferResult::Exists(at) => ("exists", at),
-        TransferResult::Refused(rejection) => return Some(refusal(rejection)),
+        TransferResult::Refused(why) => return Some(refusal(why)),
         TransferResult::Skipped => return None,
     };
     Some(json!({ "result": name, "created_index": at.index.to_string(), "seq": at.record }))
 }
 
-fn refusal(rejection: &Rejection) -> Value {
-    json!({ "result": "refused", "code": rejection.code(), "detail": describe_refusal(rejection) })
+fn refusal(refusal: &Refusal) -> Value {
+    json!({ "result": "refused", "code": refusal.code(), "detail": describe_refusal(refusal) })
 }
 
 /// Writes `command`, and returns the reply once a majority of the voters has the command on disk. If the request has the
@@ -295,14 +295,14 @@ pub fn write_if<'c>(
     // An `async` block would contain the future `pending` twice.
     Either::Right(pending.then(move |written| {
         if let Ok(written) = &written
-            && written.reply != Reply::Rejected(Rejection::Deferred)
+            && written.reply != Reply::Refused(Refusal::Deferred)
         {
             // A request makes at most one write that is not deferred, so this value was not set before.
             let _ = call.stages.set(written.stages);
         }
         match (written, waiting) {
             (Ok(written), Some((raft, deadline)))
-                if written.reply != Reply::Rejected(Rejection::Deferred) =>
+                if written.reply != Reply::Refused(Refusal::Deferred) =>
             {
                 Either::Left(Box::pin(wait_for_all(raft, call, written, deadline)))
             }

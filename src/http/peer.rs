@@ -43,7 +43,7 @@ pub fn router(peer: Peer) -> Router {
 
 async fn answer(peer: Peer, call: Call, body: Bytes) -> Response {
     match peer.call(call, body).await {
-        Ok(answer) => answer.into_response(),
+        Ok(response) => response.into_response(),
         Err(error) => (StatusCode::CONFLICT, error.0).into_response(),
     }
 }

@@ -33,7 +33,7 @@ pub struct Route {
 /// An `async fn` that answers the requests to an endpoint. Its future borrows the arguments, so the type of the future depends on
 /// their lifetime `'a`.
 pub trait Handler<'a>: Fn(&'a Shared, &'a ClientRequest) -> Self::Answering {
-    /// The future of the answer.
+    /// The future of the response.
     type Answering: Future<Output = Result> + Send + 'a;
 }
 
@@ -122,7 +122,7 @@ impl Routes {
                 place: targets.len(),
                 rules: route.rules,
             };
-            targets.push(Target {
+            targets.push(Destination {
                 handler: route.handler,
                 made: route.operation.made(),
             });
@@ -142,14 +142,14 @@ impl Routes {
 pub struct Router {
     /// Each method has its own paths, so that `POST /v1/transfers/batch` does not hide the transfer with the id `batch`.
     methods: Vec<(Method, Paths)>,
-    targets: Vec<Target>,
+    targets: Vec<Destination>,
 }
 
 /// The paths of one method.
 type Paths = matchit::Router<Matched>;
 
-/// A handler, and the media types of its answers.
-struct Target {
+/// A handler, and the media types of its responses.
+struct Destination {
     handler: Box<dyn Handle>,
     made: &'static [&'static str],
 }
@@ -187,9 +187,9 @@ impl Router {
     }
 
     /// Calls the handler of the endpoint that the request `call` matches. The handler is called only if the client accepts one of
-    /// the media types of the answer. For a write, the body must also be neither compressed nor partial.
+    /// the media types of the response. For a write, the body must also be neither compressed nor partial.
     pub async fn serve(&self, app: &Shared, call: &ClientRequest, matched: Matched) -> Result {
-        let Target { handler, made } = &self.targets[matched.place];
+        let Destination { handler, made } = &self.targets[matched.place];
         choose_media(&call.headers, made)?;
         let repeat = matched.rules.repeat;
         if repeat != Repeat::Read {
@@ -198,10 +198,10 @@ impl Router {
         if call.is_keyed() {
             Box::pin(find_quoted_key(app, call)).await?;
         }
-        let answer = handler.call(app, call).await?;
+        let response = handler.call(app, call).await?;
         Ok(match made {
-            [_] => answer,
-            _ => answer.header(header::VARY, HeaderValue::from_static("Accept")),
+            [_] => response,
+            _ => response.header(header::VARY, HeaderValue::from_static("Accept")),
         })
     }
 }

@@ -172,23 +172,23 @@ impl ClientService {
             let allowed = self.router.allowed(call.uri.path(), ..self.etcd_from);
             return answer_unmatched(call, allowed);
         };
-        let answer = self.router.serve(&self.app, call, matched).await;
+        let response = self.router.serve(&self.app, call, matched).await;
         // An error can also show data, for example that a key does not exist.
-        if is_read && !matches!(answer, Err(ApiError::NotLeader { .. })) {
+        if is_read && !matches!(response, Err(ApiError::NotLeader { .. })) {
             self.gate.confirm(call)?;
         }
-        answer.map(|answer| match call.method {
-            Method::HEAD => answer.without_body(),
-            _ if answer.response.extensions().get::<Endless>().is_some() => {
-                self.guard(call, answer)
+        response.map(|response| match call.method {
+            Method::HEAD => response.without_body(),
+            _ if response.response.extensions().get::<Endless>().is_some() => {
+                self.guard(call, response)
             }
-            _ => answer,
+            _ => response,
         })
     }
 
-    /// Ends an endless answer as soon as the sender of `call` has lost a permission. The check follows the read of each piece, so the access
+    /// Ends an endless response as soon as the sender of `call` has lost a permission. The check follows the read of each piece, so the access
     /// list is never older than the piece.
-    fn guard(&self, call: &ClientRequest, mut answer: Response) -> Response {
+    fn guard(&self, call: &ClientRequest, mut response: Response) -> Response {
         let call = ClientRequest {
             certificate: call.certificate.clone(),
             caller: call.caller.clone(),
@@ -203,8 +203,8 @@ impl ClientService {
         };
         let gate = Arc::clone(&self.gate);
         let is_permitted = move |_: &_| std::future::ready(gate.is_unchanged(&call));
-        let pieces = std::mem::take(answer.response.body_mut()).into_data_stream();
-        *answer.response.body_mut() = Body::from_stream(pieces.take_while(is_permitted));
-        answer
+        let pieces = std::mem::take(response.response.body_mut()).into_data_stream();
+        *response.response.body_mut() = Body::from_stream(pieces.take_while(is_permitted));
+        response
     }
 }

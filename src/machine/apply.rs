@@ -8,7 +8,7 @@ use crate::fault::Fault;
 use crate::new_transfer::NewTransfer;
 use crate::record::Record;
 use crate::record::keys::ModIndex;
-use crate::reply::{Rejection, Reply};
+use crate::reply::{Refusal, Reply};
 use crate::store::Store;
 use crate::{entry, expiry, idempotency, since};
 
@@ -18,7 +18,7 @@ pub struct Outcome {
     /// Log time of the entry, in nanoseconds since 1970. It is later than the log time of every earlier entry.
     pub time_ns: u64,
     /// Cluster version that the state has at least after the entry: see [`entry::CLUSTER_VERSION`].
-    pub level: u8,
+    pub cluster_version: u8,
     /// The replies to the commands of the entry, in order.
     pub replies: Vec<Reply>,
 }
@@ -90,7 +90,7 @@ pub fn apply<S: Store>(
     let DecodedEntry { index, entry, .. } = *decoded;
     let time_ns = log_time(last_time_ns, entry.stamp_ns).map_err(|what| invalid(index, &what))?;
     let mut reviser = Reviser::new(index, time_ns, entry.saves_space);
-    reviser.raise_cluster_version(store, entry.level)?;
+    reviser.raise_cluster_version(store, entry.cluster_version)?;
     expiry::fire_due(store, &mut reviser, term, last_time_ns, entry.count)?;
     let mut replies = Vec::with_capacity(decoded.commands.len());
     let mut touched = Touched::default();
@@ -111,7 +111,7 @@ pub fn apply<S: Store>(
                         once.command
                             .execute(store, at, time_ns, &mut touched, &mut reviser)?;
                     // The leader proposes a deferred command again, with the same key.
-                    if reply != Reply::Rejected(Rejection::Deferred) {
+                    if reply != Reply::Refused(Refusal::Deferred) {
                         idempotency::remember(store, once, time_ns, &reply)?;
                     }
                     reply
@@ -149,7 +149,7 @@ pub fn apply<S: Store>(
     touched.assert_balanced(store);
     Ok(Outcome {
         time_ns,
-        level: entry.level,
+        cluster_version: entry.cluster_version,
         replies,
     })
 }

@@ -22,7 +22,7 @@ use crate::{authors, since};
 pub const FORMAT: u8 = 1;
 /// Highest cluster version to which this program raises a cluster. It is one number for the rules,
 /// the records, the replies and the format of the state. Each command states the version that it
-/// needs ([`Command::level`], [`crate::since`]). New commands add one to this
+/// needs ([`Command::cluster_version`], [`crate::since`]). New commands add one to this
 /// number. An entry that names a higher version than the state has raises the version of the state
 /// ([`switch`]). A node that does not know this version must be upgraded to apply the entry.
 pub const CLUSTER_VERSION: u8 = 8;
@@ -120,7 +120,7 @@ pub struct Entry<'a> {
     /// know a time that a majority of the clocks agreed on.
     pub stamp_ns: u64,
     /// Cluster version that the state has at least after this entry.
-    pub level: u8,
+    pub cluster_version: u8,
     /// Number of commands. [`Entry::parse`] has checked that the entry is long enough for this number.
     pub count: u32,
     /// Set by [`save_space`].
@@ -166,7 +166,7 @@ impl<'a> Entry<'a> {
         }
         Ok(Entry {
             stamp_ns,
-            level: version,
+            cluster_version: version,
             count,
             saves_space,
             body,

@@ -37,7 +37,7 @@ fn entry(bytes: &[u8]) {
         return;
     };
     let commands: Result<Vec<_>, _> = entry.authored().collect();
-    if let (Ok(commands), since::FIRST) = (commands, entry.level) {
+    if let (Ok(commands), since::FIRST) = (commands, entry.cluster_version) {
         let mut again = vec![0; HEADER_LEN];
         for (author, command) in &commands {
             crate::entry::encode_authored(*author, command, &mut again);

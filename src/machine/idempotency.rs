@@ -14,7 +14,7 @@
 //!   to remove all keys of a whole day. This also applies to entries without commands (*ticks*), so keys expire even in
 //!   a cluster without writes.
 //! - At most [`KEYS_MAX`] keys are stored. At this limit, commands with a new key are refused
-//!   ([`Rejection::IdempotencyKeysFull`]) until the oldest key expires, because no key is removed early to make room.
+//!   ([`Refusal::IdempotencyKeysFull`]) until the oldest key expires, because no key is removed early to make room.
 //!   Commands without a key and commands with a stored key still work.
 //!
 //! These rules determine the replicated state, so they are the same on every node, and no setting changes them.
@@ -30,7 +30,7 @@ use crate::id::FINGERPRINT_LEN;
 use crate::mutants::{self, Mutant};
 use crate::record::Record;
 use crate::record::replies::{ForgottenRecord, ReplyRecord};
-use crate::reply::{Rejection, Replayed, Reply};
+use crate::reply::{Refusal, Replayed, Reply};
 use crate::store::{OldReply, Store};
 use crate::{entry, old_data};
 
@@ -79,7 +79,7 @@ fn lifetime_ns() -> u64 {
 
 /// Returns the log time at which the oldest stored key expires.
 pub(super) fn next_expiry<S: Store>(store: &mut S) -> Result<Option<u64>, Fault> {
-    let used_ns = store.oldest_answer_ns()?;
+    let used_ns = store.oldest_reply_ns()?;
     Ok(used_ns.map(|used_ns| used_ns.saturating_add(lifetime_ns())))
 }
 
@@ -93,9 +93,9 @@ pub(super) fn forget<S: Store>(store: &mut S, time_ns: u64, commands: u32) -> Re
     }
     let until_ns = time_ns.saturating_sub(lifetime_ns());
     let max = FORGET_MIN.saturating_add(commands);
-    for old in store.oldest_answers(until_ns, max)? {
+    for old in store.oldest_replies(until_ns, max)? {
         let OldReply { key, at, .. } = &old;
-        store.append(&Record::AnswerForgotten(ForgottenRecord { key, at: *at }))?;
+        store.append(&Record::ReplyForgotten(ForgottenRecord { key, at: *at }))?;
     }
     Ok(())
 }
@@ -106,12 +106,12 @@ pub(super) fn known<S: Store>(
     store: &mut S,
     once: &KeyedCommand<'_>,
 ) -> Result<Option<Reply>, Fault> {
-    let Some(found) = store.find_answer(once.key)? else {
-        let full = store.answer_count() >= KEYS_MAX;
-        return Ok(full.then_some(Reply::Rejected(Rejection::IdempotencyKeysFull)));
+    let Some(found) = store.find_reply(once.key)? else {
+        let full = store.reply_count() >= KEYS_MAX;
+        return Ok(full.then_some(Reply::Refused(Refusal::IdempotencyKeysFull)));
     };
     if found.fingerprint != once.fingerprint {
-        return Ok(Some(Reply::Rejected(Rejection::IdempotencyKeyReused {
+        return Ok(Some(Reply::Refused(Refusal::IdempotencyKeyReused {
             index: found.at.index,
             time_ns: found.time_ns,
         })));
@@ -119,7 +119,7 @@ pub(super) fn known<S: Store>(
     let bytes = store.record(found.at)?;
     let wrong = |what| Fault::new(format!("record {}: {what}", found.at));
     let other = || wrong(format!("is not the answer for key {:?}", once.key));
-    let Record::Answered(stored) = Record::decode(&bytes).map_err(wrong)? else {
+    let Record::ReplyStored(stored) = Record::decode(&bytes).map_err(wrong)? else {
         return Err(other());
     };
     if stored.key != once.key {
@@ -139,7 +139,7 @@ pub(super) fn remember<S: Store>(
     time_ns: u64,
     reply: &Reply,
 ) -> Result<(), Fault> {
-    store.append(&Record::Answered(ReplyRecord {
+    store.append(&Record::ReplyStored(ReplyRecord {
         key: once.key,
         fingerprint: once.fingerprint,
         time_ns,

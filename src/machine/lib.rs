@@ -87,7 +87,7 @@ pub use record::transfers::{
     TransferRecord,
 };
 pub use record::{Record, hold_state, kinds, notes, refusal, timers};
-pub use reply::{Done, Exceeded, Permanence, Rejection, Replayed, Reply, TransferResult};
+pub use reply::{Done, Exceeded, Permanence, Refusal, Replayed, Reply, TransferResult};
 pub use row_write::RowChange;
 pub use store::{AuxiliaryRow, OldReply, Store, StoredReply};
-pub use stub::{Past, Referred, Sequel};
+pub use stub::{Referred, Sequel, TransferStub};

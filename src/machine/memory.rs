@@ -222,9 +222,9 @@ impl Memory {
             | Record::LedgerAuthors(_)
             | Record::LedgerRow(..) => true,
             Record::CreditLimit(new) => self.account(new.account).is_some(),
-            Record::Answered(new) => !self.replies.contains_key(new.key),
-            Record::StoodStill { .. } | Record::Window(_) | Record::Cut { .. } => true,
-            Record::AnswerForgotten(old) => self
+            Record::ReplyStored(new) => !self.replies.contains_key(new.key),
+            Record::StoodStill { .. } | Record::Retention(_) | Record::Truncation { .. } => true,
+            Record::ReplyForgotten(old) => self
                 .reply_order
                 .first_key_value()
                 .is_some_and(|(at, key)| (*at, key.as_str()) == (old.at, old.key)),
@@ -312,8 +312,8 @@ impl Memory {
             | Record::Authors(_)
             | Record::LedgerAuthors(_)
             | Record::LedgerRow(..)
-            | Record::Window(_)
-            | Record::Cut { .. } => {}
+            | Record::Retention(_)
+            | Record::Truncation { .. } => {}
             Record::Key(KeyRecord::Put(put)) => {
                 let row = (put.meta, Bytes::copy_from_slice(put.value));
                 self.kv.insert(put.key.to_vec(), row);
@@ -369,7 +369,7 @@ impl Memory {
                 assert!(is_new, "a transfer id is used once");
                 self.each_side(record, store::post);
             }
-            Record::Answered(new) => {
+            Record::ReplyStored(new) => {
                 let stored = StoredReply {
                     at: position,
                     time_ns: new.time_ns,
@@ -379,7 +379,7 @@ impl Memory {
                 assert_eq!(before, None, "a key is answered once");
                 self.reply_order.insert(position, new.key.to_owned());
             }
-            Record::AnswerForgotten(old) => {
+            Record::ReplyForgotten(old) => {
                 let oldest = self.reply_order.pop_first();
                 assert_eq!(
                     oldest,
@@ -480,23 +480,23 @@ impl Store for Memory {
         Ok(())
     }
 
-    fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
+    fn find_reply(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
         Ok(self.replies.get(key).copied())
     }
 
-    fn answer_count(&self) -> u64 {
+    fn reply_count(&self) -> u64 {
         let held = self.replies.len() as u64;
         #[cfg(test)]
         let held = held + self.replies_pretended;
         held
     }
 
-    fn oldest_answer_ns(&mut self) -> Result<Option<u64>, Fault> {
+    fn oldest_reply_ns(&mut self) -> Result<Option<u64>, Fault> {
         let oldest = self.reply_order.first_key_value();
         Ok(oldest.map(|(_, key)| self.replies[key].time_ns))
     }
 
-    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
+    fn oldest_replies(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
         let max = usize::try_from(max).expect("a usize has 32 bits");
         let in_order = self.reply_order.iter().map(|(at, key)| OldReply {
             at: *at,

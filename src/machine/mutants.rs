@@ -78,7 +78,7 @@ mutants! {
     ClocksInTurn "clocks-in-turn" "Clocks agree that showed the same time one after the other."
     KeysForgotten "keys-forgotten" "Idempotency keys are forgotten after a second."
     TransferPostedAgain "transfer-posted-again" "A transfer that is sent again is posted again."
-    SealedForgotten "sealed-forgotten" "A transfer is not found by its id once the state was sealed."
+    FlushedForgotten "sealed-forgotten" "A transfer is not found by its id once the state was sealed."
     LimitsIgnored "limits-ignored" "An account pays out more than its limits allow."
     LegLost "leg-lost" "A transfer debits one account and credits none."
     CasUnconditional "cas-unconditional" "A conditional write does not look at its condition."
@@ -107,13 +107,13 @@ mutants! {
     ItemLostAtRestart "item-lost-at-restart" "A node that restarts does not know what is due."
     RowSurvivesChain "row-survives-chain" "Small rows stay as a chain left them that failed."
     StandstillTwice "standstill-twice" "The time in which the cluster stood still counts twice."
-    LevelWithOldMember "level-with-old-member" "New commands are allowed although a member does not know them."
+    VersionWithOldMember "level-with-old-member" "New commands are allowed although a member does not know them."
     ChangedEvicted "changed-evicted" "An account leaves the cache before its new balance is written."
-    FloorBeforeSeal "floor-before-seal" "The journal is closed although the next start needs it."
+    FloorBeforeIndexFlush "floor-before-seal" "The journal is closed although the next start needs it."
     RefusalNotKept "refusal-not-kept" "A refused transfer counts as posted once the journal is closed."
     AnswerNotKept "answer-not-kept" "The answer for an idempotency key leaves with the journal, before the key expires."
     FileUnchecked "file-unchecked" "Any file with the name of a period is taken for the right one."
-    CutWithOldMember "cut-with-old-member" "The journal is cut although a member does not know truncations."
+    TruncationWithOldMember "cut-with-old-member" "The journal is cut although a member does not know truncations."
     RevisionShared "revision-shared" "The writes of one log entry get the same revision."
     LeaseEndsEarly "lease-ends-early" "A lease ends after half of its time to live."
     OldCreditLimit "old-credit-limit" "An account still uses its first credit limit after the limit was lowered."
@@ -165,10 +165,10 @@ pub const CRASH_POINTS: &[(&str, &str)] = &[
         "a group of the log is synced and not witnessed",
     ),
     (
-        "log:witnessed",
+        "log:marked",
         "a group of the log is witnessed and nobody told",
     ),
-    ("witness:begin", "the witness is about to be synced"),
+    ("sync-mark:begin", "the witness is about to be synced"),
     ("roll:headed", "a new segment has its head and not its name"),
     ("roll:renamed", "a new segment has its name, not synced"),
     (
@@ -189,17 +189,20 @@ pub const CRASH_POINTS: &[(&str, &str)] = &[
     ("apply:decided", "entries are decided and not written"),
     ("apply:written", "entries are written to the state"),
     ("flush", "the state is about to be flushed"),
-    ("seal:noted", "a seal has begun"),
-    ("seal:ids", "a seal has written the ids"),
-    ("seal:history", "a seal has written the history"),
-    ("seal:holds", "a seal has written the holds"),
-    ("seal:filters", "a seal has made the filters"),
+    ("index-flush:noted", "a seal has begun"),
+    ("index-flush:ids", "a seal has written the ids"),
+    ("index-flush:history", "a seal has written the history"),
+    ("index-flush:holds", "a seal has written the holds"),
+    ("index-flush:filters", "a seal has made the filters"),
     ("filter:begun", "a new filter of ids is still empty"),
     (
         "filter:built",
         "a new filter of ids is complete and not in use",
     ),
-    ("seal:stamped", "a seal is complete and not published"),
+    (
+        "index-flush:stamped",
+        "a seal is complete and not published",
+    ),
     ("close:file", "a period file is there, without its rows"),
     (
         "close:rows",

@@ -60,7 +60,7 @@ use self::holds::{EndedRecord, StepRecord};
 use self::keys::{KeyRecord, KvPutRecord, ModIndex};
 use self::ledgers::LedgerRecord;
 use self::replies::{ForgottenRecord, ReplyRecord};
-use self::retention::{Window, truncation_key};
+use self::retention::{Retention, truncation_key};
 use self::timers::standstill_row;
 use self::transfers::{Side, TransferRecord, sides};
 use crate::authors::AuthorsRecord;
@@ -88,18 +88,18 @@ pub enum Record<'a> {
     /// An account or a transfer was changed, or an account was created with metadata.
     Changed(ChangeRecord<'a>),
     /// A command with an idempotency key was executed. The records of its changes precede this one.
-    Answered(ReplyRecord<'a>),
+    ReplyStored(ReplyRecord<'a>),
     /// The oldest idempotency key had expired and was removed.
-    AnswerForgotten(ForgottenRecord<'a>),
+    ReplyForgotten(ForgottenRecord<'a>),
     /// The cluster stood still while a lease existed.
     StoodStill {
         /// Total time in which the cluster stood still, in nanoseconds.
         total_ns: u64,
     },
     /// The retention limits of the journal were set.
-    Window(Window),
+    Retention(Retention),
     /// The journal was truncated up to an entry.
-    Cut {
+    Truncation {
         /// Log index of the last truncated entry.
         last: u64,
     },
@@ -164,13 +164,15 @@ impl<'a> Record<'a> {
             Record::Changed(change) => change.encode(push(CHANGED, out)),
             Record::CreditLimit(limit) => limit.encode(push(CREDIT_LIMIT, out)),
             Record::Authors(authors) => push(AUTHORS, out).extend_from_slice(authors.0),
-            Record::Answered(stored) => stored.encode(push(STORED_REPLY, out)),
-            Record::AnswerForgotten(stored) => stored.encode(push(FORGOTTEN, out)),
+            Record::ReplyStored(stored) => stored.encode(push(STORED_REPLY, out)),
+            Record::ReplyForgotten(stored) => stored.encode(push(FORGOTTEN, out)),
             Record::StoodStill { total_ns } => {
                 push(STOOD_STILL, out).extend_from_slice(&total_ns.to_le_bytes());
             }
-            Record::Window(retention) => retention.encode(push(RETENTION, out)),
-            Record::Cut { last } => push(TRUNCATION, out).extend_from_slice(&last.to_le_bytes()),
+            Record::Retention(retention) => retention.encode(push(RETENTION, out)),
+            Record::Truncation { last } => {
+                push(TRUNCATION, out).extend_from_slice(&last.to_le_bytes())
+            }
         }
     }
 
@@ -265,8 +267,8 @@ impl<'a> Record<'a> {
             | Record::Ended(_)
             | Record::Authors(_)
             | Record::LedgerAuthors(_)
-            | Record::Answered(_)
-            | Record::AnswerForgotten(_) => Vec::new(),
+            | Record::ReplyStored(_)
+            | Record::ReplyForgotten(_) => Vec::new(),
             Record::Row(key, value) => vec![RowWrite::copied(key, *value)],
             Record::LedgerRow(key, value) => vec![RowWrite {
                 before: notes::row_before(key, at),
@@ -276,8 +278,8 @@ impl<'a> Record<'a> {
             Record::Changed(change) => copied(&change.rows()),
             Record::CreditLimit(limit) => copied(&limit.rows()),
             Record::StoodStill { total_ns } => copied(&[standstill_row(*total_ns)]),
-            Record::Window(retention) => copied(&[retention.row()]),
-            Record::Cut { last } => copied(&[(truncation_key(*last), Some(Vec::new()))]),
+            Record::Retention(retention) => copied(&[retention.row()]),
+            Record::Truncation { last } => copied(&[(truncation_key(*last), Some(Vec::new()))]),
         }
     }
 
@@ -322,18 +324,18 @@ impl<'a> Record<'a> {
             ROW_REMOVED => Record::Row(reader.remainder(), None),
             LEDGER => Record::LedgerCreated(LedgerRecord::decode(&mut reader)?),
             ACCOUNT => Record::AccountCreated(AccountRecord::decode(&mut reader)?),
-            STORED_REPLY => Record::Answered(ReplyRecord::decode(&mut reader)?),
-            FORGOTTEN => Record::AnswerForgotten(ForgottenRecord::decode(&mut reader)?),
+            STORED_REPLY => Record::ReplyStored(ReplyRecord::decode(&mut reader)?),
+            FORGOTTEN => Record::ReplyForgotten(ForgottenRecord::decode(&mut reader)?),
             STOOD_STILL => {
                 let total_ns = reader.u64("total time")?;
                 reader.end("the record")?;
                 Record::StoodStill { total_ns }
             }
-            RETENTION => Record::Window(Window::decode(&mut reader)?),
+            RETENTION => Record::Retention(Retention::decode(&mut reader)?),
             TRUNCATION => {
                 let last = reader.u64("last closed index")?;
                 reader.end("the record")?;
-                Record::Cut { last }
+                Record::Truncation { last }
             }
             kind => return Err(format!("unknown record kind {kind}")),
         })

@@ -16,7 +16,7 @@ use crate::record::transfers::TransferRecord;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
     /// The command was refused and changed nothing.
-    Rejected(Rejection),
+    Refused(Refusal),
     /// The key was written, and has this metadata now.
     KvPut(KvMeta),
     /// The key was removed.
@@ -76,7 +76,7 @@ impl Reply {
     pub(crate) fn unless_different(self, fields: u16) -> Reply {
         match fields {
             0 => self,
-            fields => Reply::Rejected(Rejection::ExistsWithDifferentFields { fields }),
+            fields => Reply::Refused(Refusal::ExistsWithDifferentFields { fields }),
         }
     }
 
@@ -167,7 +167,7 @@ pub enum TransferResult {
     /// The transfer was posted before, with the same fields, and is not posted again. Its record is at this position.
     Exists(Position),
     /// This command did not post the transfer. The field contains the reason.
-    Refused(Rejection),
+    Refused(Refusal),
     /// The posting had nothing to move. Only [`Command::Postings`](crate::Command::Postings) has this result.
     Skipped,
 }
@@ -184,10 +184,10 @@ impl TransferResult {
 }
 
 /// Reason why the ledger or the key-value store refused a command. A refusal is a committed result like any other, and
-/// not a failure of the system. Each refusal has a stable name: see [`Rejection::code`]. Some refusals of a transfer
-/// are stored in the journal: see [`Rejection::remembered_as`].
+/// not a failure of the system. Each refusal has a stable name: see [`Refusal::code`]. Some refusals of a transfer
+/// are stored in the journal: see [`Refusal::remembered_as`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rejection {
+pub enum Refusal {
     /// The key does not exist.
     KeyNotFound,
     /// The condition of a key-value write does not hold.
@@ -241,14 +241,14 @@ pub enum Rejection {
     /// The state already contains the maximum number of idempotency keys. This refusal is therefore not stored under
     /// the key of the command.
     IdempotencyKeysFull,
-    /// The same as [`Rejection::ExceedsCredits`], for a debit account with pending debits.
+    /// The same as [`Refusal::ExceedsCredits`], for a debit account with pending debits.
     ExceedsCreditsWithHolds {
         /// Balance of the debit account when the transfer was refused.
         balance: Balance,
         /// Pending debits of this account.
         pending: u128,
     },
-    /// The same as [`Rejection::ExceedsDebits`], for a credit account with pending credits.
+    /// The same as [`Refusal::ExceedsDebits`], for a credit account with pending credits.
     ExceedsDebitsWithHolds {
         /// Balance of the credit account when the transfer was refused.
         balance: Balance,
@@ -365,7 +365,7 @@ pub struct Exceeded {
     pub pending: u128,
 }
 
-/// The bits in [`Rejection::ExistsWithDifferentFields`], one for each field, and the names of these fields.
+/// The bits in [`Refusal::ExistsWithDifferentFields`], one for each field, and the names of these fields.
 pub mod fields {
     /// The name of each bit, beginning with the lowest bit. New names can be added only at the end.
     pub const NAMES: [&str; 14] = [
@@ -429,7 +429,7 @@ pub mod fields {
     }
 }
 
-impl Rejection {
+impl Refusal {
     /// Returns the limit that the transfer would have exceeded, if this is the reason for the refusal.
     pub fn exceeded(&self) -> Option<Exceeded> {
         let exceeded = |is_debit, balance, pending| {
@@ -439,16 +439,16 @@ impl Rejection {
                 pending,
             })
         };
-        if let Rejection::ExceedsCredits { balance } = *self {
+        if let Refusal::ExceedsCredits { balance } = *self {
             return exceeded(true, balance, 0);
         }
-        if let Rejection::ExceedsCreditsWithHolds { balance, pending } = *self {
+        if let Refusal::ExceedsCreditsWithHolds { balance, pending } = *self {
             return exceeded(true, balance, pending);
         }
-        if let Rejection::ExceedsDebits { balance } = *self {
+        if let Refusal::ExceedsDebits { balance } = *self {
             return exceeded(false, balance, 0);
         }
-        if let Rejection::ExceedsDebitsWithHolds { balance, pending } = *self {
+        if let Refusal::ExceedsDebitsWithHolds { balance, pending } = *self {
             return exceeded(false, balance, pending);
         }
         None
@@ -464,68 +464,68 @@ impl Rejection {
         match self {
             _ if self.remembered_as().is_some() => Permanence::OfRequest,
             // No id becomes free again, and no hold opens again.
-            Rejection::ExistsWithDifferentFields { .. }
-            | Rejection::ChainOpen
-            | Rejection::HoldEnded { .. }
-            | Rejection::LedgerLeftOut { .. } => Permanence::OfRequest,
+            Refusal::ExistsWithDifferentFields { .. }
+            | Refusal::ChainOpen
+            | Refusal::HoldEnded { .. }
+            | Refusal::LedgerLeftOut { .. } => Permanence::OfRequest,
             // Accounts keep their ledger, transfers their kind, and days their close.
-            Rejection::AmountMustNotBeZero
-            | Rejection::AccountsMustDiffer
-            | Rejection::LedgerMismatch
-            | Rejection::WrongKind
-            | Rejection::DateClosed { .. } => Permanence::OfPosting,
+            Refusal::AmountMustNotBeZero
+            | Refusal::AccountsMustDiffer
+            | Refusal::LedgerMismatch
+            | Refusal::WrongKind
+            | Refusal::DateClosed { .. } => Permanence::OfPosting,
             _ => Permanence::Passing,
         }
     }
 
     /// Returns the number of this refusal in the record of a transfer (see [`refusal`]), or `None` if the refusal is
-    /// not stored in the journal, so that the id stays free. [`Rejection::ChainFailed`] depends on other transfers. It is stored only for the first posting of a transaction.
+    /// not stored in the journal, so that the id stays free. [`Refusal::ChainFailed`] depends on other transfers. It is stored only for the first posting of a transaction.
     pub fn remembered_as(&self) -> Option<u16> {
         match self {
-            Rejection::DebitAccountNotFound => Some(refusal::DEBIT_ACCOUNT_NOT_FOUND),
-            Rejection::CreditAccountNotFound => Some(refusal::CREDIT_ACCOUNT_NOT_FOUND),
-            Rejection::AmountOverflow => Some(refusal::AMOUNT_OVERFLOW),
-            Rejection::ExceedsCredits { .. } | Rejection::ExceedsCreditsWithHolds { .. } => {
+            Refusal::DebitAccountNotFound => Some(refusal::DEBIT_ACCOUNT_NOT_FOUND),
+            Refusal::CreditAccountNotFound => Some(refusal::CREDIT_ACCOUNT_NOT_FOUND),
+            Refusal::AmountOverflow => Some(refusal::AMOUNT_OVERFLOW),
+            Refusal::ExceedsCredits { .. } | Refusal::ExceedsCreditsWithHolds { .. } => {
                 Some(refusal::EXCEEDS_CREDITS)
             }
-            Rejection::ExceedsDebits { .. } | Rejection::ExceedsDebitsWithHolds { .. } => {
+            Refusal::ExceedsDebits { .. } | Refusal::ExceedsDebitsWithHolds { .. } => {
                 Some(refusal::EXCEEDS_DEBITS)
             }
-            Rejection::AccountClosed { is_debit: true } => Some(refusal::DEBIT_ACCOUNT_CLOSED),
-            Rejection::AccountClosed { is_debit: false } => Some(refusal::CREDIT_ACCOUNT_CLOSED),
-            Rejection::KeyNotFound
-            | Rejection::PreconditionFailed { .. }
-            | Rejection::LedgerNotFound
-            | Rejection::AccountNotFound
-            | Rejection::TransferNotFound
-            | Rejection::MetadataTooLarge
-            | Rejection::AccountFrozen { .. }
-            | Rejection::DateClosed { .. }
-            | Rejection::PartsExceedPayment
-            | Rejection::OnlyPartsLeft { .. }
-            | Rejection::DisputeEnded { .. }
-            | Rejection::OtherTimeZone
-            | Rejection::LedgerLeftOut { .. }
-            | Rejection::FixedPartRepeated
-            | Rejection::LeaseNotFound
-            | Rejection::LeaseExists
-            | Rejection::DuplicateKey
-            | Rejection::TxnTooLarge
-            | Rejection::Compacted
-            | Rejection::FutureRevision
-            | Rejection::TooManyLeases
-            | Rejection::Deferred
-            | Rejection::ExistsWithDifferentFields { .. }
-            | Rejection::AmountMustNotBeZero
-            | Rejection::AccountsMustDiffer
-            | Rejection::LedgerMismatch
-            | Rejection::ChainOpen
-            | Rejection::ChainFailed
-            | Rejection::IdempotencyKeyReused { .. }
-            | Rejection::IdempotencyKeysFull
-            | Rejection::WrongKind
-            | Rejection::ExceedsRemaining { .. }
-            | Rejection::HoldEnded { .. } => None,
+            Refusal::AccountClosed { is_debit: true } => Some(refusal::DEBIT_ACCOUNT_CLOSED),
+            Refusal::AccountClosed { is_debit: false } => Some(refusal::CREDIT_ACCOUNT_CLOSED),
+            Refusal::KeyNotFound
+            | Refusal::PreconditionFailed { .. }
+            | Refusal::LedgerNotFound
+            | Refusal::AccountNotFound
+            | Refusal::TransferNotFound
+            | Refusal::MetadataTooLarge
+            | Refusal::AccountFrozen { .. }
+            | Refusal::DateClosed { .. }
+            | Refusal::PartsExceedPayment
+            | Refusal::OnlyPartsLeft { .. }
+            | Refusal::DisputeEnded { .. }
+            | Refusal::OtherTimeZone
+            | Refusal::LedgerLeftOut { .. }
+            | Refusal::FixedPartRepeated
+            | Refusal::LeaseNotFound
+            | Refusal::LeaseExists
+            | Refusal::DuplicateKey
+            | Refusal::TxnTooLarge
+            | Refusal::Compacted
+            | Refusal::FutureRevision
+            | Refusal::TooManyLeases
+            | Refusal::Deferred
+            | Refusal::ExistsWithDifferentFields { .. }
+            | Refusal::AmountMustNotBeZero
+            | Refusal::AccountsMustDiffer
+            | Refusal::LedgerMismatch
+            | Refusal::ChainOpen
+            | Refusal::ChainFailed
+            | Refusal::IdempotencyKeyReused { .. }
+            | Refusal::IdempotencyKeysFull
+            | Refusal::WrongKind
+            | Refusal::ExceedsRemaining { .. }
+            | Refusal::HoldEnded { .. } => None,
         }
     }
 
@@ -535,86 +535,84 @@ impl Rejection {
     /// If the transfer belonged to a linked chain, this is the balance after the chain was undone. The client, however,
     /// got the balance at the time of the check, which includes the earlier transfers of the chain. `pending` are the pending sums
     /// of the debit account and of the credit account at this time.
-    pub fn remembered_in(record: &TransferRecord<'_>, pending: [Balance; 2]) -> Option<Rejection> {
+    pub fn remembered_in(record: &TransferRecord<'_>, pending: [Balance; 2]) -> Option<Refusal> {
         match record.refusal {
-            refusal::DEBIT_ACCOUNT_NOT_FOUND => Some(Rejection::DebitAccountNotFound),
-            refusal::CREDIT_ACCOUNT_NOT_FOUND => Some(Rejection::CreditAccountNotFound),
-            refusal::AMOUNT_OVERFLOW => Some(Rejection::AmountOverflow),
-            refusal::EXCEEDS_CREDITS => Some(Rejection::exceeds_credits(
+            refusal::DEBIT_ACCOUNT_NOT_FOUND => Some(Refusal::DebitAccountNotFound),
+            refusal::CREDIT_ACCOUNT_NOT_FOUND => Some(Refusal::CreditAccountNotFound),
+            refusal::AMOUNT_OVERFLOW => Some(Refusal::AmountOverflow),
+            refusal::EXCEEDS_CREDITS => Some(Refusal::exceeds_credits(
                 record.debit_after,
                 pending[0].debits,
             )),
-            refusal::EXCEEDS_DEBITS => Some(Rejection::exceeds_debits(
+            refusal::EXCEEDS_DEBITS => Some(Refusal::exceeds_debits(
                 record.credit_after,
                 pending[1].credits,
             )),
-            refusal::CHAIN_FAILED => Some(Rejection::ChainFailed),
-            refusal::DEBIT_ACCOUNT_CLOSED => Some(Rejection::AccountClosed { is_debit: true }),
-            refusal::CREDIT_ACCOUNT_CLOSED => Some(Rejection::AccountClosed { is_debit: false }),
+            refusal::CHAIN_FAILED => Some(Refusal::ChainFailed),
+            refusal::DEBIT_ACCOUNT_CLOSED => Some(Refusal::AccountClosed { is_debit: true }),
+            refusal::CREDIT_ACCOUNT_CLOSED => Some(Refusal::AccountClosed { is_debit: false }),
             _ => None,
         }
     }
 
     /// Returns the refusal for a debit account with this balance and these pending debits.
-    pub(super) fn exceeds_credits(balance: Balance, pending: u128) -> Rejection {
+    pub(super) fn exceeds_credits(balance: Balance, pending: u128) -> Refusal {
         match pending {
-            0 => Rejection::ExceedsCredits { balance },
-            _ => Rejection::ExceedsCreditsWithHolds { balance, pending },
+            0 => Refusal::ExceedsCredits { balance },
+            _ => Refusal::ExceedsCreditsWithHolds { balance, pending },
         }
     }
 
     /// Returns the refusal for a credit account with this balance and these pending credits.
-    pub(super) fn exceeds_debits(balance: Balance, pending: u128) -> Rejection {
+    pub(super) fn exceeds_debits(balance: Balance, pending: u128) -> Refusal {
         match pending {
-            0 => Rejection::ExceedsDebits { balance },
-            _ => Rejection::ExceedsDebitsWithHolds { balance, pending },
+            0 => Refusal::ExceedsDebits { balance },
+            _ => Refusal::ExceedsDebitsWithHolds { balance, pending },
         }
     }
 
     /// Returns the stable name of the refusal, as clients see it.
     pub fn code(&self) -> &'static str {
         match self {
-            Rejection::KeyNotFound => "key_not_found",
-            Rejection::PreconditionFailed { .. } => "precondition_failed",
-            Rejection::LedgerNotFound => "ledger_not_found",
-            Rejection::ExistsWithDifferentFields { .. } => "exists_with_different_fields",
-            Rejection::AmountMustNotBeZero => "amount_must_not_be_zero",
-            Rejection::AccountsMustDiffer => "accounts_must_differ",
-            Rejection::DebitAccountNotFound => "debit_account_not_found",
-            Rejection::CreditAccountNotFound => "credit_account_not_found",
-            Rejection::LedgerMismatch => "ledger_mismatch",
-            Rejection::AmountOverflow => "amount_overflow",
-            Rejection::ExceedsCredits { .. } | Rejection::ExceedsCreditsWithHolds { .. } => {
+            Refusal::KeyNotFound => "key_not_found",
+            Refusal::PreconditionFailed { .. } => "precondition_failed",
+            Refusal::LedgerNotFound => "ledger_not_found",
+            Refusal::ExistsWithDifferentFields { .. } => "exists_with_different_fields",
+            Refusal::AmountMustNotBeZero => "amount_must_not_be_zero",
+            Refusal::AccountsMustDiffer => "accounts_must_differ",
+            Refusal::DebitAccountNotFound => "debit_account_not_found",
+            Refusal::CreditAccountNotFound => "credit_account_not_found",
+            Refusal::LedgerMismatch => "ledger_mismatch",
+            Refusal::AmountOverflow => "amount_overflow",
+            Refusal::ExceedsCredits { .. } | Refusal::ExceedsCreditsWithHolds { .. } => {
                 "exceeds_credits"
             }
-            Rejection::ExceedsDebits { .. } | Rejection::ExceedsDebitsWithHolds { .. } => {
+            Refusal::ExceedsDebits { .. } | Refusal::ExceedsDebitsWithHolds { .. } => {
                 "exceeds_debits"
             }
-            Rejection::ChainOpen => "chain_open",
-            Rejection::ChainFailed => "chain_failed",
-            Rejection::IdempotencyKeyReused { .. } => "idempotency_key_reused",
-            Rejection::IdempotencyKeysFull => "idempotency_keys_full",
-            Rejection::WrongKind => "wrong_kind",
-            Rejection::ExceedsRemaining { .. } | Rejection::OnlyPartsLeft { .. } => {
-                "exceeds_remaining"
-            }
-            Rejection::DisputeEnded { .. } => "dispute_ended",
-            Rejection::HoldEnded { .. } | Rejection::LedgerLeftOut { .. } => "hold_ended",
-            Rejection::AccountClosed { .. } => "account_closed",
-            Rejection::AccountNotFound => "account_not_found",
-            Rejection::TransferNotFound => "transfer_not_found",
-            Rejection::MetadataTooLarge => "metadata_too_large",
-            Rejection::LeaseNotFound => "lease_not_found",
-            Rejection::LeaseExists | Rejection::OtherTimeZone => "exists_with_different_fields",
-            Rejection::DuplicateKey => "duplicate_key",
-            Rejection::TxnTooLarge => "txn_too_large",
-            Rejection::Compacted => "history_compacted",
-            Rejection::FutureRevision => "index_not_reached",
-            Rejection::TooManyLeases => "too_many_leases",
-            Rejection::Deferred => "overloaded",
-            Rejection::AccountFrozen { .. } => "account_frozen",
-            Rejection::DateClosed { .. } => "date_closed",
-            Rejection::PartsExceedPayment | Rejection::FixedPartRepeated => "invalid_value",
+            Refusal::ChainOpen => "chain_open",
+            Refusal::ChainFailed => "chain_failed",
+            Refusal::IdempotencyKeyReused { .. } => "idempotency_key_reused",
+            Refusal::IdempotencyKeysFull => "idempotency_keys_full",
+            Refusal::WrongKind => "wrong_kind",
+            Refusal::ExceedsRemaining { .. } | Refusal::OnlyPartsLeft { .. } => "exceeds_remaining",
+            Refusal::DisputeEnded { .. } => "dispute_ended",
+            Refusal::HoldEnded { .. } | Refusal::LedgerLeftOut { .. } => "hold_ended",
+            Refusal::AccountClosed { .. } => "account_closed",
+            Refusal::AccountNotFound => "account_not_found",
+            Refusal::TransferNotFound => "transfer_not_found",
+            Refusal::MetadataTooLarge => "metadata_too_large",
+            Refusal::LeaseNotFound => "lease_not_found",
+            Refusal::LeaseExists | Refusal::OtherTimeZone => "exists_with_different_fields",
+            Refusal::DuplicateKey => "duplicate_key",
+            Refusal::TxnTooLarge => "txn_too_large",
+            Refusal::Compacted => "history_compacted",
+            Refusal::FutureRevision => "index_not_reached",
+            Refusal::TooManyLeases => "too_many_leases",
+            Refusal::Deferred => "overloaded",
+            Refusal::AccountFrozen { .. } => "account_frozen",
+            Refusal::DateClosed { .. } => "date_closed",
+            Refusal::PartsExceedPayment | Refusal::FixedPartRepeated => "invalid_value",
         }
     }
 }

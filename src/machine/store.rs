@@ -27,7 +27,7 @@ use crate::record::holds::{Left, left_row_key, parse_pending};
 use crate::record::keys::KvMeta;
 use crate::record::timers::{Clock, Upcoming, timers_key};
 use crate::row_write::RowKey;
-use crate::stub::{Past, Referred};
+use crate::stub::{Referred, TransferStub};
 
 /// Decodes an auxiliary row that contains one amount, such as a credit limit.
 pub fn parse_amount(row: Option<Vec<u8>>) -> Result<Option<u128>, Fault> {
@@ -55,7 +55,7 @@ pub struct StoredReply {
     pub fingerprint: [u8; crate::id::FINGERPRINT_LEN],
 }
 
-/// Metadata of a stored reply, with its idempotency key. [`Store::oldest_answers`] returns this
+/// Metadata of a stored reply, with its idempotency key. [`Store::oldest_replies`] returns this
 /// type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OldReply {
@@ -135,8 +135,8 @@ pub trait Store {
     /// Commands may ask only for stored replies, because other records leave the journal.
     fn record(&mut self, at: Position) -> Result<Vec<u8>, Fault>;
     /// Returns the stub of the transfer at this position. A position without a transfer is a fault.
-    fn past(&mut self, at: Position) -> Result<Past, Fault> {
-        Past::decode(&self.record(at)?, at)
+    fn stub(&mut self, at: Position) -> Result<TransferStub, Fault> {
+        TransferStub::decode(&self.record(at)?, at)
     }
 
     /// Returns the metadata of a key, or `None` if the key does not exist.
@@ -147,15 +147,15 @@ pub trait Store {
     fn scan_keys(&mut self, range: &KeyRange, each: &mut KeyVisitor<'_>) -> Result<(), Fault>;
 
     /// Returns the stored reply for an idempotency key.
-    fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault>;
+    fn find_reply(&mut self, key: &str) -> Result<Option<StoredReply>, Fault>;
     /// Returns the number of stored replies.
-    fn answer_count(&self) -> u64;
+    fn reply_count(&self) -> u64;
     /// Returns the log time of the oldest stored reply. This is called for every entry, so it
     /// should not read from the disk.
-    fn oldest_answer_ns(&mut self) -> Result<Option<u64>, Fault>;
+    fn oldest_reply_ns(&mut self) -> Result<Option<u64>, Fault>;
     /// Returns the stored replies whose log time is not later than `until_ns`, the oldest first,
     /// but at most `max` of them.
-    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault>;
+    fn oldest_replies(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault>;
 
     /// Returns the value of the auxiliary row with this key.
     fn row(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault>;
@@ -167,9 +167,9 @@ pub trait Store {
     /// holds, pending sums and timers only through this method and the next two, so a store may keep
     /// them in a form of its own.
     fn referred(&mut self, at: Position) -> Result<Referred, Fault> {
-        let past = self.past(at)?;
-        let left = Left::of(self.row(&left_row_key(at))?.as_deref(), past.amount);
-        Ok(Referred::new(&past, left))
+        let stub = self.stub(at)?;
+        let left = Left::of(self.row(&left_row_key(at))?.as_deref(), stub.amount);
+        Ok(Referred::new(&stub, left))
     }
     /// Returns the pending sums of an account that has the mark [`HELD`].
     fn pending(&mut self, account: AccountNumber) -> Result<Balance, Fault> {

@@ -11,12 +11,12 @@ use crate::record::holds::{Left, StepRecord};
 use crate::record::step::Step;
 use crate::record::transfers::TransferRecord;
 use crate::record::{Record, refusal};
-use crate::reply::Rejection;
+use crate::reply::Refusal;
 
 /// The stub of a transfer: everything that later commands can ask about it. It stays on every node
 /// for ever, so its encoding with `postcard` must not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Past {
+pub struct TransferStub {
     /// The id, while the whole record is at hand. It serves only to detect damage.
     #[serde(skip)]
     pub id: Option<String>,
@@ -30,10 +30,10 @@ pub struct Past {
     pub code: u32,
     /// True if the transfer is linked to the next one of its batch.
     pub linked: bool,
-    /// Result of [`Past::hash`] for the original metadata.
+    /// Result of [`TransferStub::hash`] for the original metadata.
     pub metadata: Option<[u8; 16]>,
     /// The remembered refusal. `None` if the transfer was accepted.
-    pub refusal: Option<Rejection>,
+    pub refusal: Option<Refusal>,
     /// Effect of the transfer.
     pub step: Step,
     /// True if the client left the amount out, or if the transfer is a sweep.
@@ -42,35 +42,36 @@ pub struct Past {
     pub ends_ns: u64,
 }
 
-impl Past {
+impl TransferStub {
     /// Returns the stub of `record`, or `None` if it is not the record of a transfer or a step.
-    pub fn of_record(record: &Record<'_>) -> Option<Past> {
+    pub fn of_record(record: &Record<'_>) -> Option<TransferStub> {
         let transfer = record.transfer()?;
-        let mut past = Past {
+        let mut stub = TransferStub {
             accounts: [transfer.debit, transfer.credit],
             missing: [transfer.debit_id, transfer.credit_id].map(str::to_owned),
             amount: transfer.amount,
             code: transfer.code,
             linked: transfer.linked,
-            metadata: Past::hash(transfer.metadata),
-            ..Past::default()
+            metadata: TransferStub::hash(transfer.metadata),
+            ..TransferStub::default()
         };
         let mut pending = [Balance::default(); 2];
         if let Record::Step(record) = record {
-            (past.step, past.all, past.ends_ns) = (record.step, record.all, record.ends_ns);
+            (stub.step, stub.all, stub.ends_ns) = (record.step, record.all, record.ends_ns);
             pending = record.pending;
         }
-        past.refusal = Rejection::remembered_in(transfer, pending);
-        Some(past)
+        stub.refusal = Refusal::remembered_in(transfer, pending);
+        Some(stub)
     }
 
     /// Decodes the record in `bytes`, which is at position `at`. The caller expects a transfer there.
-    pub fn decode(bytes: &[u8], at: Position) -> Result<Past, Fault> {
+    pub fn decode(bytes: &[u8], at: Position) -> Result<TransferStub, Fault> {
         let wrong = |what| Fault::new(format!("record {at}: {what}"));
         let record = Record::decode(bytes).map_err(wrong)?;
-        let past = Past::of_record(&record).ok_or_else(|| wrong("is not a transfer".to_owned()))?;
+        let stub = TransferStub::of_record(&record)
+            .ok_or_else(|| wrong("is not a transfer".to_owned()))?;
         let id = record.transfer().map(|transfer| transfer.id.to_owned());
-        Ok(Past { id, ..past })
+        Ok(TransferStub { id, ..stub })
     }
 
     /// Returns the first 16 bytes of the BLAKE3 hash of `metadata`, or `None` if there is no metadata.
@@ -92,8 +93,8 @@ impl Past {
             linked: self.linked,
             metadata: "",
             // Only the first posting of a refused transaction has a refusal that is not remembered by itself.
-            refusal: self.refusal.map_or(0, |rejection| {
-                rejection.remembered_as().unwrap_or(refusal::CHAIN_FAILED)
+            refusal: self.refusal.map_or(0, |why| {
+                why.remembered_as().unwrap_or(refusal::CHAIN_FAILED)
             }),
             debit_after: Balance::default(),
             credit_after: Balance::default(),
@@ -147,18 +148,18 @@ pub struct Referred {
 
 impl Referred {
     /// Combines the stub of a transfer with its remainder.
-    pub fn new(past: &Past, left: Left) -> Referred {
-        let is_hold = matches!(past.step.recorded(), Step::Hold { .. });
-        let sequel = match past.refusal {
+    pub fn new(stub: &TransferStub, left: Left) -> Referred {
+        let is_hold = matches!(stub.step.recorded(), Step::Hold { .. });
+        let sequel = match stub.refusal {
             None if is_hold => Sequel::CaptureOrVoid,
-            None if past.step.moves() => Sequel::Refund,
+            None if stub.step.moves() => Sequel::Refund,
             None | Some(_) => Sequel::Nothing,
         };
         Referred {
             sequel,
-            accounts: past.accounts,
+            accounts: stub.accounts,
             // The record of a capture also has the end of its hold, which does not limit refunds.
-            ends_ns: if is_hold { past.ends_ns } else { 0 },
+            ends_ns: if is_hold { stub.ends_ns } else { 0 },
             left,
         }
     }

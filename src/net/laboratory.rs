@@ -75,7 +75,7 @@ pub enum Order {
     /// Changes nothing.
     Show,
     /// Replaces all faults.
-    Replace(Plan),
+    Replace(FaultPlan),
     /// Replaces all faults by those of a preset.
     Preset(Preset),
     /// Breaks all connections between two nodes once.
@@ -86,7 +86,7 @@ pub enum Order {
 
 /// A set of faults. Connections and nodes that it does not name have none.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Plan {
+pub struct FaultPlan {
     /// Connections with faults.
     pub links: Vec<LinkState>,
     /// Ids of the nodes to pause.

@@ -205,8 +205,8 @@ mod tests {
         let names = Scripted::new();
         names.answer(None);
         assert_eq!(names.port().await.unwrap_err().to_string(), "no such name");
-        for answer in [Some(1), None] {
-            names.answer(answer);
+        for response in [Some(1), None] {
+            names.answer(response);
             assert_eq!(names.port().await.unwrap(), 1);
             names.settle().await;
         }

@@ -18,13 +18,13 @@ pub(crate) fn log_options() -> log::LogOptions {
     log::LogOptions {
         segment_bytes: 1 << 20,
         cache_bytes: 1 << 20,
-        witness_sync: Duration::from_millis(50),
+        mark_sync: Duration::from_millis(50),
     }
 }
 
 pub(crate) fn state_options() -> state::StateOptions {
     state::StateOptions {
-        seal_journal_bytes: 64 << 20,
+        index_flush_journal_bytes: 64 << 20,
         cache_bytes: 8 << 20,
         accounts_bytes: 1 << 20,
         ..state::StateOptions::default()

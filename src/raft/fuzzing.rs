@@ -76,7 +76,7 @@ fn request(bytes: &[u8]) {
         | Call::CanLead
         | Call::Marks
         | Call::MembershipFormat
-        | Call::Level => {}
+        | Call::ClusterVersion => {}
     }
 }
 

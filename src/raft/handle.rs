@@ -42,7 +42,7 @@ use crate::write::batcher;
 use crate::write::queue::Queue;
 use crate::write::ticks::Ticker;
 
-/// Interval at which a stopping node checks whether all callers have received their answers.
+/// Interval at which a stopping node checks whether all callers have received their responses.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
 
 /// Maximum time that a stopping node waits for its consensus core and its disk to finish.
@@ -208,12 +208,12 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
 
     /// Returns the cluster version as of the last entry that this node has applied: see [`entry::CLUSTER_VERSION`].
     pub fn cluster_version(&self) -> u8 {
-        self.node.state.level()
+        self.node.state.cluster_version()
     }
 
     /// Returns whether this node has applied the lowest cluster version at which it accepts writes.
     pub fn has_lowest_version(&self) -> bool {
-        self.cluster_version() >= self.node.context.options.lowest_level()
+        self.cluster_version() >= self.node.context.options.lowest_version()
     }
 
     /// Returns whether this node leads, but may not have applied all writes that earlier leaders have acknowledged. A read at
@@ -529,7 +529,7 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         })
     }
 
-    /// Stops the node. Refuses new writes, and waits until all callers have received their answers, but at most until `deadline`.
+    /// Stops the node. Refuses new writes, and waits until all callers have received their responses, but at most until `deadline`.
     /// Then stops the core, and closes the state and the log. If the disk is slow, these last steps may take up to ten more
     /// seconds.
     ///
@@ -631,9 +631,12 @@ impl<S: StateStore + Clone> Node<S> {
     /// misunderstand a request that is forwarded to it. A command of the lowest cluster version waits in the queue if the cluster
     /// has not reached even that one, unless an outdated member is in the way.
     fn check_cluster_version(&self, command: &Command<'_>) -> Result<(), WriteError> {
-        let (current, lowest) = (self.state.level(), self.context.options.lowest_level());
+        let (current, lowest) = (
+            self.state.cluster_version(),
+            self.context.options.lowest_version(),
+        );
         let is_blocked = current < lowest && self.health.outdated.check_all().is_err();
-        if is_blocked || command.level() > current.max(lowest) {
+        if is_blocked || command.cluster_version() > current.max(lowest) {
             return Err(WriteError::UpgradePending(String::new()));
         }
         Ok(())

@@ -60,7 +60,7 @@ use crate::health::forwarding::ProbeError;
 use crate::health::{LastContact, PeerContext, contact, quorum_ack_age};
 use crate::members::handshake::{adopt, check_free, identify};
 use crate::members::leadership_transfer::{HandOver, Reason};
-use crate::members::plan::{Plan, Proposal};
+use crate::members::plan::{NextStep, Proposal};
 use crate::network::ask;
 use crate::network::unary::UnaryCall;
 use crate::store::{Raft, StateStore};
@@ -127,7 +127,7 @@ impl Members {
             let member = member.clone();
             // The first plan lacks the data directory of the node, which is known only now.
             planned = self.decide(&change, deadline).await?;
-            if matches!(planned, Plan::Propose(_)) {
+            if matches!(planned, NextStep::Propose(_)) {
                 self.check_client_url(id, &member).await?;
                 // This precedes the question for the cluster version, because a node without a cluster refuses all calls but
                 // the handshake.
@@ -136,9 +136,9 @@ impl Members {
             }
         }
         match planned {
-            Plan::Done => Ok(Changed::Before),
-            Plan::HandOver => Err(self.give_up_leadership(deadline).await),
-            Plan::Propose(proposal) => {
+            NextStep::Done => Ok(Changed::Before),
+            NextStep::HandOver => Err(self.give_up_leadership(deadline).await),
+            NextStep::Propose(proposal) => {
                 tracing::info!("changing the membership: {change}");
                 self.propose(proposal, deadline).await
             }
@@ -148,7 +148,11 @@ impl Members {
     /// Returns the plan for `change`. Some reasons to refuse a change are temporary: a new leader has not heard from the other
     /// nodes yet, or the previous change is almost complete. In these cases, waits for up to one lease until the change is
     /// possible.
-    async fn decide(&self, change: &MemberChange, deadline: Instant) -> Result<Plan, MemberError> {
+    async fn decide(
+        &self,
+        change: &MemberChange,
+        deadline: Instant,
+    ) -> Result<NextStep, MemberError> {
         let patience = deadline.min(now() + self.lease);
         let mut metrics = self.raft.metrics();
         loop {
@@ -188,7 +192,7 @@ impl Members {
         Ok(hello)
     }
 
-    /// Fails if the client URL of `member` leads to another node than `id`. A URL without an answer is accepted, because
+    /// Fails if the client URL of `member` leads to another node than `id`. A URL without a response is accepted, because
     /// it may work only later, or only for the other nodes.
     async fn check_client_url(&self, id: u64, member: &Member) -> Result<(), MemberError> {
         let forwarding = &self.context.health.forwarding;
@@ -549,8 +553,8 @@ async fn judge<S: Future<Output = ()>>(
     stop: impl Fn(String) -> S,
 ) -> Option<String> {
     let stop = &stop;
-    let judged = answers.map(|answer| async move {
-        match answer.await? {
+    let judged = answers.map(|response| async move {
+        match response.await? {
             Verdict::NoMember(why) => Some(why),
             Verdict::Copy(why) => {
                 stop(why).await;

@@ -124,7 +124,7 @@ impl<A> RaftHandle<State, A> {
         page.value(
             "quorate_idempotency_keys",
             "Stored idempotency keys, each with its answer.",
-            state.answers_held()?,
+            state.replies_held()?,
         );
         page.value(
             "quorate_ledger_accounts",
@@ -153,7 +153,7 @@ impl<A> RaftHandle<State, A> {
             "Leases that clients were granted and that have not ended, without those from before cluster version 4.",
             view.lease_count()?,
         );
-        let retention = view.history()?;
+        let retention = view.retention()?;
         page.value(
             "quorate_history_closed_index",
             "Log index of the last entry that has left the journal.",
@@ -385,7 +385,7 @@ fn of_node(page: &mut Metrics, status: &Status, silence_max: Duration) {
 /// Adds metrics of the other members, if this node is the leader. Only the leader knows the progress of the members.
 /// `log_bytes_after` returns the size of all log entries after an index, in bytes.
 ///
-/// If a peer has never answered this leader, its log is assumed to be empty, and the age of its last answer is counted from the time
+/// If a peer has never answered this leader, its log is assumed to be empty, and the age of its last response is counted from the time
 /// when this node became the leader. If these series were absent, the failure of such a peer would go unnoticed.
 fn of_replication(
     page: &mut Metrics,
@@ -462,12 +462,12 @@ fn of_apply(page: &mut Metrics, apply: &state::Stats) {
     page.value(
         "quorate_seals_total",
         "Finished seals, which write recent transfers to sorted tables.",
-        apply.seals,
+        apply.index_flushes,
     );
     page.value(
         "quorate_seal_seconds_total",
         "Time spent on seals, in the background.",
-        apply.seal,
+        apply.index_flush,
     );
     page.value(
         "quorate_journal_bytes_total",

@@ -221,7 +221,7 @@ impl Peer {
             Call::CanLead => report::exchange(&self.context, header.from, cursor).await,
             Call::ReadIndex => self.read_index(header, cursor).await,
             Call::MembershipFormat => rare_response(&convert::MEMBERSHIP_FORMAT),
-            Call::Level => rare_response(&self.context.options.level),
+            Call::ClusterVersion => rare_response(&self.context.options.cluster_version),
             Call::Marks => rare_response(&self.context.marks.all()),
             Call::Fetch => self.fetch(header, cursor).await,
             Call::Hello | Call::Adopt => unreachable!("handshakes carry no header"),

@@ -2,7 +2,7 @@
 //!
 //! Each message to the consensus core can split a batch of writes. Even a hundred thousand reads per second must therefore not
 //! send one message each. Instead, one task per level collects all waiting requests and asks the core once for all of them. It
-//! then waits until the state has applied the required entries, and releases the requests. The answer of the core counts only for
+//! then waits until the state has applied the required entries, and releases the requests. The response of the core counts only for
 //! requests that arrived before the core was asked.
 //!
 //! - *leader*: a quorum confirms this leader after the request has arrived (ReadIndex).
@@ -153,7 +153,7 @@ impl Barriers {
             (ReadLevel::Follower, Some(age_max)) => self.recent(age_max, patience).await?,
             (ReadLevel::Leader, _) if terms.local => match self.read(level, deadline).await {
                 Err(ReadError::NotLeader(_)) => self.recent(Duration::ZERO, deadline).await?,
-                answer => answer?,
+                response => response?,
             },
             _ => self.read(level, deadline).await?,
         };
@@ -303,7 +303,7 @@ impl Checker {
 
     /// Returns whether to serve a lease read because a quorum has answered recently, even if its requests were sent long ago.
     /// This happens only with a deliberate bug for tests ([`quorate_machine::mutants`]). `heard` holds the last answered request, and the
-    /// time when the answer was noticed.
+    /// time when the response was noticed.
     fn heard_lately(&self, heard: &mut (Option<SerdeInstantOf<Types>>, Instant)) -> bool {
         mutants::on(Mutant::LeaseFromReceiveTime) && {
             let metrics = self.raft.metrics();
@@ -325,7 +325,7 @@ impl Checker {
             let left = last.saturating_duration_since(now());
             let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(left);
             match self.check(option, |ack| ack.sent >= began).await {
-                // The core has counted an answer to an older request, so it must be asked again.
+                // The core has counted a response to an older request, so it must be asked again.
                 Err(Refusal::Stale) if now() < last => {}
                 checked => return checked,
             }

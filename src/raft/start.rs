@@ -206,7 +206,12 @@ where
     // A crash may have interrupted the recovery of a lost cluster. If so, the recovery is finished here, before the core reads
     // the log.
     recover::finish(&parts.dir.identity(), &parts.log, &parts.state).await?;
-    recover::skip_revisions(&parts.dir.identity(), &parts.log, parts.options.level).await?;
+    recover::skip_revisions(
+        &parts.dir.identity(),
+        &parts.log,
+        parts.options.cluster_version,
+    )
+    .await?;
     let me = parts.dir.identity().node_id;
     let log_store = LogStore::new(parts.log.clone(), parts.state.clone())
         .counting(me, parts.health.counters.clone());

@@ -20,7 +20,7 @@ use crate::window::{set_age, wait_closed};
 
 pub(crate) fn listen(config: &mut Config) {
     config.etcd_listen = Some("127.0.0.1:0".parse().unwrap());
-    config.raft.cut_every = Duration::from_secs(1);
+    config.raft.truncation_every = Duration::from_secs(1);
 }
 
 pub(crate) fn bytes(text: &str) -> String {

@@ -201,7 +201,7 @@ fn the_feed_is_the_same_from_the_journal_and_from_files_and_names_a_missing_file
         assert_eq!(change(&mut events).await.data["metadata"]["note"], "x");
 
         // A restart empties the memory that clients share.
-        let cuts = |config: &mut Config| config.raft.cut_every = Duration::from_secs(1);
+        let cuts = |config: &mut Config| config.raft.truncation_every = Duration::from_secs(1);
         nodes.restart_with(1, cuts).await;
         let open = pages(&nodes, 1, "/v1/feed?", "0").await;
         assert_eq!(open.len(), 3 + 9000 + 8);

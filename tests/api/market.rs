@@ -40,9 +40,9 @@ pub(crate) fn with(mut object: Value, mut more: Value) -> Value {
 }
 
 fn configure(config: &mut Config, cluster_version: u8) {
-    config.raft.level = cluster_version;
+    config.raft.cluster_version = cluster_version;
     config.require_tokens = true;
-    config.raft.cut_every = Duration::from_secs(1);
+    config.raft.truncation_every = Duration::from_secs(1);
 }
 
 impl Market {

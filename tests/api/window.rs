@@ -44,7 +44,7 @@ pub(crate) fn transfer(id: &str) -> Value {
 /// Forms a cluster with the accounts `a` and `b` that closes its journal within seconds. Its nodes also look for files in `archive`.
 pub(crate) async fn cluster(count: u64, archive: &tempfile::TempDir) -> Nodes {
     let nodes = Nodes::formed_with(count, |config| {
-        config.raft.cut_every = Duration::from_secs(1);
+        config.raft.truncation_every = Duration::from_secs(1);
         config.raft.history_dirs = Some(archive.path().display().to_string());
     })
     .await;
@@ -308,7 +308,7 @@ fn an_operator_changes_one_limit_and_keeps_the_others() {
 fn a_snapshot_does_not_keep_old_values_on_the_disk() {
     run(async {
         let nodes = Nodes::formed_with(1, |config| {
-            config.raft.cut_every = Duration::from_secs(1);
+            config.raft.truncation_every = Duration::from_secs(1);
             config.raft.snapshots.log_bytes = 32 << 20;
         })
         .await;

@@ -7,7 +7,7 @@ use quorate_machine::day::{Day, DayStart};
 use quorate_machine::disputes::{Claim, DisputeCommand};
 use quorate_machine::entry::{self, Entry};
 use quorate_machine::idempotency::fingerprint;
-use quorate_machine::notes::{Label, Role, Source, Statement};
+use quorate_machine::notes::{Intent, Label, Role, Source};
 use quorate_machine::postings::{Posting, PostingTerms, Share, Tie};
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, Change, ChangeOf, ChangeRecord, Changed, Command,
@@ -229,13 +229,9 @@ fn terms(name: &str, numbers: &Numbers, which: usize) -> PostingTerms {
             is_forced: drawn & 64 != 0,
             is_reversal: drawn & 8 != 0,
             is_optional: drawn & 16 != 0,
-            statement: [
-                Statement::Chargeback,
-                Statement::NoChargeback,
-                Statement::Win,
-            ]
-            .get(drawn % 5)
-            .copied(),
+            intent: [Intent::Chargeback, Intent::NoChargeback, Intent::Win]
+                .get(drawn % 5)
+                .copied(),
             source: [Source::Available, Source::Owed, Source::AvailableAndOwed][drawn % 7 % 3],
         },
         tie: [Tie::First, Tie::Sibling, Tie::Part][drawn / 3 % 3],
@@ -399,13 +395,13 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
             code: numbers.code,
             limits: limits(numbers.small[2]),
         }),
-        Record::Answered(ReplyRecord {
+        Record::ReplyStored(ReplyRecord {
             key: &ids[3],
             fingerprint: [numbers.small[3]; 32],
             time_ns: numbers.account[3],
             reply: &texts.value,
         }),
-        Record::AnswerForgotten(ForgottenRecord {
+        Record::ReplyForgotten(ForgottenRecord {
             key: &ids[4],
             at: Position {
                 index: numbers.account[3],
@@ -518,7 +514,7 @@ fn check_entry(bytes: &[u8]) -> Result<(), TestCaseError> {
     if let Ok((stamp_ns, commands)) = read(bytes) {
         let mut again = entry::assemble(&commands, stamp_ns);
         // The damage can also have turned the entry into one that raises the cluster version.
-        again[1] = Entry::parse(bytes).map_or(0, |entry| entry.level);
+        again[1] = Entry::parse(bytes).map_or(0, |entry| entry.cluster_version);
         if bytes[2] != 0 {
             entry::save_space(&mut again, bytes[1]);
         }

@@ -1,18 +1,18 @@
 //! The reply of the model when an id is taken.
 
 use quorate_machine::reply::fields;
-use quorate_machine::{Balance, Rejection, TransferResult, refusal};
+use quorate_machine::{Balance, Refusal, TransferResult, refusal};
 
 use crate::model::{Does, Taken, Transfer};
 
 /// The refusal of an id that is taken by something else, in the fields that differ.
-pub(crate) fn existing(bits: &[(bool, u16)]) -> Option<Rejection> {
+pub(crate) fn existing(bits: &[(bool, u16)]) -> Option<Refusal> {
     let fields: u16 = bits
         .iter()
         .filter(|(different, _)| *different)
         .map(|(_, bit)| bit)
         .sum();
-    (fields != 0).then_some(Rejection::ExistsWithDifferentFields { fields })
+    (fields != 0).then_some(Refusal::ExistsWithDifferentFields { fields })
 }
 
 /// The reply to a transfer whose id is taken.
@@ -55,14 +55,12 @@ pub(crate) fn again(taken: &Taken, transfer: &Transfer) -> TransferResult {
         (Some(rejection), _) => TransferResult::Refused(rejection),
         (None, None) => TransferResult::Exists(taken.at),
         (None, Some(refusal::DEBIT_ACCOUNT_NOT_FOUND)) => {
-            TransferResult::Refused(Rejection::DebitAccountNotFound)
+            TransferResult::Refused(Refusal::DebitAccountNotFound)
         }
         (None, Some(refusal::CREDIT_ACCOUNT_NOT_FOUND)) => {
-            TransferResult::Refused(Rejection::CreditAccountNotFound)
+            TransferResult::Refused(Refusal::CreditAccountNotFound)
         }
-        (None, Some(refusal::AMOUNT_OVERFLOW)) => {
-            TransferResult::Refused(Rejection::AmountOverflow)
-        }
+        (None, Some(refusal::AMOUNT_OVERFLOW)) => TransferResult::Refused(Refusal::AmountOverflow),
         (None, Some(refusal::EXCEEDS_CREDITS)) => {
             TransferResult::Refused(too_much(true, debit, held))
         }
@@ -71,9 +69,9 @@ pub(crate) fn again(taken: &Taken, transfer: &Transfer) -> TransferResult {
         }
         (None, Some(number @ (refusal::DEBIT_ACCOUNT_CLOSED | refusal::CREDIT_ACCOUNT_CLOSED))) => {
             let is_debit = number == refusal::DEBIT_ACCOUNT_CLOSED;
-            TransferResult::Refused(Rejection::AccountClosed { is_debit })
+            TransferResult::Refused(Refusal::AccountClosed { is_debit })
         }
-        (None, Some(refusal::CHAIN_FAILED)) => TransferResult::Refused(Rejection::ChainFailed),
+        (None, Some(refusal::CHAIN_FAILED)) => TransferResult::Refused(Refusal::ChainFailed),
         (None, Some(other)) => panic!("the model never remembers {other}"),
     }
 }
@@ -93,29 +91,29 @@ fn keeps(transfer: &Transfer) -> bool {
 }
 
 /// The refusal of the debit account or of the credit account, whose limit would be exceeded.
-pub(crate) fn too_much(is_debit: bool, balance: Balance, pending: Balance) -> Rejection {
+pub(crate) fn too_much(is_debit: bool, balance: Balance, pending: Balance) -> Refusal {
     match (is_debit, pending.debits, pending.credits) {
-        (true, 0, _) => Rejection::ExceedsCredits { balance },
-        (true, pending, _) => Rejection::ExceedsCreditsWithHolds { balance, pending },
-        (false, _, 0) => Rejection::ExceedsDebits { balance },
-        (false, _, pending) => Rejection::ExceedsDebitsWithHolds { balance, pending },
+        (true, 0, _) => Refusal::ExceedsCredits { balance },
+        (true, pending, _) => Refusal::ExceedsCreditsWithHolds { balance, pending },
+        (false, _, 0) => Refusal::ExceedsDebits { balance },
+        (false, _, pending) => Refusal::ExceedsDebitsWithHolds { balance, pending },
     }
 }
 
 /// The refusals that are for ever.
-pub(crate) fn number(rejection: &Rejection) -> Option<u16> {
+pub(crate) fn number(rejection: &Refusal) -> Option<u16> {
     match rejection {
-        Rejection::DebitAccountNotFound => Some(refusal::DEBIT_ACCOUNT_NOT_FOUND),
-        Rejection::CreditAccountNotFound => Some(refusal::CREDIT_ACCOUNT_NOT_FOUND),
-        Rejection::AmountOverflow => Some(refusal::AMOUNT_OVERFLOW),
-        Rejection::ExceedsCredits { .. } | Rejection::ExceedsCreditsWithHolds { .. } => {
+        Refusal::DebitAccountNotFound => Some(refusal::DEBIT_ACCOUNT_NOT_FOUND),
+        Refusal::CreditAccountNotFound => Some(refusal::CREDIT_ACCOUNT_NOT_FOUND),
+        Refusal::AmountOverflow => Some(refusal::AMOUNT_OVERFLOW),
+        Refusal::ExceedsCredits { .. } | Refusal::ExceedsCreditsWithHolds { .. } => {
             Some(refusal::EXCEEDS_CREDITS)
         }
-        Rejection::ExceedsDebits { .. } | Rejection::ExceedsDebitsWithHolds { .. } => {
+        Refusal::ExceedsDebits { .. } | Refusal::ExceedsDebitsWithHolds { .. } => {
             Some(refusal::EXCEEDS_DEBITS)
         }
-        Rejection::AccountClosed { is_debit: true } => Some(refusal::DEBIT_ACCOUNT_CLOSED),
-        Rejection::AccountClosed { is_debit: false } => Some(refusal::CREDIT_ACCOUNT_CLOSED),
+        Refusal::AccountClosed { is_debit: true } => Some(refusal::DEBIT_ACCOUNT_CLOSED),
+        Refusal::AccountClosed { is_debit: false } => Some(refusal::CREDIT_ACCOUNT_CLOSED),
         _ => None,
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use quorate_machine::reply::{Existence, fields};
 use quorate_machine::{
-    Balance, Ending, Expect, KvMeta, Limits, ModIndex, Position, Rejection, Replayed, Reply,
+    Balance, Ending, Expect, KvMeta, Limits, ModIndex, Position, Refusal, Replayed, Reply,
     TransferResult, refusal,
 };
 use serde::de::DeserializeOwned;
@@ -93,7 +93,7 @@ pub(crate) struct Used {
 const DAY_NS: u64 = 86_400_000_000_000;
 
 /// The reply to a transfer whose id belongs to a transaction with other postings.
-const OTHER_CHAIN: TransferResult = TransferResult::Refused(Rejection::ExistsWithDifferentFields {
+const OTHER_CHAIN: TransferResult = TransferResult::Refused(Refusal::ExistsWithDifferentFields {
     fields: fields::LINKED,
 });
 
@@ -241,7 +241,7 @@ impl Model {
                     return reply;
                 }
                 let Some((meta, _)) = self.key(key) else {
-                    return Reply::Rejected(Rejection::KeyNotFound);
+                    return Reply::Refused(Refusal::KeyNotFound);
                 };
                 self.writes.push(Write {
                     key: key.clone(),
@@ -281,7 +281,7 @@ impl Model {
                     index,
                     reply: Box::new(used.reply.clone()),
                 }),
-                false => Reply::Rejected(Rejection::IdempotencyKeyReused {
+                false => Reply::Refused(Refusal::IdempotencyKeyReused {
                     index,
                     time_ns: used.time_ns,
                 }),
@@ -329,7 +329,7 @@ impl Model {
             (Expect::At(wanted), Some(current)) => wanted == current,
             _ => false,
         };
-        (!ok).then_some(Reply::Rejected(Rejection::PreconditionFailed { current }))
+        (!ok).then_some(Reply::Refused(Refusal::PreconditionFailed { current }))
     }
 
     fn create_ledger(&mut self, id: &str, asset: &str, scale: u8) -> Reply {
@@ -355,7 +355,7 @@ impl Model {
                         credits: turnover,
                     },
                 };
-                existing(&bits).map_or(existed, Reply::Rejected)
+                existing(&bits).map_or(existed, Reply::Refused)
             }
         }
     }
@@ -383,14 +383,14 @@ impl Model {
                 existence: Existence::Existed,
                 balance: self.balance(id),
             };
-            return existing(&bits).map_or(existed, Reply::Rejected);
+            return existing(&bits).map_or(existed, Reply::Refused);
         }
         if !self.ledgers.iter().any(|held| held.0 == *ledger) {
-            return Reply::Rejected(Rejection::LedgerNotFound);
+            return Reply::Refused(Refusal::LedgerNotFound);
         }
         if let Some(credit_limit) = credit_limit {
             if ![1, 2].contains(&limits.to_bits()) {
-                return Reply::Rejected(Rejection::WrongKind);
+                return Reply::Refused(Refusal::WrongKind);
             }
             self.first_credit_limits.insert(id.clone(), credit_limit);
             self.position();
@@ -411,15 +411,15 @@ impl Model {
 
     fn change(&mut self, of: &Object, set: &str, closed: Option<bool>) -> Reply {
         let refusal = match of {
-            Object::Account(id) if self.account(id).is_none() => Some(Rejection::AccountNotFound),
+            Object::Account(id) if self.account(id).is_none() => Some(Refusal::AccountNotFound),
             Object::Transfer(id) => match self.taken_as(id) {
-                None => Some(Rejection::TransferNotFound),
-                Some(taken) => taken.refused.map(|_| Rejection::WrongKind),
+                None => Some(Refusal::TransferNotFound),
+                Some(taken) => taken.refused.map(|_| Refusal::WrongKind),
             },
             Object::Account(_) => None,
         };
         if let Some(rejection) = refusal {
-            return Reply::Rejected(rejection);
+            return Reply::Refused(rejection);
         }
         let before = (self.metadata(of), self.is_closed(of));
         self.changes.push((of.clone(), set.to_owned(), closed));
@@ -437,7 +437,7 @@ impl Model {
         credit_limit: Option<u128>,
     ) -> Reply {
         let Some(first) = self.account(id).map(|account| account.3.to_bits()) else {
-            return Reply::Rejected(Rejection::AccountNotFound);
+            return Reply::Refused(Refusal::AccountNotFound);
         };
         let before = self.limit_bits(id);
         let after = bits.unwrap_or(before);
@@ -446,7 +446,7 @@ impl Model {
         if before & !after != 0
             || credit_limit.or(self.credit_limit(id)).is_some() && after != widened
         {
-            return Reply::Rejected(Rejection::WrongKind);
+            return Reply::Refused(Refusal::WrongKind);
         }
         let reply = self.change(&Object::Account(id.to_owned()), set, closed);
         if reply != Reply::Changed {
@@ -607,9 +607,9 @@ impl Model {
                 let last = group.len() - 1;
                 results.extend((0..group.len()).map(|member| {
                     TransferResult::Refused(if member == last {
-                        Rejection::ChainOpen
+                        Refusal::ChainOpen
                     } else {
-                        Rejection::ChainFailed
+                        Refusal::ChainFailed
                     })
                 }));
             } else {
@@ -651,7 +651,7 @@ impl Model {
                                 {
                                     TransferResult::Exists(taken.at)
                                 }
-                                _ => TransferResult::Refused(Rejection::ChainFailed),
+                                _ => TransferResult::Refused(Refusal::ChainFailed),
                             }
                         })
                         .collect();
@@ -675,7 +675,7 @@ impl Model {
         if let Some(all) = exist.collect() {
             return all;
         }
-        let failed = TransferResult::Refused(Rejection::ChainFailed);
+        let failed = TransferResult::Refused(Refusal::ChainFailed);
         let reason = replies.iter().position(|reply| {
             matches!(reply, Some(TransferResult::Refused(_))) && *reply != Some(failed)
         });
@@ -694,10 +694,7 @@ impl Model {
     /// The result, and whether it is a new decision.
     fn one(&mut self, transfer: &Transfer) -> (TransferResult, bool) {
         if transfer.amount == 0 && transfer.does.of().is_none() {
-            return (
-                TransferResult::Refused(Rejection::AmountMustNotBeZero),
-                true,
-            );
+            return (TransferResult::Refused(Refusal::AmountMustNotBeZero), true);
         }
         if let Some(taken) = self.taken_as(&transfer.id) {
             let result = again(taken, transfer);
@@ -705,7 +702,7 @@ impl Model {
             let is_mixed = transfer.linked && is_transaction;
             return match result {
                 TransferResult::Exists(_) if is_mixed => (OTHER_CHAIN, false),
-                TransferResult::Refused(Rejection::ChainFailed) => (OTHER_CHAIN, false),
+                TransferResult::Refused(Refusal::ChainFailed) => (OTHER_CHAIN, false),
                 result => (result, false),
             };
         }
@@ -719,16 +716,16 @@ impl Model {
     }
 
     /// Returns the amount that the transfer moves, holds or releases, or the reason for its refusal.
-    fn decide(&self, transfer: &Transfer) -> Result<u128, Rejection> {
+    fn decide(&self, transfer: &Transfer) -> Result<u128, Refusal> {
         if transfer.debit == transfer.credit {
-            return Err(Rejection::AccountsMustDiffer);
+            return Err(Refusal::AccountsMustDiffer);
         }
         let debit = self.account(&transfer.debit);
-        let debit = debit.ok_or(Rejection::DebitAccountNotFound)?;
+        let debit = debit.ok_or(Refusal::DebitAccountNotFound)?;
         let credit = self.account(&transfer.credit);
-        let credit = credit.ok_or(Rejection::CreditAccountNotFound)?;
+        let credit = credit.ok_or(Refusal::CreditAccountNotFound)?;
         if debit.1 != credit.1 {
-            return Err(Rejection::LedgerMismatch);
+            return Err(Refusal::LedgerMismatch);
         }
         let mut amount = match transfer.does.of() {
             Some(of) => self.usable(of, transfer)?,
@@ -737,7 +734,7 @@ impl Model {
         if !matches!(transfer.does, Does::Capture { .. } | Does::Void { .. }) {
             for (account, is_debit) in [(&transfer.debit, true), (&transfer.credit, false)] {
                 if self.is_closed(&Object::Account(account.clone())) {
-                    return Err(Rejection::AccountClosed { is_debit });
+                    return Err(Refusal::AccountClosed { is_debit });
                 }
             }
         }
@@ -751,7 +748,7 @@ impl Model {
         }
         // No account can hold more than moved in its ledger.
         if transfer.does.moves() && u128::MAX - self.turnover(&debit.1) < amount {
-            return Err(Rejection::AmountOverflow);
+            return Err(Refusal::AmountOverflow);
         }
         if matches!(transfer.does, Does::Capture { .. } | Does::Void { .. }) {
             // The limits have counted this money since it was held.
@@ -762,7 +759,7 @@ impl Model {
         let debits = (balance.debits + pending.debits).checked_add(amount);
         let credits = (other.credits + awaited.credits).checked_add(amount);
         let (Some(debits), Some(credits)) = (debits, credits) else {
-            return Err(Rejection::AmountOverflow);
+            return Err(Refusal::AmountOverflow);
         };
         let may_owe = |id| self.credit_limit(id).unwrap_or(0);
         if self.limit_bits(&debit.0) & 1 != 0
@@ -779,7 +776,7 @@ impl Model {
     }
 
     /// How much of the transfer `of` a step uses, or why it may not.
-    fn usable(&self, of: &str, step: &Transfer) -> Result<u128, Rejection> {
+    fn usable(&self, of: &str, step: &Transfer) -> Result<u128, Refusal> {
         let earlier = self.find(of);
         let is_hold = matches!(earlier.transfer.does, Does::Hold { .. });
         let fits = match step.does {
@@ -787,16 +784,16 @@ impl Model {
             _ => is_hold,
         };
         if earlier.refused.is_some() || !fits {
-            return Err(Rejection::WrongKind);
+            return Err(Refusal::WrongKind);
         }
         if let Some(how) = self.ended(of).filter(|_| is_hold) {
-            return Err(Rejection::HoldEnded { how });
+            return Err(Refusal::HoldEnded { how });
         }
         let remaining = self.left(of);
         match step.amount {
             0 if remaining > 0 => Ok(remaining),
             1.. if step.amount <= remaining => Ok(step.amount),
-            _ => Err(Rejection::ExceedsRemaining { remaining }),
+            _ => Err(Refusal::ExceedsRemaining { remaining }),
         }
     }
 

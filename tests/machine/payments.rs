@@ -12,7 +12,7 @@ use quorate_machine::postings::{self, PostingTerms, Share, Tie, WHOLE_SHARE};
 use quorate_machine::store::parse_row;
 use quorate_machine::{
     AccountRef, Change, ChangeOf, Command, Freeze, FreezeCommand, Limits, Memory, NewAccount,
-    NewLedger, NewTransfer, Position, Rejection, Reply, Step, Store, TransferResult,
+    NewLedger, NewTransfer, Position, Refusal, Reply, Step, Store, TransferResult,
 };
 
 use crate::draw::{CASES, for_some};
@@ -20,8 +20,8 @@ use crate::history::assert_rebuilds;
 use crate::market::draw::{Dealer, Dice};
 use crate::market::model::Market;
 use crate::market::{
-    ACCOUNTS, Deal, Kind, LEDGER, Order, Part, Posting, Receipt, Role, Rules, Side, Source,
-    Statement, Subject, Sweep, Transaction, posting_id,
+    ACCOUNTS, Deal, Intent, Kind, LEDGER, Order, Part, Posting, Receipt, Role, Rules, Side, Source,
+    Subject, Sweep, Transaction, posting_id,
 };
 
 /// Number of deals in a history.
@@ -146,17 +146,17 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
         is_forced: order.force,
         is_reversal: order.reversal,
         is_optional: order.sweep == Some(Sweep::Optional),
-        statement: None,
+        intent: None,
         source: match order.source {
             Source::Available => notes::Source::Available,
             Source::Owed => notes::Source::Owed,
             Source::Both => notes::Source::AvailableAndOwed,
         },
     };
-    let statement = order.statement.map(|said| match said {
-        Statement::Chargeback => notes::Statement::Chargeback,
-        Statement::NoChargeback => notes::Statement::NoChargeback,
-        Statement::Win => notes::Statement::Win,
+    let intent = order.statement.map(|said| match said {
+        Intent::Chargeback => notes::Intent::Chargeback,
+        Intent::NoChargeback => notes::Intent::NoChargeback,
+        Intent::Win => notes::Intent::Win,
     });
     let mut group = Vec::new();
     for payment in model.payments(order) {
@@ -188,7 +188,7 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
             };
             let terms = PostingTerms {
                 label: Label {
-                    statement: statement.filter(|_| place == 0),
+                    intent: intent.filter(|_| place == 0),
                     ..label(earlier.name.clone(), earlier.role)
                 },
                 tie,
@@ -229,14 +229,14 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
 fn recorded(store: &mut Memory, positions: &[Position]) -> Vec<Posting> {
     let mut postings: Vec<Posting> = Vec::new();
     for &at in positions {
-        let past = store.past(at).expect("a transfer");
+        let stub = store.stub(at).expect("a transfer");
         let mut row = |kind: ByPosition| store.row(&kind.key(at)).expect("memory does not fail");
         let Note { label, part_of, .. } =
             parse_row(&row(ByPosition::Notes).expect("a note")).expect("it decodes");
         assert_eq!(row(ByPosition::Forced).is_some(), label.is_forced);
-        assert_eq!(past.linked, Some(&at) != positions.last());
+        assert_eq!(stub.linked, Some(&at) != positions.last());
         let kind =
-            serde_json::from_value(past.step.name().unwrap_or("transfer").into()).expect("a kind");
+            serde_json::from_value(stub.step.name().unwrap_or("transfer").into()).expect("a kind");
         if kind == Kind::Transfer && label.role.is_some() {
             assert_eq!(
                 part_of,
@@ -248,11 +248,11 @@ fn recorded(store: &mut Memory, positions: &[Position]) -> Vec<Posting> {
         }
         postings.push(Posting {
             kind,
-            accounts: past
+            accounts: stub
                 .accounts
                 .map(|number| store.account_id(number).expect("an account")),
-            amount: past.amount.try_into().expect("a small amount"),
-            id: past.id.expect("a whole record"),
+            amount: stub.amount.try_into().expect("a small amount"),
+            id: stub.id.expect("a whole record"),
             name: label.name,
             role: label.role.map(|role| {
                 if role == notes::Role::Fee {
@@ -263,7 +263,7 @@ fn recorded(store: &mut Memory, positions: &[Position]) -> Vec<Posting> {
             }),
             forced: label.is_forced,
             reversal: label.is_reversal,
-            code: past.code,
+            code: stub.code,
         });
     }
     postings
@@ -304,8 +304,8 @@ fn post(store: &mut Memory, model: &Market, request: &Transaction) -> Receipt {
             TransferResult::Refused(rejection) => {
                 assert!(positions.is_empty(), "a transaction is half posted");
                 match rejection {
-                    Rejection::ChainFailed => {}
-                    Rejection::PartsExceedPayment => return Err("parts_exceed_payment".to_owned()),
+                    Refusal::ChainFailed => {}
+                    Refusal::PartsExceedPayment => return Err("parts_exceed_payment".to_owned()),
                     cause => return Err(cause.code().to_owned()),
                 }
             }
@@ -357,7 +357,7 @@ pub(crate) fn apply(store: &mut Memory, model: &Market, deal: &Deal) -> Receipt 
     };
     match reply {
         Reply::Changed => Ok(Vec::new()),
-        Reply::Rejected(rejection) => Err(rejection.code().to_owned()),
+        Reply::Refused(rejection) => Err(rejection.code().to_owned()),
         other => panic!("{other:?}"),
     }
 }
@@ -483,7 +483,7 @@ fn a_transfer_without_a_date_has_the_day_of_its_entry() {
     }
     let last_entry = store.applied() - 1;
     execute(&mut store, close("1971-02-01", last_entry));
-    let refused = Reply::Rejected(Rejection::DateClosed {
+    let refused = Reply::Refused(Refusal::DateClosed {
         before: Day::parse("1971-02-01").expect("a date"),
     });
     for (id, metadata, due) in [
@@ -619,14 +619,17 @@ fn reversals_and_optional_postings_need_cluster_version_6() {
             is_optional,
             ..Label::default()
         };
-        assert_eq!(Command::Postings(vec![plain, second]).level(), due);
+        assert_eq!(
+            Command::Postings(vec![plain, second]).cluster_version(),
+            due
+        );
     }
 }
 
 #[test]
 fn statements_and_owed_amounts_need_cluster_version_7() {
     let stating = Label {
-        statement: Some(notes::Statement::NoChargeback),
+        intent: Some(notes::Intent::NoChargeback),
         ..Label::default()
     };
     let owing = Label {
@@ -639,6 +642,6 @@ fn statements_and_owed_amounts_need_cluster_version_7() {
             ..PostingTerms::default()
         };
         let posting = requested(["bank:eur", "ann:eur"], 1, 0, Step::Transfer, terms);
-        assert_eq!(Command::Postings(vec![posting]).level(), 7);
+        assert_eq!(Command::Postings(vec![posting]).cluster_version(), 7);
     }
 }

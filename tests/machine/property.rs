@@ -11,7 +11,7 @@ use quorate_machine::store::{
 };
 use quorate_machine::{
     AccountRef, Change, ChangeOf, Command, Expect, KeyRecord, KeyedCommand, KvDelete, KvMeta,
-    KvPut, Memory, NewAccount, NewLedger, NewTransfer, Position, Record, Rejection, Reply, Step,
+    KvPut, Memory, NewAccount, NewLedger, NewTransfer, Position, Record, Refusal, Reply, Step,
     Store, TransferResult, account_pair_key, changed_pair_key, entry, metadata_key, parse_metadata,
     parse_pending,
 };
@@ -276,9 +276,9 @@ fn check_state(store: &mut Memory, model: &Model) -> Result<(), TestCaseError> {
             model.key(key)
         );
     }
-    prop_assert_eq!(store.answer_count(), model.used.len() as u64);
+    prop_assert_eq!(store.reply_count(), model.used.len() as u64);
     for key in IDEMPOTENCY_KEYS {
-        let found = store.find_answer(key).expect("memory does not fail");
+        let found = store.find_reply(key).expect("memory does not fail");
         let used = model.used.iter().find(|used| used.key == key);
         prop_assert_eq!(
             found.map(|reply| (reply.at, reply.time_ns)),
@@ -380,7 +380,7 @@ impl Seen {
         for reply in replies {
             self.count("commands");
             match reply {
-                Reply::Rejected(rejection) => self.count(rejection.code()),
+                Reply::Refused(rejection) => self.count(rejection.code()),
                 Reply::Transfers(results) => results
                     .iter()
                     .for_each(|result| self.count(name_result(result))),
@@ -476,14 +476,14 @@ fn compare(histories: &impl Strategy<Value = History>, names: &[&str]) {
             let asks: &Vec<_> = &known.collect();
             sent.extend(asks.iter().cloned());
             let bytes = encode(&mut store, asks, stamp_ns);
-            let held = store.answer_count();
+            let held = store.reply_count();
             let outcome = store
                 .apply(index, &bytes)
                 .map_err(|fault| TestCaseError::fail(fault.to_string()))?;
             let plain: Vec<Ask> = asks.iter().map(|(ask, _)| ask.clone()).collect();
             prop_assert_eq!(&outcome.replies, &model.entry(index, stamp_ns, &plain));
             seen.add(&outcome.replies);
-            if store.answer_count() < held {
+            if store.reply_count() < held {
                 seen.count("forgotten");
             }
             check_state(&mut store, &model)?;
@@ -582,11 +582,11 @@ fn without_positions(reply: &Reply) -> String {
             };
             results.iter().map(result).collect::<Vec<_>>().join(" ")
         }
-        Reply::Rejected(Rejection::PreconditionFailed { .. }) => "precondition".to_owned(),
-        Reply::Rejected(Rejection::IdempotencyKeyReused { .. }) => "reused".to_owned(),
+        Reply::Refused(Refusal::PreconditionFailed { .. }) => "precondition".to_owned(),
+        Reply::Refused(Refusal::IdempotencyKeyReused { .. }) => "reused".to_owned(),
         Reply::Replayed(before) => format!("replayed {}", without_positions(&before.reply)),
         Reply::Changed => "changed".to_owned(),
-        Reply::Rejected(_)
+        Reply::Refused(_)
         | Reply::Ledger { .. }
         | Reply::Account { .. }
         | Reply::Keys { .. }
@@ -646,7 +646,7 @@ fn how_commands_are_gathered_into_entries_does_not_matter() {
                 .filter(|bytes| {
                     !matches!(
                         Record::decode(bytes),
-                        Ok(Record::Key(KeyRecord::Put(_)) | Record::Answered(_))
+                        Ok(Record::Key(KeyRecord::Put(_)) | Record::ReplyStored(_))
                     )
                 })
                 .collect();

@@ -31,7 +31,7 @@ use quorate_machine::reply::{Existence, fields};
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, ChangeOf, Command, Expect, ForgottenRecord, KeyRecord,
     KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX,
-    Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Position, Record, Rejection, Reply,
+    Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Position, Record, Refusal, Reply,
     ReplyRecord, Step, Store, TransferRecord, TransferResult, entry,
 };
 
@@ -376,13 +376,13 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
             | ChangeOf::CreditLimit { id, .. }
             | ChangeOf::Limits { id, .. } => id,
         },
-        Command::Window(_) | Command::Cut { .. } => "journal",
+        Command::Retention(_) | Command::Truncation { .. } => "journal",
         Command::Keys(_) | Command::KeysFrom(_) | Command::SkipRevisions { .. } => "keys",
         Command::Backups(_) => "backups",
         Command::Keyed(once) => return write_reply(out, &once.command, reply),
     };
     match reply {
-        Reply::Rejected(rejection) => {
+        Reply::Refused(rejection) => {
             let name = if name.is_empty() { "batch" } else { name };
             line(out, format_args!("{name}: {}", show_rejection(rejection)))
         }
@@ -435,25 +435,25 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
     }
 }
 
-fn show_rejection(rejection: &Rejection) -> String {
+fn show_rejection(rejection: &Refusal) -> String {
     let code = rejection.code();
     match rejection {
-        Rejection::PreconditionFailed { current: Some(at) } => format!("{code} (current {at})"),
-        Rejection::ExistsWithDifferentFields { fields: bits } => {
+        Refusal::PreconditionFailed { current: Some(at) } => format!("{code} (current {at})"),
+        Refusal::ExistsWithDifferentFields { fields: bits } => {
             format!(
                 "{code} ({})",
                 fields::names(*bits).collect::<Vec<_>>().join(", ")
             )
         }
-        Rejection::IdempotencyKeyReused { index, time_ns } => {
+        Refusal::IdempotencyKeyReused { index, time_ns } => {
             format!("{code} (in entry {index} at {time_ns})")
         }
-        Rejection::ExceedsCredits { balance } | Rejection::ExceedsDebits { balance } => {
+        Refusal::ExceedsCredits { balance } | Refusal::ExceedsDebits { balance } => {
             format!("{code} ({})", show_balance(balance))
         }
-        Rejection::LedgerLeftOut { how } => format!("{code} (its ledger is {})", how.name()),
-        Rejection::OnlyPartsLeft { .. } => format!("{code} (only parts are left)"),
-        Rejection::FixedPartRepeated => format!("{code} (fixed part repeated)"),
+        Refusal::LedgerLeftOut { how } => format!("{code} (its ledger is {})", how.name()),
+        Refusal::OnlyPartsLeft { .. } => format!("{code} (only parts are left)"),
+        Refusal::FixedPartRepeated => format!("{code} (fixed part repeated)"),
         _ => code.to_owned(),
     }
 }
@@ -516,7 +516,7 @@ fn show_record(record: &Record<'_>) -> String {
                 limits.to_bits()
             )
         }
-        Record::Answered(ReplyRecord {
+        Record::ReplyStored(ReplyRecord {
             key,
             fingerprint,
             time_ns,
@@ -528,12 +528,12 @@ fn show_record(record: &Record<'_>) -> String {
             let unset = format!(", revisions: {:?}", quorate_machine::Revisions::default());
             format!("answered {key} ({hex}...) at {time_ns}: {reply:?}").replace(&unset, "")
         }
-        Record::AnswerForgotten(ForgottenRecord { key, at }) => {
+        Record::ReplyForgotten(ForgottenRecord { key, at }) => {
             format!("forgot {key}, answered at {at}")
         }
         Record::StoodStill { total_ns } => format!("stood still for {total_ns} ns"),
-        Record::Window(_)
-        | Record::Cut { .. }
+        Record::Retention(_)
+        | Record::Truncation { .. }
         | Record::Key(KeyRecord::Was(_))
         | Record::Row(..)
         | Record::LedgerRow(..)

@@ -129,7 +129,7 @@ impl Node {
 
     /// Moves all entries so far to a period file.
     fn archive(&mut self) {
-        self.execute(Command::Cut { last: self.index() });
+        self.execute(Command::Truncation { last: self.index() });
         let began = Instant::now();
         while !self.state.archive_next(&|| true).unwrap() {
             assert!(began.elapsed() < Duration::from_secs(60));

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use quorate_net::laboratory::{
-    Faults, LinkState, Message, NodeProcess, Order, Plan, Preset, ProcessState, Refusal, Reply,
+    FaultPlan, Faults, LinkState, Message, NodeProcess, Order, Preset, ProcessState, Refusal, Reply,
 };
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -151,9 +151,9 @@ impl LaboratoryServer {
                     let detail = "the preset needs a cluster of three nodes";
                     return Err(invalid("/preset", detail));
                 }
-                let plan = Plan {
+                let plan = FaultPlan {
                     links: links(preset, &ids, leader).ok_or(Refusal::NoLeader)?,
-                    ..Plan::default()
+                    ..FaultPlan::default()
                 };
                 self.replace(&plan, from).await?;
                 *in_force = Some(preset);
@@ -190,7 +190,7 @@ impl LaboratoryServer {
     }
 
     /// Replaces all faults by those of `plan`.
-    async fn replace(&self, plan: &Plan, from: u64) -> Result<(), Refusal> {
+    async fn replace(&self, plan: &FaultPlan, from: u64) -> Result<(), Refusal> {
         let mut links = BTreeMap::new();
         for (place, link) in plan.links.iter().enumerate() {
             let pointer = format!("/links/{place}/nodes");

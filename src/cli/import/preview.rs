@@ -17,7 +17,7 @@ use quorate_machine::day::Day;
 use quorate_machine::id::{self, AccountNumber};
 use quorate_machine::{
     AccountRecord, AccountRef, Balance, Change, ChangeOf, Command, Fault, Freeze, FreezeCommand,
-    LedgerRecord, Limits, Memory, Record, Rejection, Reply, Step, Store as _, TransferRecord,
+    LedgerRecord, Limits, Memory, Record, Refusal, Reply, Step, Store as _, TransferRecord,
     TransferResult, entry, refusal,
 };
 use serde::Serialize;
@@ -82,7 +82,7 @@ pub async fn run(
             }
             match results.last_mut() {
                 Some(first) if is_posting => {
-                    let is_cause = |code| code != Rejection::ChainFailed.code();
+                    let is_cause = |code| code != Refusal::ChainFailed.code();
                     if told.code.as_deref().is_some_and(is_cause) {
                         (first.row.code, first.row.detail) = (told.code, told.detail);
                     }
@@ -251,7 +251,7 @@ fn ledgers(accounts: &Accounts, moved: &BTreeMap<&str, (u64, u128)>) -> Vec<Ledg
 
 fn detail(
     transfer: &NewTransfer,
-    rejection: &Rejection,
+    rejection: &Refusal,
     known: Option<&TransferState>,
     accounts: &Accounts,
 ) -> String {
@@ -274,13 +274,13 @@ fn detail(
         )
     };
     match rejection {
-        Rejection::DebitAccountNotFound => format!("the account {debit} does not exist"),
-        Rejection::CreditAccountNotFound => format!("the account {credit} does not exist"),
-        Rejection::ExceedsCredits { balance } => too_little(debit, balance),
-        Rejection::ExceedsDebits { balance } => too_little(credit, balance),
-        Rejection::AccountFrozen { is_debit: true } => format!("{debit} is frozen for debits"),
-        Rejection::AccountFrozen { is_debit: false } => format!("{credit} is frozen for credits"),
-        Rejection::DateClosed { before } => format!("the days before {before} are closed"),
+        Refusal::DebitAccountNotFound => format!("the account {debit} does not exist"),
+        Refusal::CreditAccountNotFound => format!("the account {credit} does not exist"),
+        Refusal::ExceedsCredits { balance } => too_little(debit, balance),
+        Refusal::ExceedsDebits { balance } => too_little(credit, balance),
+        Refusal::AccountFrozen { is_debit: true } => format!("{debit} is frozen for debits"),
+        Refusal::AccountFrozen { is_debit: false } => format!("{credit} is frozen for credits"),
+        Refusal::DateClosed { before } => format!("the days before {before} are closed"),
         _ => rejection.code().replace('_', " "),
     }
 }

@@ -28,7 +28,7 @@ pub async fn list_payments(global: &Global, ask: &Ask, by: Option<By>, length: L
         for body in value.postings {
             postings.push(shown(global, &mut units, body).await);
         }
-        let value = Payment {
+        let value = TransactionRow {
             id: value.id,
             postings,
         };
@@ -65,7 +65,7 @@ async fn list_postings(global: &Global, ask: &Ask, length: Length) -> Result {
         .map(drop)
 }
 
-const COLUMNS: &[Column<Payment>] = &[
+const COLUMNS: &[Column<TransactionRow>] = &[
     ("ID", |row| row.id.clone()),
     ("NAMES", |row| {
         row.each(|own| optional(own.body.name.as_ref()))
@@ -102,16 +102,16 @@ const COLUMNS: &[Column<Payment>] = &[
 ];
 
 /// The further column of a list by date.
-const DATE: Column<Payment> = ("DATE", |row| {
+const DATE: Column<TransactionRow> = ("DATE", |row| {
     row.each(|own| optional(own.body.date.as_ref()))
 });
 
-struct Payment {
+struct TransactionRow {
     id: String,
     postings: Vec<ShownTransfer>,
 }
 
-impl Payment {
+impl TransactionRow {
     /// Returns true if `posting` belongs to another one. A token may see a fee without its payment.
     fn is_part(&self, posting: &ShownTransfer) -> bool {
         let is_listed = |id: &String| self.postings.iter().any(|other| other.body.id == *id);

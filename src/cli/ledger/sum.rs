@@ -12,7 +12,7 @@ use crate::cli::arguments::checked_id;
 use crate::cli::format::{Format, decode, footer, print_body, table};
 use crate::cli::list::print_spreadsheet;
 use crate::cli::output::{Result, note, print};
-use crate::cli::past::{Past, ReportPeriod};
+use crate::cli::past::{PastFlags, ReportPeriod};
 use crate::cli::unit::Unit;
 
 /// The commands that add up accounts.
@@ -31,7 +31,7 @@ The balance is debits minus credits if all its accounts have the debit side, and
         #[command(flatten)]
         tree: Tree,
         #[command(flatten)]
-        past: Past,
+        past: PastFlags,
     },
     /// Add up the debits and credits of a period, by prefix and by code.
     #[command(after_help = "Examples:

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use quorate_client::api::transfers::TransferBody;
 use quorate_interchange::journal::DATE;
 
-use super::payments::Payment;
+use super::payments::PostedTransaction;
 use crate::cli::Global;
 use crate::cli::output::{Result, note};
 use crate::cli::past::has_time_zone;
@@ -23,7 +23,11 @@ fn has_own_date(row: &TransferBody) -> bool {
 
 impl Dates {
     /// Returns the date for the undo of `payment`, if it has one that stays.
-    pub async fn of(&mut self, global: &Global, payment: &Payment) -> Result<Option<String>> {
+    pub async fn of(
+        &mut self,
+        global: &Global,
+        payment: &PostedTransaction,
+    ) -> Result<Option<String>> {
         let moved = || {
             payment
                 .postings

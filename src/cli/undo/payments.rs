@@ -24,7 +24,7 @@ pub enum Grouping {
 }
 
 /// Postings that were posted together, and so must be reversed together.
-pub struct Payment {
+pub struct PostedTransaction {
     /// The id of the transaction, or of the first transfer of the chain.
     pub id: String,
     pub grouping: Grouping,
@@ -61,7 +61,7 @@ pub struct Payments<'a> {
     to_ns: u64,
     rows: Rows<TransactionBody>,
     /// The payment that has shown the end of the previous one.
-    ahead: Option<Payment>,
+    ahead: Option<PostedTransaction>,
     /// The files that were skipped so far.
     pub gaps: Vec<MissingFile>,
 }
@@ -105,7 +105,7 @@ impl<'a> Payments<'a> {
     }
 
     /// Returns the next older payments, or none at the end.
-    pub async fn next_batch(&mut self) -> Result<Vec<Payment>, Error> {
+    pub async fn next_batch(&mut self) -> Result<Vec<PostedTransaction>, Error> {
         let (mut batch, mut count) = (Vec::new(), 0);
         while count < BATCH_POSTINGS
             && let Some(payment) = self.next_payment().await?
@@ -120,9 +120,9 @@ impl<'a> Payments<'a> {
     }
 
     /// Joins the transfers of a chain, which the node lists one by one.
-    async fn next_payment(&mut self) -> Result<Option<Payment>, Error> {
+    async fn next_payment(&mut self) -> Result<Option<PostedTransaction>, Error> {
         while let Some(mut older) = self.next_listed().await? {
-            let is_linked = |newer: &mut Payment| {
+            let is_linked = |newer: &mut PostedTransaction| {
                 older.grouping == Grouping::Chain
                     && newer.grouping != Grouping::PartlyHidden
                     && newer.postings[0].created_index == older.postings[0].created_index
@@ -138,7 +138,7 @@ impl<'a> Payments<'a> {
         Ok(self.ahead.take())
     }
 
-    async fn next_listed(&mut self) -> Result<Option<Payment>, Error> {
+    async fn next_listed(&mut self) -> Result<Option<PostedTransaction>, Error> {
         while self.incident.from_ns < self.to_ns {
             match self.rows.next().await {
                 Ok(None) => break,
@@ -149,7 +149,7 @@ impl<'a> Payments<'a> {
                         .any(|row| self.incident.contains(row)) =>
                 {
                     let grouping = self.grouping_of(&listed).await?;
-                    return Ok(Some(Payment {
+                    return Ok(Some(PostedTransaction {
                         id: listed.id,
                         grouping,
                         postings: listed.postings,

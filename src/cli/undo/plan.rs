@@ -7,7 +7,7 @@ use quorate_machine::id::{is_posting, posting};
 use quorate_machine::kinds::Kind;
 use quorate_machine::postings::{Refundable, refunds_of_parts};
 
-use super::payments::{Grouping, Payment};
+use super::payments::{Grouping, PostedTransaction};
 use super::tree::left_of;
 
 /// The reason why something is not reversed.
@@ -63,14 +63,14 @@ impl Action {
 }
 
 /// A transfer to take back.
-pub struct Target {
+pub struct UndoneTransfer {
     pub transfer: TransferBody,
     pub action: Action,
     /// In minor units.
     pub amount: u128,
 }
 
-impl Target {
+impl UndoneTransfer {
     /// Returns the step for `of`, which stands for the transfer or for its whole transaction.
     pub fn step(&self, of: &str) -> NewPosting {
         match &self.action {
@@ -115,7 +115,7 @@ pub struct Mark {
 
 /// The undo of one payment.
 #[derive(Default)]
-pub struct Plan {
+pub struct UndoPlan {
     /// The id of the new transaction.
     pub id: String,
     /// The id of the payment.
@@ -123,7 +123,7 @@ pub struct Plan {
     /// The date of the payment, unless it can still move or is known to be closed.
     pub date: Option<String>,
     /// The transfers to take back, in this order.
-    pub targets: Vec<Target>,
+    pub targets: Vec<UndoneTransfer>,
     /// Set if the whole transaction stands for exactly the targets.
     is_whole: bool,
     pub marks: Vec<Mark>,
@@ -131,13 +131,13 @@ pub struct Plan {
     pub obstacles: Vec<(TransferBody, Reason)>,
 }
 
-impl Plan {
+impl UndoPlan {
     /// Returns a plan without an id and without targets.
-    pub fn new(payment: &Payment, date: Option<String>) -> Plan {
-        Plan {
+    pub fn new(payment: &PostedTransaction, date: Option<String>) -> UndoPlan {
+        UndoPlan {
             of: payment.id.clone(),
             date,
-            ..Plan::default()
+            ..UndoPlan::default()
         }
     }
 
@@ -148,7 +148,7 @@ impl Plan {
             Action::Void | Action::Refund | Action::Reverse => left_of(transfer),
         };
         if amount > 0 {
-            self.targets.push(Target {
+            self.targets.push(UndoneTransfer {
                 transfer: transfer.clone(),
                 action,
                 amount,
@@ -161,7 +161,7 @@ impl Plan {
     }
 
     /// Returns the plan that leaves the whole payment as it is, because of `transfer`.
-    pub fn abandoned(mut self, transfer: &TransferBody, reason: Reason) -> Plan {
+    pub fn abandoned(mut self, transfer: &TransferBody, reason: Reason) -> UndoPlan {
         self.leave(transfer, reason);
         self.targets.clear();
         self.marks.clear();
@@ -175,7 +175,7 @@ impl Plan {
     }
 
     /// Completes a plan whose targets were added from the last posting of `payment` to the first.
-    pub fn arrange(&mut self, payment: &Payment) {
+    pub fn arrange(&mut self, payment: &PostedTransaction) {
         let open = || payment.postings.iter().rev().filter(|row| left_of(row) > 0);
         let mut families = payment.postings.chunk_by(|_, next| next.part_of.is_some());
         self.is_whole = payment.grouping == Grouping::Transaction
@@ -190,7 +190,7 @@ impl Plan {
     }
 
     /// Returns the target and the value of `of` for each step.
-    pub fn steps(&self) -> Vec<(&Target, String)> {
+    pub fn steps(&self) -> Vec<(&UndoneTransfer, String)> {
         let first = &self.targets[0];
         let is_uniform = self
             .targets
@@ -202,7 +202,7 @@ impl Plan {
         }
         let mut targets = Vec::from_iter(&self.targets);
         // A payee needs the refunded money back before it can pay the parts again.
-        let is_paid_again = |part: &&Target, next: &&Target| {
+        let is_paid_again = |part: &&UndoneTransfer, next: &&UndoneTransfer| {
             let payee = &part.transfer.credit_account;
             let next = &next.transfer;
             let next_payee = if next.role.is_some() {

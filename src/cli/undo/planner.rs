@@ -19,8 +19,8 @@ use quorate_machine::calendar::rfc3339;
 use quorate_machine::kinds::Kind;
 
 use super::incident::{Incident, UNDO_AUTHOR, UNDO_PREFIX, is_marked_for, undone_author};
-use super::payments::{Grouping, Payment};
-use super::plan::{Action, Mark, Plan, Reason};
+use super::payments::{Grouping, PostedTransaction};
+use super::plan::{Action, Mark, Reason, UndoPlan};
 use super::tree::{Reader, Steps, left_of};
 use crate::cli::arguments::transaction_of;
 
@@ -89,9 +89,13 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns the plan for `payment`, which counts on `date`. It has no targets if nothing is left to reverse.
-    pub async fn plan(&self, payment: Payment, date: Option<String>) -> Result<Plan, Error> {
+    pub async fn plan(
+        &self,
+        payment: PostedTransaction,
+        date: Option<String>,
+    ) -> Result<UndoPlan, Error> {
         let first = &payment.postings[0];
-        let mut plan = Plan::new(&payment, date);
+        let mut plan = UndoPlan::new(&payment, date);
         if payment.grouping == Grouping::PartlyHidden {
             let detail = format!("the token may not read all postings of {}", payment.id);
             return Ok(plan.abandoned(first, Reason::new("forbidden", detail)));
@@ -119,7 +123,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns an id for `plan` that no remembered refusal has taken.
-    async fn id_for(&self, payment: &Payment, plan: &Plan) -> Result<String, Error> {
+    async fn id_for(&self, payment: &PostedTransaction, plan: &UndoPlan) -> Result<String, Error> {
         // The position is short, whatever the id of the payment is.
         let first = &payment.postings[0];
         let stem = format!("{UNDO_PREFIX}{}.{}", first.created_index, first.seq);
@@ -140,7 +144,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Adds to `plan` what the posting `wrong` needs.
-    async fn add(&self, wrong: &TransferBody, plan: &mut Plan) -> Result<Verdict, Error> {
+    async fn add(&self, wrong: &TransferBody, plan: &mut UndoPlan) -> Result<Verdict, Error> {
         match self.cover(wrong).await? {
             Cover::Missing => {}
             Cover::Planned => return Ok(Verdict::Proceed),
@@ -192,7 +196,7 @@ impl<'a> Planner<'a> {
         &self,
         wrong: &TransferBody,
         undone: &TransferBody,
-        plan: &mut Plan,
+        plan: &mut UndoPlan,
     ) -> Result<(), Error> {
         // A transfer has no date if its metadata is in a missing period file.
         if wrong.date.is_some()
@@ -208,7 +212,7 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    fn add_hold(&self, steps: &Steps, hold: &TransferBody, plan: &mut Plan) {
+    fn add_hold(&self, steps: &Steps, hold: &TransferBody, plan: &mut UndoPlan) {
         plan.take(hold, Action::Void);
         let is_kept = |step: &&TransferBody| left_of(step) > 0 && !self.incident.contains(step);
         for capture in steps.of(hold).filter(is_kept) {
@@ -220,7 +224,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn add_reversal(&self, steps: &Steps, reversal: &TransferBody, plan: &mut Plan) -> Verdict {
+    fn add_reversal(&self, steps: &Steps, reversal: &TransferBody, plan: &mut UndoPlan) -> Verdict {
         let kept = |why| {
             Verdict::Stay(stays(
                 "reversal_kept",
@@ -249,7 +253,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn add_tree(&self, steps: &Steps, root: &TransferBody, plan: &mut Plan) -> Verdict {
+    fn add_tree(&self, steps: &Steps, root: &TransferBody, plan: &mut UndoPlan) -> Verdict {
         let restored = self.restored_amount(steps, root);
         if restored == 0 {
             plan.take(root, Action::against(root));

@@ -8,7 +8,7 @@ use quorate_interchange::journal::DATE;
 use serde::Serialize;
 
 use super::incident::{Incident, UNDO_AUTHOR, UNDO_INDEX, UNDO_OF};
-use super::plan::{Action, Mark, Plan, Reason, only};
+use super::plan::{Action, Mark, Reason, UndoPlan, only};
 use crate::cli::Global;
 
 /// What has become of a plan.
@@ -23,7 +23,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    fn of(plan: &Plan, row: BatchResult<'_>) -> Outcome {
+    fn of(plan: &UndoPlan, row: BatchResult<'_>) -> Outcome {
         match row.result {
             BatchFate::Created | BatchFate::Exists => Outcome::Posted,
             BatchFate::Refused
@@ -54,7 +54,7 @@ pub struct Poster<'a> {
 
 impl Poster<'_> {
     /// Writes the marks of `plan`. A mark that the cluster refuses becomes an obstacle.
-    pub async fn mark(&self, plan: &mut Plan) -> Result<(), Error> {
+    pub async fn mark(&self, plan: &mut UndoPlan) -> Result<(), Error> {
         for Mark { transfer, index } in std::mem::take(&mut plan.marks) {
             let change = Change {
                 metadata: [(UNDO_INDEX.to_owned(), Some(index.to_string()))].into(),
@@ -77,7 +77,7 @@ impl Poster<'_> {
 
     /// Returns the outcomes of the first `plans`, at least of one. A node rejects a whole batch that
     /// is too large or has one forbidden posting, so such a batch is shortened.
-    pub async fn post_some(&self, mut plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
+    pub async fn post_some(&self, mut plans: &[UndoPlan]) -> Result<Vec<Outcome>, Error> {
         loop {
             let reason = match self.post(plans).await {
                 Ok(outcomes) => return Ok(outcomes),
@@ -90,7 +90,7 @@ impl Poster<'_> {
         }
     }
 
-    fn terms(&self, plan: &Plan) -> TransactionTerms {
+    fn terms(&self, plan: &UndoPlan) -> TransactionTerms {
         let mut steps = plan.steps().into_iter().map(|(target, of)| {
             // An undo opens no dispute and wins none, and it withdraws a wrong chargeback.
             let step = match target.action {
@@ -113,7 +113,7 @@ impl Poster<'_> {
         }
     }
 
-    async fn post(&self, plans: &[Plan]) -> Result<Vec<Outcome>, Error> {
+    async fn post(&self, plans: &[UndoPlan]) -> Result<Vec<Outcome>, Error> {
         let batch = Batch {
             transactions: plans.iter().map(|plan| self.terms(plan)).collect(),
         };

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::incident::Incident;
 use super::payments::MissingFile;
-use super::plan::{Plan, Reason, Target};
+use super::plan::{Reason, UndoPlan, UndoneTransfer};
 use super::post::Outcome;
 use crate::cli::Global;
 use crate::cli::format::{Column, Csv, Format, Table, optional, show};
@@ -122,7 +122,7 @@ impl<'a> Report<'a> {
     }
 
     /// Adds what no reversal can take back. Every plan must come here.
-    pub async fn add_obstacles(&mut self, plans: &[Plan]) -> Result {
+    pub async fn add_obstacles(&mut self, plans: &[UndoPlan]) -> Result {
         self.pass.payments += plans.len();
         for (transfer, reason) in plans.iter().flat_map(|plan| &plan.obstacles) {
             let line = self.line(transfer, transfer.amount).await;
@@ -132,7 +132,7 @@ impl<'a> Report<'a> {
     }
 
     /// Adds the `outcomes` of the first `plans`.
-    pub async fn add_outcomes(&mut self, plans: &[Plan], outcomes: &[Outcome]) -> Result {
+    pub async fn add_outcomes(&mut self, plans: &[UndoPlan], outcomes: &[Outcome]) -> Result {
         let mut lines = Vec::new();
         for (plan, outcome) in plans.iter().zip(outcomes) {
             for target in &plan.targets {
@@ -186,9 +186,9 @@ impl<'a> Report<'a> {
 
     async fn count(
         &mut self,
-        Target {
+        UndoneTransfer {
             transfer, amount, ..
-        }: &Target,
+        }: &UndoneTransfer,
     ) {
         if transfer.kind() == Kind::Hold {
             self.voids += 1;

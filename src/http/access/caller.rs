@@ -185,8 +185,8 @@ impl Caller {
                 ChangeOf::Transfer { .. } => self.check(WRITE_LEDGER),
             },
             // The endpoint of the window has checked the client, and no endpoint creates the other two.
-            Command::Window(_)
-            | Command::Cut { .. }
+            Command::Retention(_)
+            | Command::Truncation { .. }
             | Command::SkipRevisions { .. }
             | Command::Backups(_) => Ok(()),
             Command::Keyed(once) => self.check_command(&once.command),

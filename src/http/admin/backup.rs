@@ -109,8 +109,8 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
     let (index, len) = (backup.index(), encryption.saved_size(backup.size()));
     tracing::info!(index, bytes = len, "sending a backup");
     let media_type = if encryption.encrypts() { BYTES } else { TAR };
-    let answer = Response::stream(media_type, body(backup, encryption)).of_length(len);
-    Ok(answer.read(&permit.up_to(index)))
+    let response = Response::stream(media_type, body(backup, encryption)).of_length(len);
+    Ok(response.read(&permit.up_to(index)))
 }
 
 /// Returns the encryption of a backup. The node applies it itself, so that no client can save plain text by omission.

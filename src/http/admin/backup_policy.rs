@@ -57,7 +57,7 @@ async fn change(app: &Shared, call: &ClientRequest, command: BackupCommand) -> R
     let deadline = call.body_deadline()?;
     read_object(&call.body, |_| ())?;
     let written = app.raft.write(&Command::Backups(command), deadline).await?;
-    if let Reply::Rejected(_) = written.reply {
+    if let Reply::Refused(_) = written.reply {
         // The state learns of the backups only after the leader has reached its target.
         let own = app.raft.backup_status();
         if let Some(status) = own.filter(|status| !status.target.is_empty()) {

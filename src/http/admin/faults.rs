@@ -1,7 +1,7 @@
 //! The endpoints that create and heal faults in a local cluster. Only nodes of `quorate dev` have them. Each node passes the
 //! requests on to the laboratory ([`quorate_net::laboratory`]), which knows all nodes.
 
-use quorate_net::laboratory::{DELAY_MS_MAX, Faults, LinkState, Order, Plan, Preset, Refusal};
+use quorate_net::laboratory::{DELAY_MS_MAX, FaultPlan, Faults, LinkState, Order, Preset, Refusal};
 use serde_json::json;
 
 use crate::access::{ADMIN, READ_CLUSTER};
@@ -91,7 +91,7 @@ pub fn read_plan(fields: &mut Fields<'_, '_>) -> Order {
     let preset = fields
         .about("A set of faults for three nodes, instead of the other fields.")
         .choice("preset", Preset::NAMES, Preset::parse);
-    let plan = Plan {
+    let plan = FaultPlan {
         links: fields
             .about("Faults of the connections between two nodes.")
             .objects("links", false, None, read_link_state),
@@ -143,7 +143,7 @@ async fn replace(app: &Shared, call: &ClientRequest) -> Result {
 
 async fn heal(app: &Shared, call: &ClientRequest) -> Result {
     call.no_params()?;
-    order(app, Order::Replace(Plan::default())).await
+    order(app, Order::Replace(FaultPlan::default())).await
 }
 
 async fn reset(app: &Shared, call: &ClientRequest) -> Result {
@@ -165,11 +165,11 @@ async fn order(app: &Shared, order: Order) -> Result {
     let laboratory = app.laboratory.as_ref();
     let laboratory = laboratory.expect("only nodes with a laboratory have these endpoints");
     let leader = app.raft.standing().leader.map(|(id, _)| id);
-    let answer = laboratory.order(order, leader).await.map_err(|error| {
+    let response = laboratory.order(order, leader).await.map_err(|error| {
         let detail = format!("the process `quorate dev` does not answer: {error}");
         ApiError::new(Code::Internal, detail)
     })?;
-    match answer {
+    match response {
         Ok(faults) => Ok(Response::json(&faults)),
         Err(Refusal::Invalid { pointer, detail }) => {
             Err(ApiError::invalid(Place::Pointer(pointer), detail))

@@ -183,10 +183,10 @@ pub fn lines(checks: &[Check]) -> Response {
         }
     }
     let good = checks.iter().all(|(_, wrong)| wrong.is_none());
-    let answer = plain_text(text);
+    let response = plain_text(text);
     match good {
-        true => answer,
-        false => answer.status(StatusCode::SERVICE_UNAVAILABLE),
+        true => response,
+        false => response.status(StatusCode::SERVICE_UNAVAILABLE),
     }
 }
 

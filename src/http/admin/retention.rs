@@ -10,9 +10,9 @@ use quorate_client::api::retention::{PeriodFile, PeriodsBody, RetentionBody, age
 use quorate_client::api::schema;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::{self, Units};
-use quorate_machine::{Command, Window};
+use quorate_machine::{Command, Retention};
 use quorate_raft::ReadLevel;
-use quorate_storage::state::{At, Period, Retention, View};
+use quorate_storage::state::{At, Period, RetentionStatus, View};
 use serde_json::json;
 
 use crate::access::{BACKUP, CHANGE_CLUSTER, READ_CLUSTER};
@@ -101,15 +101,15 @@ pub fn routes() -> Routes {
         )
 }
 
-fn retention_body(retention: Retention) -> RetentionBody {
-    let Window {
+fn retention_body(retention: RetentionStatus) -> RetentionBody {
+    let Retention {
         age_ns,
         entries,
         bytes,
-    } = retention.window;
+    } = retention.limits;
     RetentionBody {
         age: match age_ns {
-            Window::FOREVER => FOREVER.to_owned(),
+            Retention::FOREVER => FOREVER.to_owned(),
             _ => units::format(age_ns, AGES),
         },
         entries,
@@ -133,7 +133,7 @@ fn parse(text: &str, units: Units) -> Option<u64> {
 /// Parses an age, and returns it in nanoseconds.
 fn age(text: &str) -> Option<u64> {
     match text.strip_suffix('d') {
-        _ if text == FOREVER => Some(Window::FOREVER),
+        _ if text == FOREVER => Some(Retention::FOREVER),
         // The same age in hours must not have more than six digits.
         Some(digits) if digits.len() <= 4 => parse(text, DAYS),
         _ => parse(text, AGES),
@@ -150,9 +150,9 @@ struct NamedLimits {
 impl NamedLimits {
     /// Returns the window that replaces `present`. Fails if a default would lower a limit, because the next cut would then delete old
     /// values that the operator has chosen to keep.
-    fn replacing(&self, present: Window) -> Result<Window> {
-        let limit = |name: &str, named: Option<u64>, of: fn(Window) -> u64| {
-            let default = of(Window::default());
+    fn replacing(&self, present: Retention) -> Result<Retention> {
+        let limit = |name: &str, named: Option<u64>, of: fn(Retention) -> u64| {
+            let default = of(Retention::default());
             if named.is_none() && default < of(present) {
                 let detail = format!(
                     "{name:?} is left out, and its default is below the present limit: name it, as GET /v1/history shows it"
@@ -164,10 +164,10 @@ impl NamedLimits {
             }
             Ok(named.unwrap_or(default))
         };
-        Ok(Window {
-            age_ns: limit("age", self.age_ns, |window| window.age_ns)?,
-            entries: limit("entries", self.entries, |window| window.entries)?,
-            bytes: limit("bytes", self.bytes, |window| window.bytes)?,
+        Ok(Retention {
+            age_ns: limit("age", self.age_ns, |limits| limits.age_ns)?,
+            entries: limit("entries", self.entries, |limits| limits.entries)?,
+            bytes: limit("bytes", self.bytes, |limits| limits.bytes)?,
         })
     }
 }
@@ -189,7 +189,7 @@ fn read(fields: &mut Fields<'_, '_>) -> NamedLimits {
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let permit = app.permit(call, call.only_read_terms()?).await?;
     let read = |view: &View| {
-        view.history().map(|value| At {
+        view.retention().map(|value| At {
             index: value.index,
             value,
         })
@@ -203,12 +203,19 @@ async fn set(app: &Shared, call: &ClientRequest) -> Result {
     let named = read_object(&call.body, read)?;
     app.raft.read(ReadLevel::Leader, deadline).await?;
     let reader = app.state.reader();
-    let present = reader.read(Cost::Short, |view| Ok(view.history()?)).await?;
-    let window = named.replacing(present.window)?;
-    let written = app.raft.write(&Command::Window(window), deadline).await?;
-    let retention = reader.read(Cost::Short, |view| Ok(view.history()?)).await?;
-    let retention = Retention {
-        window,
+    let present = reader
+        .read(Cost::Short, |view| Ok(view.retention()?))
+        .await?;
+    let limits = named.replacing(present.limits)?;
+    let written = app
+        .raft
+        .write(&Command::Retention(limits), deadline)
+        .await?;
+    let retention = reader
+        .read(Cost::Short, |view| Ok(view.retention()?))
+        .await?;
+    let retention = RetentionStatus {
+        limits,
         index: written.index,
         ..retention
     };
@@ -261,6 +268,6 @@ async fn send(app: &Shared, call: &ClientRequest) -> Result {
         };
         tokio::task::spawn_blocking(read).await?
     });
-    let answer = Response::stream(BYTES, Body::from_stream(pieces));
-    Ok(answer.of_length(period.bytes))
+    let response = Response::stream(BYTES, Body::from_stream(pieces));
+    Ok(response.of_length(period.bytes))
 }

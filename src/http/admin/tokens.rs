@@ -12,7 +12,7 @@ use quorate_client::api::schema;
 use quorate_client::api::tokens::{NewToken, Token, Tokens};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::units::nanos;
-use quorate_machine::{ACCESS_KEY, Command, Expect, KvPut, Rejection, Reply, VALUE_LEN_MAX};
+use quorate_machine::{ACCESS_KEY, Command, Expect, KvPut, Refusal, Reply, VALUE_LEN_MAX};
 use quorate_raft::ReadLevel;
 use quorate_storage::now_ns;
 use serde_json::json;
@@ -177,8 +177,8 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
     })
     .await?;
     let url = format!("{TOKENS}{}", draft.name);
-    let answer = Response::json(&NewToken { about, secret }).status(StatusCode::CREATED);
-    Ok(location(answer.index(index), &url))
+    let response = Response::json(&NewToken { about, secret }).status(StatusCode::CREATED);
+    Ok(location(response.index(index), &url))
 }
 
 async fn rotate(app: &Shared, call: &ClientRequest) -> Result {
@@ -270,8 +270,8 @@ async fn change<T>(
         });
         let written = app.raft.write(&command, deadline).await?;
         match written.reply {
-            Reply::Rejected(Rejection::PreconditionFailed { .. }) => {}
-            Reply::Rejected(_) => return Err(ApiError::refused(&written)),
+            Reply::Refused(Refusal::PreconditionFailed { .. }) => {}
+            Reply::Refused(_) => return Err(ApiError::refused(&written)),
             _ => return Ok((edited, written.index)),
         }
     }

@@ -163,7 +163,7 @@ async fn show_file(_: &Shared, call: &ClientRequest) -> Result {
     Ok(Response::bytes(file.media, file.text.into()))
 }
 
-/// Returns an answer with a page that can run only the scripts of this node, and send requests only to the nodes of the cluster.
+/// Returns a response with a page that can run only the scripts of this node, and send requests only to the nodes of the cluster.
 fn page(app: &Shared, text: String) -> Response {
     let members = app.raft.status().members;
     let urls: String = members

@@ -3,7 +3,7 @@
 //! A request counts what it holds in a [`Share`] of `bodies_bytes_max`. Work that can take long runs in a [`Turn`], outside the async
 //! threads. There are only a few turns, so they also bound the memory that such work needs before its result can be counted.
 //!
-//! No request waits for memory while it has a turn or a part of its answer, so requests cannot deadlock. A read whose answer does not fit
+//! No request waits for memory while it has a turn or a part of its response, so requests cannot deadlock. A read whose response does not fit
 //! gives everything back, waits in order of arrival ([`Budget::reserve`]), and starts again. Only a download has memory while it waits
 //! for its next part: [`Kept`], which never stops a large share that is alone.
 
@@ -73,13 +73,13 @@ impl Taken {
 /// The use of memory. Each purpose leaves room for the later ones, whose refusal costs more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// The rows and the answer of a read.
+    /// The rows and the response of a read.
     Read,
     /// A piece of a watch or a feed.
     Stream,
     /// A request, and what is parsed from it.
     Request,
-    /// The result of work that is done, such as the answer to a write. It may overdraw the budget, which stops other large requests.
+    /// The result of work that is done, such as the response to a write. It may overdraw the budget, which stops other large requests.
     Finished,
 }
 
@@ -272,7 +272,7 @@ impl Share {
     }
 
     /// Attaches this share to `bytes`, and frees what exceeds their length. The rest is freed when the last reference to the bytes is
-    /// dropped. For an answer, this happens once it has been sent.
+    /// dropped. For a response, this happens once it has been sent.
     pub fn hold(mut self, bytes: Bytes) -> Bytes {
         self.shrink_to(bytes.len());
         Bytes::from_owner(Held {
@@ -377,7 +377,7 @@ pub fn convert<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
 pub struct Drawn {
     /// The body, and what was parsed from it.
     pub request: Option<Share>,
-    /// The rows of a read, and then its answer.
+    /// The rows of a read, and then its response.
     pub answer: Option<Share>,
     /// The turn in which the rest of the handler runs.
     pub turn: Option<Turn>,

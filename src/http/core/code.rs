@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 pub use quorate_client::api::problem::Outcome;
-use quorate_machine::Rejection;
+use quorate_machine::Refusal;
 
 /// A row of the table of error codes.
 pub struct Row {
@@ -443,9 +443,9 @@ codes! {
 impl Code {
     /// Returns the error code for a command that the state machine refused. The code has the same name as the refusal. The table
     /// has two codes named `ledger_not_found`: the first is for reads, and the second for refused commands.
-    pub fn of_refusal(rejection: &Rejection) -> Code {
+    pub fn of_refusal(refusal: &Refusal) -> Code {
         let mut codes = Code::ALL.iter().rev();
-        let code = codes.find(|code| code.name() == rejection.code());
+        let code = codes.find(|code| code.name() == refusal.code());
         *code.expect("the table has every refusal")
     }
 
@@ -454,7 +454,7 @@ impl Code {
         self.row().name
     }
 
-    /// Returns the HTTP status of an answer with this code.
+    /// Returns the HTTP status of a response with this code.
     pub fn status(self) -> StatusCode {
         self.row().status
     }
@@ -492,7 +492,7 @@ impl Code {
         }
     }
 
-    /// Returns the value of the `Retry-After` header, in seconds. Every answer with status 429, 503 or 507 has this header.
+    /// Returns the value of the `Retry-After` header, in seconds. Every response with status 429, 503 or 507 has this header.
     pub fn retry_after(self) -> Option<u32> {
         matches!(
             self.status(),

@@ -12,7 +12,7 @@ use quorate_client::api::problem::InvalidPart;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::reply::fields;
 use quorate_machine::{
-    Exceeded, Fault, Permanence, Rejection, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
+    Exceeded, Fault, Permanence, Refusal, Reply, TXN_BYTES_MAX, TXN_KEYS_MAX, TXN_WORK_MAX,
     TransferResult, idempotency,
 };
 use quorate_raft::{Member, MemberError, ReadError, WriteError, Written};
@@ -39,7 +39,7 @@ impl Finality {
     pub fn of_reply(reply: &Reply) -> Finality {
         match reply {
             // These two are not stored under the key.
-            Reply::Rejected(Rejection::Deferred | Rejection::IdempotencyKeysFull) => Finality::Open,
+            Reply::Refused(Refusal::Deferred | Refusal::IdempotencyKeysFull) => Finality::Open,
             _ => Finality::WithKey,
         }
     }
@@ -183,10 +183,10 @@ impl ApiError {
     /// If the reply in `written` is not a refusal, or is the reply to a batch of several transfers.
     pub fn refused(written: &Written) -> ApiError {
         match written.reply {
-            Reply::Rejected(rejection) => rejected(rejection, written),
+            Reply::Refused(refusal) => rejected(refusal, written),
             // A single transfer is sent to the state machine as a batch with one element.
             Reply::Transfers(ref results) => match results[..] {
-                [TransferResult::Refused(rejection)] => rejected(rejection, written),
+                [TransferResult::Refused(refusal)] => rejected(refusal, written),
                 _ => panic!("a batch is no refusal: {results:?}"),
             },
             ref other => panic!("the machine answered another command: {other:?}"),
@@ -359,12 +359,12 @@ impl From<Fault> for ApiError {
 }
 
 /// Converts the refusal of a single command to an error response. The response to a batch lists refusals as results instead.
-impl From<Rejection> for Problem {
-    fn from(rejection: Rejection) -> Problem {
-        let problem = Problem::new(Code::of_refusal(&rejection), describe_refusal(&rejection));
-        let problem = problem.final_if(rejection.permanence() == Permanence::OfRequest);
-        match rejection {
-            Rejection::PreconditionFailed {
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        let problem = Problem::new(Code::of_refusal(&refusal), describe_refusal(&refusal));
+        let problem = problem.final_if(refusal.permanence() == Permanence::OfRequest);
+        match refusal {
+            Refusal::PreconditionFailed {
                 current: Some(current),
             } => {
                 let etag = mod_index_value("\"", current, "\"");
@@ -372,24 +372,24 @@ impl From<Rejection> for Problem {
                     .with("current", current.to_string())
                     .header(header::ETAG, etag)
             }
-            Rejection::PreconditionFailed { current: None } => problem.with("current", Value::Null),
-            Rejection::ExistsWithDifferentFields { fields: bits } => {
+            Refusal::PreconditionFailed { current: None } => problem.with("current", Value::Null),
+            Refusal::ExistsWithDifferentFields { fields: bits } => {
                 problem.with("fields", fields::names(bits).collect::<Vec<_>>())
             }
-            Rejection::ExceedsRemaining { remaining } => {
+            Refusal::ExceedsRemaining { remaining } => {
                 problem.with("remaining", remaining.to_string())
             }
-            Rejection::OnlyPartsLeft { .. } => problem.with("remaining", "0"),
-            Rejection::DisputeEnded { how } => problem.with("ended", how.name()),
-            Rejection::OtherTimeZone => problem.with("fields", vec!["time_zone"]),
-            Rejection::DateClosed { before } => problem.with("closed_before", before.to_string()),
-            Rejection::HoldEnded { how } | Rejection::LedgerLeftOut { how } => {
+            Refusal::OnlyPartsLeft { .. } => problem.with("remaining", "0"),
+            Refusal::DisputeEnded { how } => problem.with("ended", how.name()),
+            Refusal::OtherTimeZone => problem.with("fields", vec!["time_zone"]),
+            Refusal::DateClosed { before } => problem.with("closed_before", before.to_string()),
+            Refusal::HoldEnded { how } | Refusal::LedgerLeftOut { how } => {
                 problem.with("ended", how.name())
             }
-            Rejection::IdempotencyKeyReused { index, time_ns } => problem
+            Refusal::IdempotencyKeyReused { index, time_ns } => problem
                 .with("first_used_index", index.to_string())
                 .with("first_used_at", rfc3339(time_ns)),
-            _ => match rejection.exceeded() {
+            _ => match refusal.exceeded() {
                 Some(exceeded) => with_balance(problem, exceeded),
                 None => problem,
             },
@@ -414,9 +414,9 @@ fn with_balance(problem: Problem, exceeded: Exceeded) -> Problem {
     }
 }
 
-/// Creates the error response for `rejection`, which is the reply in `written`.
-fn rejected(rejection: Rejection, written: &Written) -> ApiError {
-    Problem::from(rejection).written(written).into()
+/// Creates the error response for `refusal`, which is the reply in `written`.
+fn rejected(refusal: Refusal, written: &Written) -> ApiError {
+    Problem::from(refusal).written(written).into()
 }
 
 /// Creates the error for a list with `have` items, if `setting` allows only `max` items.
@@ -454,53 +454,53 @@ pub fn no_revisions_yet() -> ApiError {
 }
 
 /// Returns a human-readable description of a refusal.
-pub fn describe_refusal(rejection: &Rejection) -> String {
-    match rejection {
-        Rejection::PreconditionFailed { current: Some(at) } => {
+pub fn describe_refusal(refusal: &Refusal) -> String {
+    match refusal {
+        Refusal::PreconditionFailed { current: Some(at) } => {
             format!("the current mod_index of the key is {at}")
         }
-        Rejection::DateClosed { before } => {
+        Refusal::DateClosed { before } => {
             format!("the ledger is closed for dates before {before}")
         }
-        Rejection::DisputeEnded { how } => format!("the dispute is already {}", how.name()),
-        Rejection::FixedPartRepeated => {
+        Refusal::DisputeEnded { how } => format!("the dispute is already {}", how.name()),
+        Refusal::FixedPartRepeated => {
             "each hold would pay the fixed amount of the fee or the split".to_owned()
         }
-        Rejection::PartsExceedPayment => {
+        Refusal::PartsExceedPayment => {
             "the fee and the splits are more than the payment".to_owned()
         }
-        Rejection::PreconditionFailed { current: None } => "the key does not exist".to_owned(),
-        Rejection::ExistsWithDifferentFields { fields: bits } => {
+        Refusal::PreconditionFailed { current: None } => "the key does not exist".to_owned(),
+        Refusal::ExistsWithDifferentFields { fields: bits } => {
             let names: Vec<_> = fields::names(*bits).collect();
             format!(
                 "the id already exists with different values of {}",
                 names.join(", ")
             )
         }
-        Rejection::ExceedsCredits { balance } => format!(
+        Refusal::ExceedsCredits { balance } => format!(
             "the debit account has debits of {} and credits of {}: debits must not exceed credits",
             balance.debits, balance.credits
         ),
-        Rejection::ExceedsDebits { balance } => format!(
+        Refusal::ExceedsDebits { balance } => format!(
             "the credit account has debits of {} and credits of {}: credits must not exceed debits",
             balance.debits, balance.credits
         ),
-        Rejection::IdempotencyKeyReused { index, time_ns } => format!(
+        Refusal::IdempotencyKeyReused { index, time_ns } => format!(
             "the idempotency key was first used for another request, at log index {index} on {}. It is kept for at least {} \
              hours",
             rfc3339(*time_ns),
             idempotency::RETENTION_NS / 3_600_000_000_000
         ),
-        Rejection::IdempotencyKeysFull => format!(
+        Refusal::IdempotencyKeysFull => format!(
             "the maximum of {} idempotency keys is in use, and none has expired. Writes without a key are still accepted",
             idempotency::KEYS_MAX
         ),
-        Rejection::TxnTooLarge => format!(
+        Refusal::TxnTooLarge => format!(
             "a transaction can concern {TXN_KEYS_MAX} keys, return {} MiB, and do {} MiB of work",
             TXN_BYTES_MAX >> 20,
             TXN_WORK_MAX >> 20
         ),
-        _ => Code::of_refusal(rejection).title().to_owned(),
+        _ => Code::of_refusal(refusal).title().to_owned(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Names and values of headers.
 //!
-//! To insert a header into a map, its name must be hashed, and an answer has about twenty headers. Answers of the same kind have the
+//! To insert a header into a map, its name must be hashed, and a response has about twenty headers. Answers of the same kind have the
 //! same names in the same order. Each thread therefore keeps the maps of a few kinds, and copies them. For the same reason, frequent values
 //! are written without the slower `format!`.
 
@@ -17,7 +17,7 @@ pub const INDEX: HeaderName = HeaderName::from_static("quorate-index");
 /// Header with the log index up to which the node that served the request has applied the log.
 pub const APPLIED: HeaderName = HeaderName::from_static("quorate-applied-index");
 
-/// Header with the value `true` on an answer that repeats the stored answer to an earlier request with the same idempotency key.
+/// Header with the value `true` on a response that repeats the stored answer to an earlier request with the same idempotency key.
 pub const REPLAYED: HeaderName = HeaderName::from_static("idempotency-replayed");
 
 /// Header with the value `all` if all voters had a write on disk in time, and otherwise `majority`. Only answers to requests with
@@ -56,7 +56,7 @@ pub const FORWARDED_HEADER: &str = "quorate-forwarded";
 /// `node ID`. Only nodes can set it.
 pub const SENDER_HEADER: &str = "quorate-sender";
 
-/// Header that demands an answer with a `Content-Length`. A proxy sets it if it cannot pass on a missing last chunk, and a node when
+/// Header that demands a response with a `Content-Length`. A proxy sets it if it cannot pass on a missing last chunk, and a node when
 /// it forwards a request of an HTTP/1.0 client.
 pub const LENGTH_HEADER: &str = "quorate-length";
 
@@ -73,7 +73,7 @@ pub const LEVELS: &[&str] = &[
 /// Valid values of the parameter `ack`.
 pub const ACKS: &[&str; 2] = &["majority", "all"];
 
-/// Number of headers for which an answer reserves space. Most answers have at most this number of headers.
+/// Number of headers for which a response reserves space. Most answers have at most this number of headers.
 const COUNT: usize = 24;
 
 /// Maximum number of maps that a thread keeps.
@@ -84,7 +84,7 @@ thread_local! {
     static KINDS: RefCell<Vec<HeaderMap>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Headers of an answer, in the order in which they were added.
+/// Headers of a response, in the order in which they were added.
 #[derive(Debug)]
 pub struct Headers {
     names: Vec<HeaderName>,
@@ -201,7 +201,7 @@ impl Timing {
 
     /// Adds `stages`.
     pub fn add(&mut self, stages: &[(&str, Duration)]) {
-        // Every answer has this header, so it is written without the slower `format!`.
+        // Every response has this header, so it is written without the slower `format!`.
         let Timing(text) = self;
         text.reserve(32 * stages.len());
         for (name, time) in stages {
@@ -226,7 +226,7 @@ impl Timing {
     }
 }
 
-/// Adds the stage `forward` to the header of an answer from the leader. The leader's `total` becomes `leader`, because this node
+/// Adds the stage `forward` to the header of a response from the leader. The leader's `total` becomes `leader`, because this node
 /// adds its own `total` later.
 pub fn add_forward(headers: &mut HeaderMap, time: Duration) {
     let Timing(text) = Timing::take(headers);

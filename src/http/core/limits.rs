@@ -24,7 +24,7 @@ pub struct Limits {
     pub batch_transfers_max: usize,
     /// Maximum total length of the keys and values in one page of a list, in bytes.
     pub page_bytes_max: usize,
-    /// Memory for the requests in progress: their bodies, what they parse and read, and their unsent answers, in bytes.
+    /// Memory for the requests in progress: their bodies, what they parse and read, and their unsent responses, in bytes.
     pub bodies_bytes_max: usize,
     /// Maximum number of writes in progress. A write is in progress from the time when its whole body has arrived until it is
     /// answered.

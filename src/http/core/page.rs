@@ -1,4 +1,4 @@
-//! Pagination, which is the same for all lists. A request has the parameters `limit` and `cursor`. An answer has the body `{data,
+//! Pagination, which is the same for all lists. A request has the parameters `limit` and `cursor`. A response has the body `{data,
 //! has_more, next_cursor, index}`.
 //!
 //! A cursor is opaque to clients. The cursor for the next page contains the position where the current page ended, and a hash of
@@ -28,7 +28,7 @@ pub fn list_params(filters: &[&'static str]) -> Vec<&'static str> {
 }
 
 impl Response {
-    /// Creates the answer to the request `call`. If there is a next page, the `Link` header contains its URL.
+    /// Creates the response to the request `call`. If there is a next page, the `Link` header contains its URL.
     pub fn page<T: Serialize>(call: &ClientRequest, page: &Page<T>) -> Response {
         Response::json(page).link_next(call, page)
     }

@@ -69,7 +69,7 @@ enum OnStale {
 pub struct ReadTerms {
     /// Requested consistency level.
     pub level: ReadLevel,
-    /// Deadline for the answer to the client.
+    /// Deadline for the response to the client.
     pub deadline: Instant,
     is_local: bool,
     age_max: Option<Duration>,
@@ -129,7 +129,7 @@ impl ClientRequest {
 }
 
 impl ReadTerms {
-    /// Adds the condition that the answer comes from a state that has reached log index `index`.
+    /// Adds the condition that the response comes from a state that has reached log index `index`.
     #[must_use]
     pub fn after(self, index: u64) -> ReadTerms {
         ReadTerms {
@@ -167,7 +167,7 @@ impl ReadTerms {
         quorate_raft::ReadTerms {
             level: self.level,
             local: self.is_local,
-            // The answer states the age of the data at the end of the read. The data must therefore be slightly younger when the
+            // The response states the age of the data at the end of the read. The data must therefore be slightly younger when the
             // read begins.
             age_max: self.age_max.map(|max| max - READ_TIME.min(max / 10)),
             index_min: self.index_min,
@@ -230,7 +230,7 @@ impl ReadTerms {
         if headers.contains_key(REQUESTED) {
             headers.insert(REQUESTED, HeaderValue::from_static(self.level.name()));
         }
-        // An answer about the past shows an earlier state than the one that it comes from.
+        // A response about the past shows an earlier state than the one that it comes from.
         let is_current = headers.get(STALENESS).is_none_or(|age| age == "0ms");
         let reached = if is_current { INDEX } else { APPLIED };
         match parsed(headers, reached) {
@@ -276,7 +276,7 @@ pub fn session_index_of(
     Ok(token.index)
 }
 
-/// Returns the session token of an answer. `index` is the highest log index that the client has seen, including this answer.
+/// Returns the session token of a response. `index` is the highest log index that the client has seen, including this response.
 pub fn session_token(lineage: Lineage, index: u64) -> HeaderValue {
     thread_local! {
         /// The last lineage, and the tokens of this lineage without the index at their end.

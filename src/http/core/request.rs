@@ -30,7 +30,7 @@ use crate::core::headers::{
 use crate::core::limits::{Limits, Repeat, Rules};
 use crate::core::response::Result;
 
-/// Part of the remaining time that the leader must not use, so that its answer reaches this node before the deadline.
+/// Part of the remaining time that the leader must not use, so that its response reaches this node before the deadline.
 const RESERVE: Duration = Duration::from_millis(20);
 
 /// Header with the idempotency key.
@@ -81,10 +81,10 @@ pub struct ClientRequest {
     pub route: Option<Matched>,
     /// True if the request is in the protocol of etcd.
     pub is_of_etcd: bool,
-    /// True if the answer must have a `Content-Length`. That is the only sign of an incomplete body for a client that gets
+    /// True if the response must have a `Content-Length`. That is the only sign of an incomplete body for a client that gets
     /// neither chunks nor an end mark.
     pub needs_length: bool,
-    /// True if the replicated state has an answer that is stored under the idempotency key with its quotes: see
+    /// True if the replicated state has a response that is stored under the idempotency key with its quotes: see
     /// [`crate::old_data`].
     pub key_has_quotes: AtomicBool,
     /// Log index that the client has already seen, from its session token. Zero if the request has no token.
@@ -287,7 +287,7 @@ impl ClientRequest {
     }
 
     /// Refuses a request for a part of a download whose content differs from call to call. A program that continues an interrupted
-    /// download would otherwise join two different contents. If the request has `If-Range`, the program accepts a complete answer.
+    /// download would otherwise join two different contents. If the request has `If-Range`, the program accepts a complete response.
     pub fn refuse_range(&self) -> Result<()> {
         let is_part = self.headers.contains_key(header::RANGE) && self.method == Method::GET;
         if !is_part || self.headers.contains_key(header::IF_RANGE) {
@@ -705,11 +705,11 @@ fn bearer(value: &str) -> Option<&str> {
     is_bearer.then_some(token.trim())
 }
 
-/// JSON, the media type of nearly every answer.
+/// JSON, the media type of nearly every response.
 pub const JSON: &str = "application/json";
 /// Raw bytes, the media type of the values in the key-value store.
 pub const BYTES: &str = "application/octet-stream";
-/// Plain text, the media type of the answers to health checks.
+/// Plain text, the media type of the responses to health checks.
 pub const TEXT: &str = "text/plain";
 
 /// Returns the media type in `made` that the client prefers: the one with the highest weight. If several have the same weight,

@@ -1,4 +1,4 @@
-//! The answers that request handlers return: a body, and headers such as the log index and the consistency level of the data.
+//! The responses that request handlers return: a body, and headers such as the log index and the consistency level of the data.
 
 use std::io;
 
@@ -22,7 +22,7 @@ use crate::core::shown::Shown;
 /// The result of a request handler, or of a part of it.
 pub type Result<T = Response, E = ApiError> = std::result::Result<T, E>;
 
-/// An answer without the headers that every answer has.
+/// A response without the headers that every response has.
 #[derive(Debug)]
 pub struct Response {
     /// Status and body. If the response comes from another node, it also has headers.
@@ -45,7 +45,7 @@ impl Response {
         }
     }
 
-    /// Creates an answer with a JSON body and status 200. The body ends with a newline, because terminals and text tools expect
+    /// Creates a response with a JSON body and status 200. The body ends with a newline, because terminals and text tools expect
     /// one.
     pub fn json(body: &impl Serialize) -> Response {
         let mut text = serde_json::to_vec(body).expect("our own types are JSON");
@@ -53,7 +53,7 @@ impl Response {
         Response::bytes("application/json", text.into())
     }
 
-    /// Creates an answer with status 304 and no body. The answer has no `Content-Type`, because a cache would apply this header
+    /// Creates a response with status 304 and no body. The response has no `Content-Type`, because a cache would apply this header
     /// to the body that it has stored.
     pub fn not_modified() -> Response {
         let mut response = HttpResponse::new(Body::empty());
@@ -61,17 +61,17 @@ impl Response {
         Response::new(response)
     }
 
-    /// Creates an answer with status 200 and the given media type and body.
+    /// Creates a response with status 200 and the given media type and body.
     pub fn bytes(content_type: &'static str, body: Bytes) -> Response {
         let content_type = HeaderValue::from_static(content_type);
         Response::new(HttpResponse::new(body.into())).header(header::CONTENT_TYPE, content_type)
     }
 
-    /// Creates an answer whose body is sent while it is still being produced.
+    /// Creates a response whose body is sent while it is still being produced.
     pub fn stream(content_type: &'static str, body: Body) -> Response {
-        let mut answer = Response::bytes(content_type, Bytes::new());
-        *answer.response.body_mut() = body;
-        answer
+        let mut response = Response::bytes(content_type, Bytes::new());
+        *response.response.body_mut() = body;
+        response
     }
 
     /// Announces that the streamed body has `len` bytes. A body of another length fails before its last byte, so that it cannot
@@ -95,7 +95,7 @@ impl Response {
         self.header(header::CONTENT_LENGTH, len.into())
     }
 
-    /// Replaces the status of the answer, which is 200 by default.
+    /// Replaces the status of the response, which is 200 by default.
     pub fn status(mut self, status: StatusCode) -> Response {
         *self.response.status_mut() = status;
         self
@@ -113,26 +113,26 @@ impl Response {
         self.header(INDEX, index.into())
     }
 
-    /// Adds the log index of a write. If the answer repeats that to an earlier request with the same idempotency key, marks it as
+    /// Adds the log index of a write. If the response repeats that to an earlier request with the same idempotency key, marks it as
     /// such.
     pub fn written(self, written: &Written) -> Response {
-        let answer = self.index(written.index);
+        let response = self.index(written.index);
         match written.replayed {
-            true => answer.header(REPLAYED, HeaderValue::from_static("true")),
-            false => answer,
+            true => response.header(REPLAYED, HeaderValue::from_static("true")),
+            false => response,
         }
     }
 
-    /// Adds the headers that every answer to a read has.
+    /// Adds the headers that every response to a read has.
     pub fn read(mut self, shown: &Shown) -> Response {
         self.timing.add(&shown.stages());
-        let answer = self.index(shown.named_index());
-        shown
-            .headers()
-            .fold(answer, |answer, (name, value)| answer.header(name, value))
+        let response = self.index(shown.named_index());
+        shown.headers().fold(response, |response, (name, value)| {
+            response.header(name, value)
+        })
     }
 
-    /// Removes the body, for the answer to a HEAD request. The answer keeps the length of the body, if it is known.
+    /// Removes the body, for the response to a HEAD request. The response keeps the length of the body, if it is known.
     pub fn without_body(mut self) -> Response {
         let body = std::mem::take(self.response.body_mut());
         match body.size_hint().exact() {
@@ -158,18 +158,18 @@ impl From<HttpResponse> for Response {
 }
 
 impl Response {
-    /// Creates an answer whose JSON body has the fields of `row` and the log index of the state that it shows.
+    /// Creates a response whose JSON body has the fields of `row` and the log index of the state that it shows.
     pub fn at(index: u64, row: impl Serialize) -> Response {
         Response::json(&Indexed { row, index })
     }
 
-    /// Creates the answer to a read of the object `id`. If there is none, the error has the code `absent`.
+    /// Creates the response to a read of the object `id`. If there is none, the error has the code `absent`.
     pub fn found(row: Option<impl Serialize>, absent: Code, id: &str, shown: &Shown) -> Result {
         let row = row.ok_or_else(|| ApiError::absent(absent, id, shown))?;
         Ok(Response::at(shown.index(), row).read(shown))
     }
 
-    /// Creates the answer to a request to create an object. `existence` tells whether the object already existed, and `url` is the
+    /// Creates the response to a request to create an object. `existence` tells whether the object already existed, and `url` is the
     /// path of the object.
     pub fn created(
         existence: reply::Existence,
@@ -178,12 +178,12 @@ impl Response {
         At { index, value: row }: At<impl Serialize>,
     ) -> Response {
         let (status, existence) = created_status(existence);
-        let answer = Response::at(index, Created { existence, row });
-        location(answer.status(status).written(written), url)
+        let response = Response::at(index, Created { existence, row });
+        location(response.status(status).written(written), url)
     }
 }
 
-/// Returns the HTTP status and the value of `result` for the answer to a request that creates an object.
+/// Returns the HTTP status and the value of `result` for the response to a request that creates an object.
 pub fn created_status(existence: reply::Existence) -> (StatusCode, Existence) {
     match existence {
         reply::Existence::Created => (StatusCode::CREATED, Existence::Created),
@@ -192,9 +192,9 @@ pub fn created_status(existence: reply::Existence) -> (StatusCode, Existence) {
 }
 
 /// Adds the `Location` header with the path of the object. Ids contain only characters that need no percent-encoding in a path.
-pub fn location(answer: Response, url: &str) -> Response {
+pub fn location(response: Response, url: &str) -> Response {
     let url = HeaderValue::from_str(url).expect("ids are visible ASCII");
-    answer.header(header::LOCATION, url)
+    response.header(header::LOCATION, url)
 }
 
 impl IntoResponse for Response {
@@ -214,8 +214,8 @@ mod tests {
     fn a_body_of_another_length_fails_before_its_last_byte() {
         for len in 1..=6 {
             let pieces = stream::iter(["ab", "", "cd", ""].map(Ok::<_, io::Error>));
-            let answer = Response::stream("text/csv", Body::from_stream(pieces)).of_length(len);
-            let body = answer.response.into_body().into_data_stream();
+            let response = Response::stream("text/csv", Body::from_stream(pieces)).of_length(len);
+            let body = response.response.into_body().into_data_stream();
             let sent: Vec<_> = body.collect().now_or_never().unwrap();
             let sent_len: usize = sent.iter().flatten().map(Bytes::len).sum();
             assert_eq!(sent.iter().all(|piece| piece.is_ok()), len == 4, "{len}");

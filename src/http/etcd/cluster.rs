@@ -159,7 +159,7 @@ impl ReadMethod for HashKvRequest {
             asked => asked,
         };
         let hash = reader.read(Cost::Long, move |view| {
-            // With 0, the answer for a store without keys would lack the field.
+            // With 0, the response for a store without keys would lack the field.
             let mut hash = 1;
             let scanned =
                 view.scan_keys(&KeyRange::prefix(""), When::Revision(at), &mut |row| {

@@ -2,7 +2,7 @@
 //! `Unavailable`, so every transient fault has this code.
 
 use axum::http::header;
-use quorate_machine::Rejection;
+use quorate_machine::Refusal;
 use tonic::{Code as Grpc, Status};
 
 use crate::core::{ApiError, BodyLimit, ClientRequest, Code, Problem, describe_refusal};
@@ -39,22 +39,22 @@ pub fn too_large(limit: &str) -> ApiError {
 }
 
 /// Returns the error for a refusal of the state machine.
-pub fn refusal(rejection: Rejection) -> ApiError {
-    match rejection {
-        Rejection::Compacted => error(
+pub fn refusal(refusal: Refusal) -> ApiError {
+    match refusal {
+        Refusal::Compacted => error(
             Grpc::OutOfRange,
             "mvcc: required revision has been compacted",
         ),
-        Rejection::FutureRevision => error(
+        Refusal::FutureRevision => error(
             Grpc::OutOfRange,
             "mvcc: required revision is a future revision",
         ),
-        Rejection::LeaseNotFound => error(Grpc::NotFound, "requested lease not found"),
-        Rejection::LeaseExists => error(Grpc::FailedPrecondition, "lease already exists"),
-        Rejection::KeyNotFound => invalid("key not found"),
-        Rejection::DuplicateKey => invalid("duplicate key given in txn request"),
-        Rejection::TxnTooLarge => too_large(&describe_refusal(&rejection)),
-        Rejection::TooManyLeases => error(Grpc::ResourceExhausted, &describe_refusal(&rejection)),
+        Refusal::LeaseNotFound => error(Grpc::NotFound, "requested lease not found"),
+        Refusal::LeaseExists => error(Grpc::FailedPrecondition, "lease already exists"),
+        Refusal::KeyNotFound => invalid("key not found"),
+        Refusal::DuplicateKey => invalid("duplicate key given in txn request"),
+        Refusal::TxnTooLarge => too_large(&describe_refusal(&refusal)),
+        Refusal::TooManyLeases => error(Grpc::ResourceExhausted, &describe_refusal(&refusal)),
         other => Problem::from(other).into(),
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use quorate_etcd::{KeyValue, Message, ResponseHeader};
-use quorate_machine::{Counter, Done, KeyCommand, KeyRange, KeyRow, Rejection, Reply};
+use quorate_machine::{Counter, Done, KeyCommand, KeyRange, KeyRow, Refusal, Reply};
 use quorate_raft::{Permit, ReadLevel, ReadTerms};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -204,11 +204,11 @@ pub async fn execute(
     app: &Shared,
     call: &ClientRequest,
     command: KeyCommand,
-) -> Result<(u64, Result<(u64, Vec<Done>), Rejection>)> {
+) -> Result<(u64, Result<(u64, Vec<Done>), Refusal>)> {
     let mut written =
         key_commands::execute(app, call, &Terms::plain(deadline(call)), command).await?;
-    if let Reply::Rejected(rejection) = written.reply {
-        return Ok((written.index, Err(rejection)));
+    if let Reply::Refused(refusal) = written.reply {
+        return Ok((written.index, Err(refusal)));
     }
     let results = written.reply.take_results();
     Ok((

@@ -13,7 +13,7 @@ use quorate_client::api::schema::size;
 use quorate_etcd::range_request::{self, SortTarget};
 use quorate_etcd::{KeyValue, RangeRequest, RangeResponse};
 use quorate_machine::{
-    KeyRange, KeyRow, Rejection, Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX,
+    KeyRange, KeyRow, Refusal, Selection, SortBy, SortOrder, TXN_BYTES_MAX, TXN_KEYS_MAX,
 };
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{View, When};
@@ -39,7 +39,7 @@ const RANGE_BYTES_MAX: usize = 2 << 30;
 pub const PAGE_BYTES: usize = 512 << 10;
 /// Maximum number of keys that a range reads without a turn.
 const LIGHT_KEYS_MAX: u64 = 1000;
-/// Size that each key in the answer to a transaction counts in addition, in bytes.
+/// Size that each key in the response to a transaction counts in addition, in bytes.
 const TXN_ROW_BYTES: usize = 32;
 
 /// The remaining budget for all ranges of the past in one transaction.
@@ -150,7 +150,7 @@ impl RangeQuery {
         self.selection.limit > 0 && (self.has_values || self.selection.by == SortBy::Value)
     }
 
-    /// Returns what the answer may need of the next key, if `kept` keys before it were kept.
+    /// Returns what the response may need of the next key, if `kept` keys before it were kept.
     fn keep(&self, kept: usize, mut row: KeyRow) -> Option<KeyRow> {
         if !self.selection.admits(kept, row.revisions) {
             return None;
@@ -305,7 +305,7 @@ impl RangeQuery {
         &self,
         view: &View,
         left: &mut Allowance,
-    ) -> Result<Result<RangeResponse, Rejection>> {
+    ) -> Result<Result<RangeResponse, Refusal>> {
         if Instant::now() > left.deadline {
             let detail = "the ranges of the past need more time than the timeout of the request";
             return Err(ApiError::new(Code::Overloaded, detail));
@@ -326,8 +326,8 @@ impl RangeQuery {
             }
             count <= left.keys && held <= held_max
         })?;
-        if let Err(rejection) = scanned {
-            return Ok(Err(rejection));
+        if let Err(refusal) = scanned {
+            return Ok(Err(refusal));
         }
         let message = self.message(rows, count as u64);
         let returned = message

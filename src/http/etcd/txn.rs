@@ -9,7 +9,7 @@ use quorate_etcd::{
     TxnResponse,
 };
 use quorate_machine::{
-    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Rejection,
+    Attach, Compare, Done, KEY_LEN_MAX, KeyCommand, LARGE_VALUE_LEN_MAX, OPS_MAX, Op, Refusal,
     Relation, Target,
 };
 use quorate_raft::ReadLevel;
@@ -95,7 +95,7 @@ impl Request {
                     .iter()
                     .any(|op| earlier.iter().any(|other| op.collides_with(other)))
                 {
-                    return Err(refusal(Rejection::DuplicateKey));
+                    return Err(refusal(Refusal::DuplicateKey));
                 }
                 earlier.extend(changes);
             }
@@ -130,7 +130,7 @@ impl Request {
             Some(Asked::RequestPut(put)) => Request::put(put),
             Some(Asked::RequestDeleteRange(delete)) => Request::delete(delete),
             Some(Asked::RequestTxn(txn)) => Request::txn(txn, max),
-            None => Err(refusal(Rejection::KeyNotFound)),
+            None => Err(refusal(Refusal::KeyNotFound)),
         }
     }
 

@@ -46,10 +46,10 @@ pub async fn campaign(
     request: Received<CampaignRequest>,
 ) -> Result<CampaignResponse> {
     let (client, _waiting) = watch::channel(());
-    let (reply, answer) = oneshot::channel();
+    let (reply, response) = oneshot::channel();
     // The task outlasts a cancelled call, because only the result of a write tells what there is to remove.
     tokio::spawn(Candidate::new(sender, client, request)?.run(reply));
-    let (result, receipt) = answer.await.map_err(|_| interrupted())?;
+    let (result, receipt) = response.await.map_err(|_| interrupted())?;
     receipt.send(()).map_err(|()| interrupted())?;
     result
 }

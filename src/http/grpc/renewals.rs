@@ -17,7 +17,7 @@ use crate::core::Share;
 
 /// Maximum number of requests that wait for the next round. The client must wait with further ones.
 const WAITING_MAX: usize = 65_536;
-/// Memory for one request until its answer, in bytes.
+/// Memory for one request until its response, in bytes.
 const REQUEST_BYTES: usize = 128;
 /// Maximum number of renewals that one call has in progress. A follower keeps this many connections to the leader open.
 const CONCURRENT_MAX: usize = 64;
@@ -27,7 +27,7 @@ type Responses = Messages<LeaseKeepAliveResponse>;
 /// The lease of a request, or the error that ends the call.
 type Asked = Result<(i64, Share), Status>;
 
-/// Returns the answers to `requests`.
+/// Returns the responses to `requests`.
 pub fn renewals(sender: Sender, requests: Requests) -> Responses {
     let (queue, waiting) = mpsc::channel(WAITING_MAX);
     // Repeated requests can only be merged if they are read during the round.

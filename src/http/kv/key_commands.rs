@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Rejection, Reply};
+use quorate_machine::{Command, Done, Effort, KeyCommand, KeyRequest, Refusal, Reply};
 use quorate_raft::{WriteError, Written};
 use quorate_storage::state::View;
 
@@ -30,7 +30,7 @@ pub async fn execute(
         })
     };
     let mut written = write(app, call, terms, with_effort(Effort::Small)).await?;
-    while written.reply == Reply::Rejected(Rejection::Deferred) {
+    while written.reply == Reply::Refused(Refusal::Deferred) {
         let _turn = app.turn_for_large_write(terms.deadline).await?;
         written = write(app, call, terms, with_effort(Effort::Full)).await?;
     }

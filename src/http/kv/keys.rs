@@ -13,7 +13,7 @@ use quorate_client::api::kv::{Deleted, Record, Stored};
 use quorate_client::api::schema;
 use quorate_machine::{
     Attach, Command, Compare, Done, Expect, KeyCommand, KeyRange, KeyRow, KvDelete, KvPut,
-    ModIndex, Op, Rejection, Relation, Reply, Target, leading_text,
+    ModIndex, Op, Refusal, Relation, Reply, Target, leading_text,
 };
 use quorate_raft::Written;
 use utoipa::openapi::Object;
@@ -34,7 +34,7 @@ use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const KV: &str = "/v1/kv/";
-/// Media types of the answer to a read of one key.
+/// Media types of the response to a read of one key.
 const MADE: &[&str] = &[BYTES, JSON];
 /// The parameters of a read of one key, and those of its writes.
 static GET_PARAMS: LazyLock<Vec<&str>> =
@@ -76,17 +76,17 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let is_json = choose_media(&call.headers, MADE)? == JSON;
     let tag = etag(row.modified, is_json);
     let (version, created) = (row.version, mod_index_value("", row.created, ""));
-    let answer = match read_condition(&call.headers, row.modified, &tag) {
+    let response = match read_condition(&call.headers, row.modified, &tag) {
         ReadCondition::Holds if is_json => Response::at(shown.index(), Record::new(key, &row)),
         ReadCondition::Holds => Response::bytes(BYTES, row.value),
         ReadCondition::NotModified => Response::not_modified(),
         ReadCondition::Fails => {
             let current = Some(row.modified);
-            let problem = Problem::from(Rejection::PreconditionFailed { current });
+            let problem = Problem::from(Refusal::PreconditionFailed { current });
             return Err(problem.read(&shown).into());
         }
     };
-    Ok(answer
+    Ok(response
         .read(&shown)
         .header(header::ETAG, tag)
         // With `no-cache`, a cache may store the value, but must ask the node before each use whether the value is still current.
@@ -127,8 +127,8 @@ async fn list(app: &Shared, call: &ClientRequest) -> Result {
         page,
         omitted: value.omitted,
     };
-    let answer = Response::json(&body).link_next(call, &body.page);
-    Ok(answer.read(&shown))
+    let response = Response::json(&body).link_next(call, &body.page);
+    Ok(response.read(&shown))
 }
 
 async fn put(app: &Shared, call: &ClientRequest) -> Result {
@@ -166,8 +166,8 @@ async fn put(app: &Shared, call: &ClientRequest) -> Result {
         1 => StatusCode::CREATED,
         _ => StatusCode::OK,
     };
-    let answer = Response::json(&body).status(status).written(&written);
-    Ok(answer
+    let response = Response::json(&body).status(status).written(&written);
+    Ok(response
         .header(header::ETAG, etag(modified, false))
         .header(VERSION, version.into()))
 }
@@ -182,7 +182,7 @@ async fn write_plain<'a>(
 ) -> Result<Written> {
     loop {
         let written = write(app, call, terms, command()).await?;
-        if written.reply != Reply::Rejected(Rejection::Deferred) {
+        if written.reply != Reply::Refused(Refusal::Deferred) {
             return Ok(written);
         }
     }
@@ -241,7 +241,7 @@ fn version_of(key: &[u8]) -> Op {
 /// Returns the refusal of a transaction of [`only_if`] that has read these `rows`.
 fn precondition_failed(rows: &[KeyRow], written: &Written) -> ApiError {
     let current = rows.first().map(|row| row.modified);
-    let problem = Problem::from(Rejection::PreconditionFailed { current });
+    let problem = Problem::from(Refusal::PreconditionFailed { current });
     problem.written(written).into()
 }
 
@@ -267,7 +267,7 @@ async fn delete(app: &Shared, call: &ClientRequest) -> Result {
         Reply::KvDeleted { was } => was,
         _ => match &results(&mut written)?.1[..] {
             [_, Done::Got(rows), Done::Deleted(..)] => {
-                let absent = || Problem::from(Rejection::KeyNotFound).written(&written);
+                let absent = || Problem::from(Refusal::KeyNotFound).written(&written);
                 rows.first().ok_or_else(absent)?.modified
             }
             [_, Done::Got(rows)] => return Err(precondition_failed(rows, &written)),
@@ -400,7 +400,7 @@ fn condition_tag() -> Object {
 /// Suffix of the tag of a JSON record.
 const JSON_SUFFIX: &str = "-json";
 
-/// Returns the entity tag for an answer that contains a value at version `at`. `is_json` tells whether the answer is a JSON
+/// Returns the entity tag for a response that contains a value at version `at`. `is_json` tells whether the response is a JSON
 /// record or only the bytes of the value.
 pub fn etag(at: ModIndex, is_json: bool) -> HeaderValue {
     mod_index_value("\"", at, if is_json { "-json\"" } else { "\"" })
@@ -487,7 +487,7 @@ pub enum ReadCondition {
     Fails,
 }
 
-/// Checks the conditions of a read. `at` is the current version of the key, and `etag` is the tag that the answer will have.
+/// Checks the conditions of a read. `at` is the current version of the key, and `etag` is the tag that the response will have.
 pub fn read_condition(headers: &HeaderMap, at: ModIndex, etag: &HeaderValue) -> ReadCondition {
     let has_version = |tag: &Tag<'_>| !tag.is_weak && tag.version() == Some(at);
     match Tags::read(headers, header::IF_MATCH) {

@@ -148,7 +148,7 @@ async fn txn(app: &Shared, call: &ClientRequest) -> Result {
     let mut written = execute(app, call, &terms, KeyCommand::Txn(ops)).await?;
     let (revision, done) = results(&mut written)?;
     let needs_turn = is_large(&done);
-    let answer = async {
+    let response = async {
         let body = TxnBody {
             succeeded: done.first() == Some(&Done::If(true)),
             results: Vec::from_iter(done.into_iter().filter_map(|done| op_result(done, form))),
@@ -157,10 +157,10 @@ async fn txn(app: &Shared, call: &ClientRequest) -> Result {
         };
         Ok(Response::json(&body).written(&written))
     };
-    app.budget.run_if(needs_turn, answer).await
+    app.budget.run_if(needs_turn, response).await
 }
 
-/// Returns whether the answer with these results needs a turn.
+/// Returns whether the response with these results needs a turn.
 pub fn is_large(results: &[Done]) -> bool {
     let rows = results.iter().flat_map(Done::rows);
     let sizes = rows.map(|row| size_of_val(row) + row.key.len() + row.value.len());
@@ -397,8 +397,8 @@ async fn grant(app: &Shared, call: &ClientRequest) -> Result {
     call.expect_json()?;
     let terms = call.terms("POST /v1/leases")?;
     let ttl = read_object(&call.body, read_grant)?;
-    let answer = change(app, call, &terms, KeyCommand::Grant { id: 0, ttl }).await?;
-    Ok(answer.status(StatusCode::CREATED))
+    let response = change(app, call, &terms, KeyCommand::Grant { id: 0, ttl }).await?;
+    Ok(response.status(StatusCode::CREATED))
 }
 
 async fn renew(app: &Shared, call: &ClientRequest) -> Result {

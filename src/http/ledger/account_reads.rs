@@ -20,7 +20,7 @@ use crate::core::{
     list_params,
 };
 use crate::ledger::ledgers::{ACCOUNTS, account_body, check_ledger};
-use crate::ledger::past::{CUTOFF, Cutoff, Past};
+use crate::ledger::past::{CUTOFF, Cutoff, PastState};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -176,7 +176,7 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
             next(after.or(range.after.as_ref()).cloned(), count)
         })?;
         let more = match report.past {
-            Some(Past { index, .. }) => more.map(|id| format!("{index}:{id}")),
+            Some(PastState { index, .. }) => more.map(|id| format!("{index}:{id}")),
             None => more,
         };
         Ok(range.page_to(shown.index(), rows, more))
@@ -238,6 +238,6 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
         Err(absent) if exists_now => {
             Err(absent.explained(format!("{id:?} did not exist yet at that moment")))
         }
-        answer => answer,
+        response => response,
     }
 }

@@ -13,7 +13,7 @@ use crate::ledger::posting::{Chains, Prepared, Sent, prepare, reasons};
 use axum::http::{HeaderValue, StatusCode};
 use quorate_client::api::batch::{BatchFate, BatchResult, BatchResults, SkippedPosting, Summary};
 use quorate_client::api::schema;
-use quorate_machine::{Rejection, Reply, TransferResult, reply};
+use quorate_machine::{Refusal, Reply, TransferResult, reply};
 use quorate_raft::Written;
 use serde_json::json;
 use utoipa::openapi::schema::{AdditionalProperties, ArrayBuilder, Object, ObjectBuilder};
@@ -320,7 +320,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
     let spans = spans_of(postings.iter().map(|it| it.linked));
     let moved = swept_amounts(app, &postings, results).await?;
     // A transaction has the result of the posting that caused its refusal, or else that of its first posting.
-    let is_cause = |place: &usize| matches!(results[*place], TransferResult::Refused(why) if why != Rejection::ChainFailed);
+    let is_cause = |place: &usize| matches!(results[*place], TransferResult::Refused(why) if why != Refusal::ChainFailed);
     let places = spans
         .iter()
         .map(|span| span.clone().find(is_cause).unwrap_or(span.start));
@@ -345,7 +345,7 @@ async fn create_transactions(app: &Shared, call: &ClientRequest) -> Result {
         fate.id = id;
         match results[which] {
             // Only the last posting of a transaction is not linked.
-            TransferResult::Refused(Rejection::ExistsWithDifferentFields { fields })
+            TransferResult::Refused(Refusal::ExistsWithDifferentFields { fields })
                 if fields & reply::fields::LINKED != 0 =>
             {
                 fate.detail = Some(OTHER_POSTINGS.to_owned());
@@ -380,7 +380,7 @@ async fn explain<'d>(
         .iter()
         .zip(results)
         .filter_map(|(posting, result)| match result {
-            TransferResult::Refused(rejection) => Some((posting, *rejection)),
+            TransferResult::Refused(refusal) => Some((posting, *refusal)),
             TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {
                 None
             }
@@ -485,7 +485,7 @@ fn is_repeated(results: &Results<'_>) -> bool {
 }
 
 /// Describes the results of a batch. `refusals` has the reason for each refused transfer, and its first refusal if an earlier
-/// request had already received that. Unless `sees_all` is set, the answer does not describe existing transfers.
+/// request had already received that. Unless `sees_all` is set, the response does not describe existing transfers.
 fn describe<'d>(
     index: u64,
     postings: &'d [Prepared<'_>],
@@ -515,11 +515,11 @@ fn describe<'d>(
             TransferResult::Skipped => {
                 unreachable!("a transfer or a transaction is never skipped as a whole")
             }
-            TransferResult::Refused(rejection) => {
+            TransferResult::Refused(refusal) => {
                 summary.refused += 1;
                 fate.result = BatchFate::Refused;
-                fate.code = Some(rejection.code().into());
-                let is_taken = matches!(rejection, Rejection::ExistsWithDifferentFields { .. });
+                fate.code = Some(refusal.code().into());
+                let is_taken = matches!(refusal, Refusal::ExistsWithDifferentFields { .. });
                 let (reason, first) = refusals.next().expect("each refusal has a reason");
                 let reason = if is_taken && !sees_all {
                     TAKEN.to_owned()
@@ -547,7 +547,7 @@ fn describe<'d>(
     }
 }
 
-/// Creates the answer to a batch, or its error.
+/// Creates the response to a batch, or its error.
 fn conclude(results: &Results<'_>, on_refusal: OnRefusal, written: &Written) -> Result {
     if on_refusal == OnRefusal::Error && results.summary.refused > 0 {
         return Err(refusal(results).written(written).into());
@@ -555,17 +555,17 @@ fn conclude(results: &Results<'_>, on_refusal: OnRefusal, written: &Written) -> 
     Ok(answer(results).written(written))
 }
 
-/// Creates the answer to a batch, without its log index.
+/// Creates the response to a batch, without its log index.
 fn answer(results: &Results<'_>) -> Response {
     let status = match results.summary.refused {
         0 => StatusCode::OK,
         _ => StatusCode::MULTI_STATUS,
     };
-    let answer = Response::json(results).status(status);
+    let response = Response::json(results).status(status);
     if is_repeated(results) {
-        answer.header(REFUSED_EARLIER, HeaderValue::from_static("true"))
+        response.header(REFUSED_EARLIER, HeaderValue::from_static("true"))
     } else {
-        answer
+        response
     }
 }
 

@@ -8,8 +8,8 @@ use quorate_client::api::ledgers::AccountState;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_machine::{
-    ALL_POSTINGS, Change, ChangeOf, Command, Limits, METADATA_LEN_MAX, METADATA_PAIRS_MAX,
-    Rejection, Reply, TRANSACTION_METADATA_MAX, id,
+    ALL_POSTINGS, Change, ChangeOf, Command, Limits, METADATA_LEN_MAX, METADATA_PAIRS_MAX, Refusal,
+    Reply, TRANSACTION_METADATA_MAX, id,
 };
 use quorate_raft::Written;
 use quorate_storage::state::{At, ReadFault, TransferRow};
@@ -192,7 +192,7 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
     }
     let is_large = found.len() > SHORT_MAX;
     let written = change_postings(app, call, &terms, found, &metadata).await?;
-    let answer = async move {
+    let response = async move {
         let (reader, details) = (app.state.reader(), Details::for_reader(&call.caller));
         let read = reader.ledger_after(&written, Cost::Short, move |reading| {
             Ok(details.bodies(reading, postings(reading, &id)?)?)
@@ -201,7 +201,7 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
         let transaction = transaction_body(value, index);
         Ok(Response::json(&transaction).written(&written))
     };
-    app.budget.run_if(is_large, answer).await
+    app.budget.run_if(is_large, response).await
 }
 
 /// Returns the transfer `name`, or all postings of the transaction `name`, if the client can change them. The result is not empty.
@@ -263,18 +263,16 @@ async fn change(
         .map_err(|error| error.check(|| call.uri.path().to_owned()))?;
     let detail = match written.reply {
         Reply::Changed => return Ok(written),
-        Reply::Rejected(Rejection::WrongKind)
-            if matches!(change.of, ChangeOf::CreditLimit { .. }) =>
-        {
+        Reply::Refused(Refusal::WrongKind) if matches!(change.of, ChangeOf::CreditLimit { .. }) => {
             format!("{NEEDS_ONE_LIMIT}. The same request can add it")
         }
-        Reply::Rejected(Rejection::WrongKind) if matches!(change.of, ChangeOf::Limits { .. }) => {
+        Reply::Refused(Refusal::WrongKind) if matches!(change.of, ChangeOf::Limits { .. }) => {
             format!("No limit can be removed, so name the present ones too. {NEEDS_ONE_LIMIT}")
         }
-        Reply::Rejected(Rejection::WrongKind) => {
+        Reply::Refused(Refusal::WrongKind) => {
             "The transfer was refused, so its metadata cannot be changed".to_owned()
         }
-        Reply::Rejected(Rejection::MetadataTooLarge) => format!(
+        Reply::Refused(Refusal::MetadataTooLarge) => format!(
             "Metadata can have at most {METADATA_PAIRS_MAX} pairs and {}, and {} in all postings of a transaction together",
             schema::size(METADATA_LEN_MAX),
             schema::size(TRANSACTION_METADATA_MAX)

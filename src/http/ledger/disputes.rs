@@ -4,7 +4,7 @@ use quorate_client::api::schema;
 use quorate_client::api::transfers::TransactionBody;
 use quorate_machine::disputes::DisputeCommand;
 use quorate_machine::kinds::Dispute;
-use quorate_machine::{Command, Rejection, Reply, id};
+use quorate_machine::{Command, Refusal, Reply, id};
 use serde_json::json;
 
 use crate::access::{Access, FORCE_LEDGER, Scope};
@@ -13,7 +13,7 @@ use crate::core::{ApiError, ClientRequest, Code, Cost, Repeat, Response, Result,
 use crate::idempotency::write;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
-use crate::ledger::facts::{Facts, Recorded};
+use crate::ledger::fixed_data::{FixedData, Recorded};
 use crate::ledger::posting::old_data;
 use crate::ledger::transactions::transaction_body;
 use crate::ledger::transfer_row::{Details, check_both_accounts};
@@ -60,7 +60,7 @@ async fn lose(app: &Shared, call: &ClientRequest) -> Result {
     let terms = call.terms(ROUTE)?;
     let deadline = terms.deadline;
     read_object(&call.body, read)?;
-    let found = Facts::new(app, deadline)
+    let found = FixedData::new(app, deadline)
         .transactions(vec![name.to_string()])
         .await?
         .concat();
@@ -83,7 +83,7 @@ async fn lose(app: &Shared, call: &ClientRequest) -> Result {
     let written = pending.await?;
     match written.reply {
         Reply::Changed => {}
-        Reply::Rejected(Rejection::WrongKind) => {
+        Reply::Refused(Refusal::WrongKind) => {
             let detail = format!("{name} is no chargeback, so it has no dispute");
             return Err(ApiError::refused(&written).explained(detail));
         }

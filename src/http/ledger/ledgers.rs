@@ -9,7 +9,7 @@ use quorate_client::api::{ledgers, schema};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::zone::Zone;
 use quorate_machine::{
-    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, NormalSide, Rejection,
+    ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, NormalSide, Refusal,
     Reply, SCALE_MAX, reply,
 };
 use quorate_raft::Written;
@@ -124,7 +124,7 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
         }
         (Reply::Ledger { .. }, None) => Err(ApiError::lost("ledger")),
         (
-            Reply::Rejected(Rejection::OtherTimeZone),
+            Reply::Refused(Refusal::OtherTimeZone),
             Some(LedgerBody {
                 time_zone: None, ..
             }),
@@ -135,7 +135,7 @@ async fn create_ledger(app: &Shared, call: &ClientRequest) -> Result {
             Err(ApiError::refused(&written).explained(detail))
         }
         (
-            Reply::Rejected(Rejection::ExistsWithDifferentFields { .. } | Rejection::OtherTimeZone),
+            Reply::Refused(Refusal::ExistsWithDifferentFields { .. } | Refusal::OtherTimeZone),
             Some(LedgerBody { ledger, time_zone }),
         ) => {
             let zone = time_zone.unwrap_or_else(|| "absent".to_owned());
@@ -369,7 +369,7 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
         Reply::Account { existence, .. } => {
             let mut account = account_after(app, &written, &id).await?;
             if existence == reply::Existence::Created {
-                // The request describes a new account completely, so a repetition always gets the first answer.
+                // The request describes a new account completely, so a repetition always gets the first response.
                 let row = AccountRow {
                     limits,
                     balance: Balance::default(),
@@ -392,13 +392,13 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
                 account.map(account_body),
             ))
         }
-        Reply::Rejected(rejection) => {
+        Reply::Refused(refusal) => {
             let refused = ApiError::refused(&written);
-            Err(match rejection {
-                Rejection::LedgerNotFound => {
+            Err(match refusal {
+                Refusal::LedgerNotFound => {
                     refused.explained(format!("Ledger {ledger} does not exist"))
                 }
-                Rejection::ExistsWithDifferentFields { fields } => {
+                Refusal::ExistsWithDifferentFields { fields } => {
                     let read = |view: &View| view.read(None, |reading| reading.account(&id));
                     match app.state.point(read)?.value {
                         Some(AccountWithCredit { row, .. }) => {

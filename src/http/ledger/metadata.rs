@@ -55,7 +55,7 @@ pub fn original_metadata<'a>(present: &'a str, sent: &'a str, fields: u16) -> &'
     }
 }
 
-/// Returns metadata as the names and values in an answer. This API wrote the text, so it is an object of strings.
+/// Returns metadata as the names and values in a response. This API wrote the text, so it is an object of strings.
 pub fn metadata_pairs(metadata: &str) -> BTreeMap<String, String> {
     match metadata {
         "" => BTreeMap::new(),

@@ -21,7 +21,7 @@
 //! | File | Shared by the endpoints |
 //! |---|---|
 //! | [`posting`] | turns the transfers of a request into those of its command |
-//! | [`facts`] | all that this may read: facts that never change |
+//! | [`fixed_data`] | all that this may read: facts that never change |
 //! | [`transfer_row`] | a stored transfer in a response, and who may see it |
 //! | [`fact_body`] | what an event has changed, in a history and in the feed |
 //! | [`transfer_query`], [`steps`] | select the transfers of a list |
@@ -41,7 +41,7 @@ pub mod closes;
 pub mod dates;
 pub mod disputes;
 pub mod fact_body;
-pub mod facts;
+pub mod fixed_data;
 pub mod freezes;
 pub mod history;
 pub mod ledgers;

@@ -1,4 +1,4 @@
-//! Reads of the past. Every transfer has recorded the balances after it, so an answer can show the state after any log entry.
+//! Reads of the past. Every transfer has recorded the balances after it, so a response can show the state after any log entry.
 
 use quorate_client::api::schema;
 use quorate_machine::Fault;
@@ -26,7 +26,7 @@ pub enum Moment {
 
 /// A past state of the ledger.
 #[derive(Clone, Copy, Debug)]
-pub struct Past {
+pub struct PastState {
     /// Log index of the last entry that the state includes.
     pub index: u64,
     /// False if a later entry could still belong to the requested moment.
@@ -54,7 +54,7 @@ pub async fn permit<'c>(
     terms: ReadTerms,
     moment: Option<Moment>,
     page: Option<u64>,
-) -> Result<(Permitted<'c>, Option<Past>)> {
+) -> Result<(Permitted<'c>, Option<PastState>)> {
     let index = match moment {
         Some(Moment::After(index)) => index,
         _ => page.unwrap_or(0),
@@ -76,12 +76,12 @@ pub async fn find(
     terms: ReadTerms,
     moment: Moment,
     page: Option<u64>,
-) -> Result<Past> {
+) -> Result<PastState> {
     let time_ns = match moment {
         Moment::Before(time_ns) => time_ns,
         Moment::After(index) => {
             let is_final = true;
-            return Ok(Past { index, is_final });
+            return Ok(PastState { index, is_final });
         }
     };
     if terms.level == ReadLevel::Leader {
@@ -95,7 +95,7 @@ pub async fn find(
         let index = page.or(end).unwrap_or(reading.index());
         // An entry after the earlier pages may still have belonged to the moment.
         let is_final = end.is_some_and(|end| end <= index);
-        Ok(Past { index, is_final })
+        Ok(PastState { index, is_final })
     });
     Ok(search.await?.0)
 }
@@ -148,7 +148,11 @@ impl Cutoff {
     }
 
     /// Returns the [`closed_state`] for the span.
-    pub fn closed_state(&self, reading: &Reading<'_>, ledger: &str) -> Result<Option<Past>, Fault> {
+    pub fn closed_state(
+        &self,
+        reading: &Reading<'_>,
+        ledger: &str,
+    ) -> Result<Option<PastState>, Fault> {
         let Some(Span::Before { to, zone } | Span::Dates { to, zone, .. }) = self.span else {
             return Ok(None);
         };
@@ -171,13 +175,13 @@ pub fn closed_state(
     ledger: &str,
     to: Day,
     zone: Option<Zone>,
-) -> Result<Option<Past>, Fault> {
+) -> Result<Option<PastState>, Fault> {
     let closes = reading.closes(ledger)?;
     let close = closes
         .iter()
         .flat_map(|closes| closes.usable(zone))
         .find(|close| to <= close.before);
-    Ok(close.map(|close| Past {
+    Ok(close.map(|close| PastState {
         index: close.index,
         is_final: true,
     }))

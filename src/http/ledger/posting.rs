@@ -6,7 +6,7 @@
 //! | with what it refers to | [`Resolved`](resolved::Resolved) | [`resolve`], [`selection`] | two refunds with accounts and positions: of the payment, and of its fee |
 //! | as the command has it | [`Prepared`] | [`prepared`] | `r1` of 1000 minor units, linked to `r1/2`, whose amount the state machine calculates |
 //!
-//! No stage decides about money. They know only the [`Facts`] of the state, except to refuse a token: see [`permission`]. After the
+//! No stage decides about money. They know only the [`FixedData`] of the state, except to refuse a token: see [`permission`]. After the
 //! write, [`results`] and [`reasons`] describe what the state machine has replied.
 
 mod intent;
@@ -31,7 +31,7 @@ pub use self::sent::Sent;
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Place, Result};
 use crate::input::amount::SentAmount;
-use crate::ledger::facts::Facts;
+use crate::ledger::fixed_data::FixedData;
 
 /// Returns the postings of the command for `sent`. `pointer` returns the JSON pointer to the transfer at a place of that list.
 pub async fn prepare<'s>(
@@ -56,11 +56,11 @@ pub async fn prepare<'s>(
         if let Some((place, why)) = strangers.into_iter().next() {
             return Err(wrong(place, "ledger", why));
         }
-        let facts = Facts::new(app, deadline);
-        let mut resolved = resolve::resolve(facts, call, (&*sent, chains), &wrong).await?;
+        let fixed = FixedData::new(app, deadline);
+        let mut resolved = resolve::resolve(fixed, call, (&*sent, chains), &wrong).await?;
         payouts::mark(app, &call.caller, &mut resolved).await?;
         permission::check_before_scales(&call.caller, &resolved)?;
-        let mut postings = prepared::complete(facts, call, resolved, &wrong).await?;
+        let mut postings = prepared::complete(fixed, call, resolved, &wrong).await?;
         old_data::adapt(app, &call.caller, &mut postings, deadline).await?;
         Ok(postings)
     })

@@ -2,7 +2,7 @@
 
 use crate::ledger::posting::{Prepared, reasons};
 use axum::http::{HeaderName, HeaderValue};
-use quorate_machine::Rejection;
+use quorate_machine::Refusal;
 use quorate_machine::calendar::rfc3339;
 use quorate_raft::Written;
 
@@ -18,22 +18,22 @@ pub async fn refused(
     app: &Shared,
     call: &ClientRequest,
     posting: &Prepared<'_>,
-    rejection: Rejection,
+    refusal: Refusal,
     written: &Written,
 ) -> Result<ApiError> {
-    let detail = match rejection {
-        Rejection::ExistsWithDifferentFields { fields } => {
+    let detail = match refusal {
+        Refusal::ExistsWithDifferentFields { fields } => {
             differences(app, call, posting, fields).await?
         }
-        _ => reasons::describe(app, &[(posting, rejection)]).await?.pop(),
+        _ => reasons::describe(app, &[(posting, refusal)]).await?.pop(),
     };
-    let problem = Problem::from(rejection).final_if(posting.is_refused_for_ever(&rejection));
+    let problem = Problem::from(refusal).final_if(posting.is_refused_for_ever(&refusal));
     let error = ApiError::from(problem.written(written));
     let error = match detail {
         Some(detail) => error.explained(detail),
         None => without_fields(error),
     };
-    let refused = vec![(posting.id.to_string(), rejection)];
+    let refused = vec![(posting.id.to_string(), refusal)];
     let first = find_first_refusals(app, refused, written.index)
         .await?
         .remove(0);
@@ -72,7 +72,7 @@ fn without_fields(error: ApiError) -> ApiError {
     }
 }
 
-/// Header with the value `true` on an answer that contains a refusal which an earlier request had already received.
+/// Header with the value `true` on a response that contains a refusal which an earlier request had already received.
 pub const REFUSED_EARLIER: HeaderName = HeaderName::from_static("quorate-refused-earlier");
 
 /// The first refusal of a transfer.
@@ -111,21 +111,21 @@ impl FirstRefusal {
 /// `refused` contains the ids of the transfers, and the reasons why they were refused at log index `index`.
 pub async fn find_first_refusals(
     app: &Shared,
-    refused: Vec<(String, Rejection)>,
+    refused: Vec<(String, Refusal)>,
     index: u64,
 ) -> Result<Vec<Option<FirstRefusal>>> {
     // The replicated state does not store refusals of these kinds, so there is no first refusal to find.
     if refused
         .iter()
-        .all(|(_, rejection)| rejection.remembered_as().is_none())
+        .all(|(_, refusal)| refusal.remembered_as().is_none())
     {
         return Ok(vec![None; refused.len()]);
     }
     let (reader, cost) = (app.state.reader(), Cost::of_objects(refused.len()));
     reader
         .ledger(cost, move |reading| {
-            let first = |(id, rejection): &(String, Rejection)| {
-                let Some(remembered) = rejection.remembered_as() else {
+            let first = |(id, refusal): &(String, Refusal)| {
+                let Some(remembered) = refusal.remembered_as() else {
                     return Ok(None);
                 };
                 let row = reading.transfer(id)?;

@@ -16,7 +16,7 @@ use crate::ledger::metadata::metadata_pairs;
 use crate::openapi::Operation;
 
 pub const CSV: &str = "text/csv";
-/// The `Content-Type` of an answer in CSV.
+/// The `Content-Type` of a response in CSV.
 pub const CSV_WITH_HEADER: &str = "text/csv; charset=utf-8; header=present";
 /// The media types of an endpoint that has CSV only in this layout.
 pub const JSON_OR_CSV: &[&str] = &[JSON, CSV];
@@ -36,7 +36,7 @@ pub fn describe(operation: Operation) -> Operation {
     operation.query(LAYOUT, about, schema::one_of(LAYOUTS))
 }
 
-/// Reads the parameter [`LAYOUT`] of a request whose answer has the type `media`.
+/// Reads the parameter [`LAYOUT`] of a request whose response has the type `media`.
 pub fn is_asked(params: &mut Params<'_>, media: &str) -> bool {
     let layout = params.choice(LAYOUT, Code::InvalidValue, LAYOUTS, [()]);
     if layout.is_some() && media != CSV {

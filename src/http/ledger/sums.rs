@@ -21,7 +21,7 @@ use crate::ledger::spreadsheet::{self, CSV, CSV_WITH_HEADER, JSON_OR_CSV, LAYOUT
 use crate::openapi::Operation;
 use crate::routes::Routes;
 
-/// Maximum number of groups in an answer, at all depths together.
+/// Maximum number of groups in a response, at all depths together.
 const GROUPS_MAX: usize = 10_000;
 /// Maximum of the parameter `depth`. Common JSON parsers refuse much deeper answers.
 const DEPTH_MAX: usize = 16;
@@ -84,12 +84,12 @@ async fn sums(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     call.check_access(Scope::Ledger, Access::Read, tree.prefix())?;
     let (summed, shown) = add_up(app, call, terms, &ledger, cutoff, tree).await?;
-    let answer = if is_spreadsheet {
+    let response = if is_spreadsheet {
         as_spreadsheet(&summed.sums)
     } else {
         Response::at(shown.index(), summed.sums)
     };
-    Ok(answer.read(&shown))
+    Ok(response.read(&shown))
 }
 
 async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
@@ -125,8 +125,8 @@ async fn trial_balance(app: &Shared, call: &ClientRequest) -> Result {
         summed: totals,
         accounts: total.accounts,
     };
-    let answer = Response::at(shown.index(), body(trial, summed.sums.is_final));
-    Ok(answer.read(&shown))
+    let response = Response::at(shown.index(), body(trial, summed.sums.is_final));
+    Ok(response.read(&shown))
 }
 
 /// The result of [`add_up`].

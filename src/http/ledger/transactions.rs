@@ -16,7 +16,7 @@ use quorate_client::api::schema;
 use quorate_client::api::transfers::{SkippedPosting, TransactionBody, TransferBody};
 use quorate_machine::entry::ENTRY_LEN_MAX;
 use quorate_machine::id::{POSTINGS_MAX, is_posting};
-use quorate_machine::{Rejection, Reply, TransferResult, reply};
+use quorate_machine::{Refusal, Reply, TransferResult, reply};
 use quorate_raft::Written;
 use quorate_storage::state::At;
 use serde_json::{Value, json};
@@ -129,7 +129,7 @@ pub fn count_copies(call: &ClientRequest, postings: &[Prepared<'_>]) -> Result<(
     call.draw(bytes)
 }
 
-/// Creates the answer for the transaction with these postings, of which there must be at least one.
+/// Creates the response for the transaction with these postings, of which there must be at least one.
 pub fn transaction_body(postings: Vec<TransferBody>, index: u64) -> TransactionBody {
     let is_refused = postings[0].refusal.is_some();
     let first = &postings[0];
@@ -177,10 +177,10 @@ pub async fn post(
     let skipped = skipped_in(&chain, results);
     let results = &drop_skipped(&mut chain, results);
     for (posting, result) in chain.iter().zip(results) {
-        if let TransferResult::Refused(rejection) = *result
-            && rejection != Rejection::ChainFailed
+        if let TransferResult::Refused(refusal) = *result
+            && refusal != Refusal::ChainFailed
         {
-            let error = refused(app, call, posting, rejection, &written).await?;
+            let error = refused(app, call, posting, refusal, &written).await?;
             return Err(in_posting(
                 field,
                 posting.resolved.requested.place,
@@ -189,9 +189,9 @@ pub async fn post(
             ));
         }
     }
-    let answer = posted(app, &chain, results, skipped, &written);
+    let response = posted(app, &chain, results, skipped, &written);
     let is_heavy = Cost::of_objects(chain.len()) == Cost::Long;
-    Ok(location(app.budget.run_if(is_heavy, answer).await?, &url))
+    Ok(location(app.budget.run_if(is_heavy, response).await?, &url))
 }
 
 /// Waits for the turn of a large write if the node has added many of `postings`, because admission control
@@ -208,7 +208,7 @@ pub async fn turn_for_added<'a>(
     app.turn_for_large_write(deadline).await.map(Some)
 }
 
-/// Returns the answer for the transaction `chain`, which was posted with these `results`.
+/// Returns the response for the transaction `chain`, which was posted with these `results`.
 async fn posted(
     app: &Shared,
     chain: &[Prepared<'_>],

@@ -1,6 +1,6 @@
 //! Lists of transfers: those of an account, of a ledger, of a payment, or with certain metadata. In
 //! JSON, the list is divided into pages, which all show the state at the same log index. In CSV or
-//! NDJSON, a single answer contains the whole list. The transfers are then read while the answer is
+//! NDJSON, a single answer contains the whole list. The transfers are then read while the response is
 //! being sent.
 
 use quorate_client::api::answer::SearchPage;
@@ -191,7 +191,7 @@ impl Selection {
 
 /// A request for a list of an account's transfers, or for a statement, which has the same pages and formats.
 pub struct Asked<F> {
-    /// Media type of the answer. Only answers in JSON have pages.
+    /// Media type of the response. Only answers in JSON have pages.
     pub media: &'static str,
     /// Set if a list in CSV has the layout for people.
     pub is_spreadsheet: bool,
@@ -335,10 +335,10 @@ impl Asked<Selection> {
             })
         };
         let (page, shown) = permit.page(app.limits.page_bytes_max, read_page).await?;
-        let answer = Response::json(&page)
+        let response = Response::json(&page)
             .link_next(call, &page.page)
             .read(&shown);
-        Ok(with_start(answer, page.complete_from))
+        Ok(with_start(response, page.complete_from))
     }
 }
 

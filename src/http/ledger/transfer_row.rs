@@ -7,7 +7,7 @@ use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::kinds::Kind;
-use quorate_machine::notes::{Note, Statement};
+use quorate_machine::notes::{Intent, Note};
 use quorate_machine::zone::Zone;
 use quorate_machine::{Step, decimal, refusal};
 use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan, Visibility};
@@ -129,10 +129,7 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         part_of,
         forced: note.label.is_forced,
         reversal: note.label.is_reversal,
-        chargeback: note
-            .label
-            .statement
-            .map(|said| said == Statement::Chargeback),
+        chargeback: note.label.intent.map(|said| said == Intent::Chargeback),
         dispute: None,
         skipped: Vec::new(),
         date: None,

@@ -180,11 +180,11 @@ impl List {
         Ok(length)
     }
 
-    /// Creates the answer with all transfers. The first ones are read before it begins, so that the client can still get an error
+    /// Creates the response with all transfers. The first ones are read before it begins, so that the client can still get an error
     /// response.
     ///
     /// If `needs_length` is set, the node reads a long list twice: first to count its bytes, and then to send them. If the node
-    /// forgets the state in between and the lengths differ, the answer ends too early, so that the client notices it.
+    /// forgets the state in between and the lengths differ, the response ends too early, so that the client notices it.
     pub async fn answer(mut self, layout: Layout, needs_length: bool) -> Result {
         let layout = Arc::new(layout);
         let first = layout.beginning.clone() + &self.next_text(&layout).await?;
@@ -214,13 +214,13 @@ impl List {
         // If an error occurs, the body ends without its last chunk, so that the client notices the error.
         let rest = rest.map_err(|_| io::Error::other("a read failed"));
         let body = Body::from_stream(stream::iter([Ok(first)]).chain(rest));
-        let answer = with_start(
+        let response = with_start(
             Response::stream(content_type, body).read(&shown),
             complete_from,
         );
         Ok(match length {
-            Some(length) => answer.of_length(length as u64),
-            None => answer,
+            Some(length) => response.of_length(length as u64),
+            None => response,
         })
     }
 }
@@ -258,10 +258,10 @@ fn csv_line(row: TransferBody) -> String {
 }
 
 /// Adds the header with the time from which on the list is complete, if it does not have all older transfers.
-pub fn with_start(answer: Response, complete_from: Option<String>) -> Response {
+pub fn with_start(response: Response, complete_from: Option<String>) -> Response {
     let time = complete_from.and_then(|time| HeaderValue::try_from(time).ok());
     match time {
-        Some(time) => answer.header(COMPLETE_FROM, time),
-        None => answer,
+        Some(time) => response.header(COMPLETE_FROM, time),
+        None => response,
     }
 }

@@ -108,8 +108,8 @@ async fn post(
         TransferResult::Created(at) => (reply::Existence::Created, at),
         TransferResult::Exists(at) => (reply::Existence::Existed, at),
         TransferResult::Skipped => return Err(ApiError::lost("transfer")),
-        TransferResult::Refused(rejection) => {
-            return Err(refused(app, call, &posting, rejection, &written).await?);
+        TransferResult::Refused(refusal) => {
+            return Err(refused(app, call, &posting, refusal, &written).await?);
         }
     };
     // A transfer that was just applied is still in memory, and has a note only if the request has terms.
@@ -142,8 +142,8 @@ async fn post(
     transfer.result = Some(result);
     transfer.index = Some(index);
     transfer.skipped = skipped_in(slice::from_ref(&posting), &[outcome]);
-    let answer = Response::json(&transfer).status(status).written(&written);
-    Ok(location(answer, &format!("{TRANSFERS}{}", posting.id)))
+    let response = Response::json(&transfer).status(status).written(&written);
+    Ok(location(response, &format!("{TRANSFERS}{}", posting.id)))
 }
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {

@@ -82,7 +82,7 @@ async fn turnover(app: &Shared, call: &ClientRequest) -> Result {
     params.problems.finish()?;
     call.check_access(Scope::Ledger, Access::Read, tree.prefix())?;
     let (summed, shown) = add_up(app, call, terms, &ledger, period, tree).await?;
-    let answer = if is_spreadsheet {
+    let response = if is_spreadsheet {
         as_spreadsheet(&summed.sums)
     } else if summed.codes.len() > CODES_MAX {
         let detail = format!(
@@ -97,5 +97,5 @@ async fn turnover(app: &Shared, call: &ClientRequest) -> Result {
             .map(|(code, sums)| CodeSums::new(code, side, sums, summed.ledger.scale));
         Response::at(shown.index(), Turnover::new(summed.sums, codes.collect()))
     };
-    Ok(answer.read(&shown))
+    Ok(response.read(&shown))
 }

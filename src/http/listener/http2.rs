@@ -95,11 +95,11 @@ pub(crate) struct Connection {
     pub(crate) turns: Semaphore,
     /// Memory that the calls of this connection have even if other connections have taken all that they share.
     pub(crate) buffer: Arc<Budget>,
-    /// The pieces of answers, each with the time by which it should be sent.
+    /// The pieces of responses, each with the time by which it should be sent.
     unsent: Mutex<Vec<(Weak<Bytes>, Instant)>>,
 }
 
-/// A piece of an answer. The library drops it once it is sent.
+/// A piece of a response. The library drops it once it is sent.
 struct Unsent {
     piece: Arc<Bytes>,
     /// A call ends when the library has taken its last piece, but a large one needs the connection for longer.

@@ -85,11 +85,11 @@ pub enum Refused {
     Displaced,
     /// The client does not use TLS, but this node requires it.
     NotEncrypted,
-    /// The HTTP library cannot parse the head of a request, and chose this status for the answer.
+    /// The HTTP library cannot parse the head of a request, and chose this status for the response.
     Head(StatusCode),
 }
 
-/// A function that creates the answer to a refused connection or request head, as bytes. The node sends the answer and closes the
+/// A function that creates the response to a refused connection or request head, as bytes. The node sends the response and closes the
 /// connection.
 pub type Refuse = Arc<dyn Fn(Refused) -> Bytes + Send + Sync>;
 
@@ -276,7 +276,7 @@ const MEMORY: Duration = Duration::from_secs(60);
 /// Maximum number of addresses.
 const ADDRESSES_MAX: usize = 10_000;
 
-/// The addresses with recent failures: invalid tokens, which make the answers to the sender slower, and failed handshakes, of which only
+/// The addresses with recent failures: invalid tokens, which make the responses to the sender slower, and failed handshakes, of which only
 /// the first ones are logged.
 #[derive(Debug, Default)]
 pub(crate) struct Failures(Mutex<HashMap<IpAddr, Failed>>);
@@ -314,7 +314,7 @@ impl Failures {
     }
 }
 
-/// Returns how long the answer to an invalid token must wait, if it is the sender's recent failure number `count`. Only these
+/// Returns how long the response to an invalid token must wait, if it is the sender's recent failure number `count`. Only these
 /// answers wait, so the node and all other clients keep their speed.
 pub(crate) fn delay(count: u32) -> Duration {
     match count.checked_sub(FREE + 1) {

@@ -100,7 +100,7 @@ impl Place {
 }
 
 /// Marks a response whose body may never end. Its connection is active as long as the client takes any bytes, and is cut instead of
-/// being closed after the answer.
+/// being closed after the response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Endless;
 
@@ -116,8 +116,8 @@ pub struct Remote {
 /// Accepts connections on `listener`, and answers their requests with `answer`. Accepts no more connections once `phase` is
 /// [`Phase::Closing`], and returns when all connections have ended.
 ///
-/// `refuse` creates the answers to refused connections and to request heads that cannot be parsed. If `refuse` is `None`, the
-/// node closes a refused connection without an answer, and the HTTP library answers an invalid head with only a status. The
+/// `refuse` creates the responses to refused connections and to request heads that cannot be parsed. If `refuse` is `None`, the
+/// node closes a refused connection without a response, and the HTTP library answers an invalid head with only a status. The
 /// connections are encrypted if `encryption` is set. Those of clients wait for a thread in `queue`.
 pub async fn serve<A: Future<Output = Response> + Send + 'static>(
     listener: TcpListener,
@@ -384,7 +384,7 @@ async fn connection<A: Future<Output = Response> + Send>(
             request.extensions_mut().insert(owner.clone());
         }
         let activity = marks.clone();
-        // An `async` block would contain the future of the answer twice, and the HTTP library copies the result.
+        // An `async` block would contain the future of the response twice, and the HTTP library copies the result.
         answer(request).map(move |response| {
             let is_endless = response.extensions().get::<Endless>().is_some();
             activity.is_endless.store(is_endless, Ordering::Relaxed);

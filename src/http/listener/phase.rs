@@ -7,7 +7,7 @@ pub enum Phase {
     Serving,
     /// The node reports that it is not ready, so that load balancers choose other nodes. The node still serves all requests.
     Draining,
-    /// The node accepts no new connections, and each answer asks the client to close the connection.
+    /// The node accepts no new connections, and each response asks the client to close the connection.
     Closing,
     /// The node closes idle connections immediately, and busy ones after the current answer.
     Closed,

@@ -1,8 +1,8 @@
 //! The stream that the HTTP library uses for a connection. The stream records when a request begins to arrive, which reveals slow and
 //! idle connections. Each connection is checked once per [`TICK`], because a timer for each request would cost more. The stream also
-//! notices when a client leaves before it has an answer.
+//! notices when a client leaves before it has a response.
 //!
-//! If the library cannot parse a request head, it answers with only a status. The stream replaces this answer with one that states the
+//! If the library cannot parse a request head, it answers with only a status. The stream replaces this response with one that states the
 //! reason.
 
 use std::io;
@@ -35,7 +35,7 @@ pub(crate) const HEAD: u32 = 1;
 /// A request is being handled.
 pub(crate) const BUSY: u32 = 2;
 
-/// The last request has an answer. The client may still be receiving it. Otherwise, the connection is idle.
+/// The last request has a response. The client may still be receiving it. Otherwise, the connection is idle.
 pub(crate) const ANSWERED: u32 = 3;
 
 /// The state of a connection: [`IDLE`], [`HEAD`], [`BUSY`] or [`ANSWERED`]. Each change also increments a counter, so that [`Watcher`] can
@@ -43,7 +43,7 @@ pub(crate) const ANSWERED: u32 = 3;
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
     counted: AtomicU32,
-    /// Set while the last answer is [`Endless`](super::Endless).
+    /// Set while the last response is [`Endless`](super::Endless).
     pub(crate) is_endless: AtomicBool,
     /// Set if another node forwards requests on this connection.
     pub(crate) is_of_node: AtomicBool,
@@ -86,7 +86,7 @@ pub(crate) enum Verdict {
     Fine,
     /// The connection has been idle for too long.
     Idle,
-    /// The client took too long to send a request head or to receive an answer.
+    /// The client took too long to send a request head or to receive a response.
     Slow,
 }
 
@@ -99,7 +99,7 @@ impl Watcher {
         limits: &ConnectionLimits,
         pressed: bool,
     ) -> Verdict {
-        // The pauses of an endless answer are longer than the short limit. A node does not expect that limit: it could send a write
+        // The pauses of an endless response are longer than the short limit. A node does not expect that limit: it could send a write
         // just as the connection closes, and would never learn the outcome.
         let is_spared = activity.is_endless() || activity.is_of_node.load(Ordering::Relaxed);
         let (head, idle) = match pressed && !is_spared {
@@ -117,7 +117,7 @@ impl Watcher {
         match activity.state() {
             HEAD if unchanged >= head => Verdict::Slow,
             // The node began to close the connection when the idle limit was reached, but the client still has not received the
-            // whole answer.
+            // whole response.
             IDLE | ANSWERED if unchanged >= idle + limits.head => Verdict::Slow,
             IDLE | ANSWERED if unchanged >= idle => Verdict::Idle,
             _ => Verdict::Fine,
@@ -126,10 +126,10 @@ impl Watcher {
 }
 
 /// Maximum time for which the node keeps the connection of a refused client open. If the node closed the connection immediately,
-/// the client might see a reset instead of the answer.
+/// the client might see a reset instead of the response.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// Number of bytes of an answer that a client must receive before the connection counts as active again. If this number were
+/// Number of bytes of a response that a client must receive before the connection counts as active again. If this number were
 /// small, a client could keep a connection open by reading a few bytes at a time.
 const PROGRESS_LEN: usize = 64 << 10;
 
@@ -139,7 +139,7 @@ pub(crate) struct Watched {
     /// The bytes that the listener has taken from `stream`, and that the library has not read yet.
     unread: Bytes,
     activity: Arc<Activity>,
-    /// Number of bytes of an answer that the client has received since the connection last counted as active.
+    /// Number of bytes of a response that the client has received since the connection last counted as active.
     taken: usize,
     refuse: Option<Refuse>,
     /// The part of the replacement answer that has not been sent yet.
@@ -166,7 +166,7 @@ impl Watched {
         }
     }
 
-    /// Checks whether `bytes` are the library's answer to a request head that it cannot parse. If so, prepares a better answer
+    /// Checks whether `bytes` are the library's answer to a request head that it cannot parse. If so, prepares a better response
     /// and returns true. The caller must then report `bytes` as written, but not send them.
     fn intercept(&mut self, bytes: &[u8]) -> bool {
         let Some(refuse) = &self.refuse else {
@@ -188,8 +188,8 @@ impl Watched {
         self.linger = Some((Box::pin(sleep(LINGER)), PARTING_LEN_MAX));
     }
 
-    /// Marks the connection as active while the client receives a long answer. Otherwise, the connection might reach its idle
-    /// limit before the client has received the whole answer.
+    /// Marks the connection as active while the client receives a long response. Otherwise, the connection might reach its idle
+    /// limit before the client has received the whole response.
     fn note(&mut self, written: &Poll<io::Result<usize>>) {
         // The end of the connection can be what ends this response, so nothing may follow it.
         self.activity.is_displaced.store(false, Ordering::Relaxed);
@@ -204,7 +204,7 @@ impl Watched {
         }
     }
 
-    /// Returns an error if the client has closed the connection before it has received its answer. The library then ends the
+    /// Returns an error if the client has closed the connection before it has received its response. The library then ends the
     /// request. The library could check this itself, but would allocate a new buffer of 8 KiB for each request to do so. Encrypted
     /// connections leave the check to the library, because their end is in the encrypted data.
     fn check_presence(&mut self, cx: &mut Context<'_>) -> io::Result<()> {

@@ -38,11 +38,11 @@ fn serve_in(
     encryption: Option<Encryption>,
 ) -> (watch::Sender<Phase>, JoinHandle<()>) {
     let (phase, follow) = watch::channel(phase);
-    let answer = |_, _| async { Response::new("answer".into()) };
+    let response = |_, _| async { Response::new("answer".into()) };
     let refuse: Refuse = Arc::new(|refused| format!("refused: {refused:?}").into());
     let serving = serve(
         listener,
-        answer,
+        response,
         limits,
         encryption,
         Some(refuse),
@@ -91,8 +91,8 @@ async fn a_request_ends_when_its_client_leaves() {
     let address = listener.local_addr().unwrap();
     let (_phase, follow) = watch::channel(Phase::Serving);
     let (begun, mut requests) = mpsc::channel::<oneshot::Receiver<()>>(1);
-    // One path never gets an answer. The answer of the other one begins, but never ends.
-    let answer = move |_, request: Request<Incoming>| {
+    // One path never gets a response. The response of the other one begins, but never ends.
+    let response = move |_, request: Request<Incoming>| {
         let begun = begun.clone();
         async move {
             let (held, ended) = oneshot::channel::<()>();
@@ -109,7 +109,7 @@ async fn a_request_ends_when_its_client_leaves() {
     };
     let serving = serve(
         listener,
-        answer,
+        response,
         ConnectionLimits::default(),
         None,
         None,
@@ -340,7 +340,7 @@ async fn dead_connections_of_a_peer_make_room_for_its_new_ones() {
     assert!(first.expect("one of them is closed").0.is_err());
 }
 
-/// Length of a piece of a long answer, in bytes. Taking one piece counts as progress of the client.
+/// Length of a piece of a long response, in bytes. Taking one piece counts as progress of the client.
 const PIECE: usize = 64 << 10;
 
 /// Starts a listener that answers with `pieces` pieces, one every `pace`.
@@ -348,7 +348,7 @@ fn start_long(pieces: usize, pace: Duration) -> (String, watch::Sender<Phase>) {
     let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let (phase, follow) = watch::channel(Phase::Serving);
-    let answer = move |_, _| async move {
+    let response = move |_, _| async move {
         let body = futures_util::stream::unfold(0, move |made| async move {
             tokio::time::sleep(pace).await; // no wait for anything: a pace
             let piece = Frame::data(Bytes::from_static(&[b'x'; PIECE]));
@@ -363,7 +363,7 @@ fn start_long(pieces: usize, pace: Duration) -> (String, watch::Sender<Phase>) {
     };
     tokio::spawn(serve(
         listener,
-        answer,
+        response,
         limits,
         None,
         None,
@@ -419,7 +419,7 @@ async fn start_full(
         ..ConnectionLimits::default()
     };
     let (phase, follow) = watch::channel(Phase::Serving);
-    let answer = |_, request: Request<Incoming>| async move {
+    let response = |_, request: Request<Incoming>| async move {
         if request.uri().path() == "/silent" {
             std::future::pending::<()>().await;
         }
@@ -433,7 +433,7 @@ async fn start_full(
     };
     tokio::spawn(serve(
         listener,
-        answer,
+        response,
         limits,
         encryption,
         Some(refuse),

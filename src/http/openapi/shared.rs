@@ -1,5 +1,5 @@
 //! Parameters, headers and error responses that many endpoints share. The OpenAPI document describes each of them once, and refers to the
-//! description by its name. The file also describes the fields of answers whose name does not explain them.
+//! description by its name. The file also describes the fields of responses whose name does not explain them.
 
 use quorate_client::api::schema;
 use quorate_client::api::schema::key_schema;
@@ -13,7 +13,7 @@ use utoipa::openapi::{
 use crate::core::{ACKS, LEVELS, LIMIT_DEFAULT, LIMIT_MAX, Limits, ON_STALE, ROUTES};
 use crate::openapi::problem::{self, PROBLEM};
 
-/// Headers of every answer.
+/// Headers of every response.
 pub const ALL_HEADERS: &[&str] = &[
     "X-Request-Id",
     "Quorate-Node",
@@ -29,7 +29,7 @@ pub const ALL_HEADERS: &[&str] = &[
     "Quorate-End-Mark",
 ];
 
-/// Headers of every answer to a read.
+/// Headers of every response to a read.
 pub const READ_HEADERS: &[&str] = &[
     "Quorate-Index",
     "Quorate-Staleness",
@@ -49,7 +49,7 @@ const PROBLEM_HEADERS: &[&str] = &[
     "WWW-Authenticate",
 ];
 
-/// All headers that an answer can have, with their descriptions.
+/// All headers that a response can have, with their descriptions.
 const HEADERS: &[(&str, &str)] = &[
     (
         "X-Request-Id",
@@ -351,16 +351,16 @@ fn add_parameters(components: &mut Components, limits: &Limits) {
 /// Describes all error responses. A generated client has one type for them, because they have one schema.
 fn problem_response() -> Response {
     let content = ContentBuilder::new().schema(Some(Ref::from_schema_name(PROBLEM)));
-    let mut answer = ResponseBuilder::new()
+    let mut response = ResponseBuilder::new()
         .description("The request failed. `code` names the problem, and `/errors` lists all codes.")
         .content("application/problem+json", content.build());
     for name in [ALL_HEADERS, READ_HEADERS, PROBLEM_HEADERS].concat() {
-        answer = answer.header_ref(name, header(name));
+        response = response.header_ref(name, header(name));
     }
-    answer.build()
+    response.build()
 }
 
-/// Names of fields with their descriptions. A field has the same meaning in all answers. A field with the attribute `schema_with`
+/// Names of fields with their descriptions. A field has the same meaning in all responses. A field with the attribute `schema_with`
 /// loses its doc comment in the OpenAPI document, because a function creates its schema.
 const FIELDS: &[(&str, &str)] = &[
     (

@@ -60,11 +60,11 @@ async fn a_call_that_the_peer_does_not_know_is_no_refusal() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move { axum::serve(listener, axum::Router::new()).await });
-    let answer = unary_call(&addr, Call::CanLead, "body".into()).await;
-    assert_eq!(answer, Err(CallError::Unsupported));
+    let response = unary_call(&addr, Call::CanLead, "body".into()).await;
+    assert_eq!(response, Err(CallError::Unsupported));
 }
 
-/// Returns the answer to `head` and `body`, with its status line.
+/// Returns the response to `head` and `body`, with its status line.
 async fn exchange(addr: &str, head: &str, body: &[u8]) -> String {
     let mut io = TcpStream::connect(addr).await.unwrap();
     let head = format!(
@@ -74,9 +74,9 @@ async fn exchange(addr: &str, head: &str, body: &[u8]) -> String {
     io.write_all(head.as_bytes()).await.unwrap();
     // The listener may answer and close before it has read a body that is too large.
     let _ = io.write_all(body).await;
-    let mut answer = Vec::new();
-    let _ = io.read_to_end(&mut answer).await;
-    String::from_utf8_lossy(&answer).into_owned()
+    let mut response = Vec::new();
+    let _ = io.read_to_end(&mut response).await;
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 #[tokio::test]
@@ -94,8 +94,8 @@ async fn a_request_that_no_peer_sends_is_answered_with_a_status() {
         ),
     ];
     for (head, len, status) in cases {
-        let answer = exchange(&addr, head, &vec![0xff; len]).await;
+        let response = exchange(&addr, head, &vec![0xff; len]).await;
         let line = format!("HTTP/1.1 {}", status.as_u16());
-        assert!(answer.starts_with(&line), "{head}: {answer}");
+        assert!(response.starts_with(&line), "{head}: {response}");
     }
 }

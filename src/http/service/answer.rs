@@ -79,7 +79,7 @@ impl ClientService {
     ) -> HttpResponse {
         let _in_flight = self.app.meter.begin();
         let mut payload = Payload::Body(Some(body));
-        let answer = match self.admit(&mut call, &mut payload).await {
+        let response = match self.admit(&mut call, &mut payload).await {
             Ok(Admitted { turn, place: _held }) => {
                 if call.rules().is_audited {
                     return Box::pin(self.act(call, turn)).await;
@@ -91,7 +91,7 @@ impl ClientService {
             }
             Err(NotAdmitted::Dropped(error)) => Err(error),
         };
-        self.finish(&call, answer)
+        self.finish(&call, response)
     }
 
     /// Answers a request that is refused, perhaps before its body is read.

@@ -1,4 +1,4 @@
-//! The audit log, with one line for each administrative request and its answer. See [`quorate_raft::RaftHandle::audit`].
+//! The audit log, with one line for each administrative request and its response. See [`quorate_raft::RaftHandle::audit`].
 //!
 //! An administrative request changes the cluster or downloads a backup. Backups are included because they contain all data of the
 //! cluster. If a node forwards an administrative request, both nodes write a line with the same `request_id`. The line of the
@@ -103,7 +103,7 @@ mod tests {
             &[],
             "{\"a\": 1}",
         );
-        let answer = Response::builder()
+        let response = Response::builder()
             .status(409)
             .header(INDEX, 17)
             .header(SERVED_BY, 3)
@@ -112,7 +112,7 @@ mod tests {
         let body =
             Bytes::from_static(br#"{"code":"last_voter","outcome":"not_applied","title":"x"}"#);
         let at = "1970-01-02T00:00:00.000000000Z";
-        let told = line(&call, &answer.into_parts().0, &body, 1, at);
+        let told = line(&call, &response.into_parts().0, &body, 1, at);
         let expected = json!({
             "at": "1970-01-02T00:00:00.000000000Z", "node": 1, "from": null, "forwarded": false, "subject": null, "request_id": call.request_id,
             "method": "DELETE", "target": "/v1/cluster/members/2?force=true", "body": {"a": 1}, "served_by": 3,

@@ -21,7 +21,7 @@ const TERM: HeaderName = HeaderName::from_static("quorate-term");
 const COMMITTED: HeaderName = HeaderName::from_static("quorate-commit-index");
 
 impl ClientService {
-    /// Converts an error to an error response, and adds the headers that every answer has.
+    /// Converts an error to an error response, and adds the headers that every response has.
     pub(super) fn finish(&self, call: &ClientRequest, answer: Result) -> HttpResponse {
         // The cluster would refuse the token of an earlier epoch. Another node only learns from a token who has answered.
         let gives_token = self.app.raft.knows_lineage() || call.is_forwarded();
@@ -43,7 +43,7 @@ impl ClientService {
         self.app.meter.count(place, response.status(), took);
         call.add_stages(&mut timing, took);
         headers.set(SERVER_TIMING, timing.value());
-        // The answer can show a higher log index than `applied`. In this case, the node has applied at least the index in the
+        // The response can show a higher log index than `applied`. In this case, the node has applied at least the index in the
         // answer.
         let is_of_leader = response.headers().contains_key(SERVED_BY);
         let applied = applied.max(index.unwrap_or(0));
@@ -134,7 +134,7 @@ fn raft_json(standing: &Standing, applied: u64) -> Value {
     })
 }
 
-/// Adds headers with the id and role of this node, and with its view of the cluster. If the answer comes from the leader, it already
+/// Adds headers with the id and role of this node, and with its view of the cluster. If the response comes from the leader, it already
 /// has the leader's view of the cluster, which is kept.
 fn add_standing(headers: &mut Headers, standing: &Standing, applied: u64, is_of_leader: bool) {
     headers.set(NODE, small_number(standing.node));

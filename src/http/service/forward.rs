@@ -139,7 +139,7 @@ impl ClientService {
         is_led
     }
 
-    /// Sends the request to the leader, and returns its answer.
+    /// Sends the request to the leader, and returns its response.
     async fn forward(
         &self,
         call: &ClientRequest,
@@ -159,7 +159,7 @@ impl ClientService {
         }
         let (mut head, body) = response?.into_parts();
         let len = head.headers.get(header::CONTENT_LENGTH).cloned();
-        // If the whole body is in memory, the HTTP library sets `Content-Length`. For a streamed body or an answer to a HEAD
+        // If the whole body is in memory, the HTTP library sets `Content-Length`. For a streamed body or a response to a HEAD
         // request, the value from the leader is kept.
         let keeps_len = call.method == Method::HEAD || matches!(body, Content::Stream(_));
         for name in HOP_HEADERS.iter().chain([&header::DATE]) {

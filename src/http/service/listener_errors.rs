@@ -53,7 +53,7 @@ pub fn refusal(refused: Refused) -> Problem {
     }
 }
 
-/// Encodes a complete answer as an HTTP/1.1 message, after which the connection is closed.
+/// Encodes a complete response as an HTTP/1.1 message, after which the connection is closed.
 pub fn wire_bytes(response: HttpResponse) -> Bytes {
     let (head, body) = response.into_parts();
     let body = body.collect().now_or_never();

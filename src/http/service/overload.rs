@@ -1,6 +1,6 @@
 //! An overloaded node refuses some requests early, so that it can answer the others in time.
 //!
-//! If an answer arrives too late, the work on it was wasted and has delayed other requests. A write is therefore refused if one
+//! If a response arrives too late, the work on it was wasted and has delayed other requests. A write is therefore refused if one
 //! of these values has reached its limit:
 //!
 //! - the scheduling delay of the threads that serve clients ([`Lag`])
@@ -76,7 +76,7 @@ impl LoadLimits {
     }
 
     /// Counts the request as a write in progress until the returned permit is dropped. The number of these writes is limited,
-    /// because too many of them would delay each other until every answer is late. A request whose `len` is large first waits for its turn.
+    /// because too many of them would delay each other until every response is late. A request whose `len` is large first waits for its turn.
     pub async fn place(
         &self,
         call: &ClientRequest,

@@ -50,7 +50,7 @@ pub struct Line {
 }
 
 impl Line {
-    /// Creates the log line for the request `call`, which has no answer yet.
+    /// Creates the log line for the request `call`, which has no response yet.
     pub fn new(call: &ClientRequest) -> Line {
         Line {
             method: call.method.clone(),
@@ -61,7 +61,7 @@ impl Line {
         }
     }
 
-    /// Records the status of the answer and writes the line.
+    /// Records the status of the response and writes the line.
     pub fn end(mut self, status: StatusCode) {
         self.status = Some(status);
     }

@@ -7,7 +7,7 @@
 //! its visitor: the owner of the page lets the host name of the page point to 127.0.0.1 (DNS rebinding), and the browser then
 //! takes the node for the server of the page.
 //!
-//! The pages that one node serves may read the answers of the other nodes (CORS). Browsers refuse that to the pages of all other sites. A
+//! The pages that one node serves may read the responses of the other nodes (CORS). Browsers refuse that to the pages of all other sites. A
 //! page needs a token like every other client. The browser never adds one by itself, because nodes use no cookies.
 
 use std::net::Ipv4Addr;
@@ -107,13 +107,13 @@ fn is_of_this_machine(host: &str) -> bool {
 /// Seconds for which a browser remembers the permission.
 const REMEMBERED: &str = "600";
 
-/// Adds the permission to read this answer, if `origin` is the site of a member.
+/// Adds the permission to read this response, if `origin` is the site of a member.
 pub fn permit_origin(
     origin: &HeaderValue,
     raft: &quorate_raft::Consensus,
     headers: &mut HeaderMap,
 ) {
-    // A cache must not show the answer for one site to another.
+    // A cache must not show the response for one site to another.
     headers.append(header::VARY, HeaderValue::from_static("Origin"));
     let Some(site) = origin.to_str().ok().and_then(Site::parse) else {
         return;
@@ -144,7 +144,7 @@ pub fn permit_origin(
             HeaderValue::from_static(REMEMBERED),
         ),
     ];
-    // The answer of another node may have these headers already. `extend` would add them a second time.
+    // The response of another node may have these headers already. `extend` would add them a second time.
     for (name, value) in permitted {
         headers.insert(name, value);
     }

@@ -1,4 +1,4 @@
-//! Serves a request within the [`Budget`] of the node: runs its heavy parts in turns, and counts its answer until it has been sent.
+//! Serves a request within the [`Budget`] of the node: runs its heavy parts in turns, and counts its response until it has been sent.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -51,28 +51,28 @@ impl ClientService {
         Ok(Some(turn))
     }
 
-    /// Serves `call`. A read whose answer does not fit waits for memory and starts again. `parse_turn` lasts until the handler first waits.
+    /// Serves `call`. A read whose response does not fit waits for memory and starts again. `parse_turn` lasts until the handler first waits.
     pub(super) async fn serve_in_budget(
         &self,
         call: &ClientRequest,
         mut parse_turn: Option<Turn>,
     ) -> Result {
         loop {
-            let answer = {
+            let response = {
                 let (here, body) = (|| self.route(call), || call.body.clone());
                 let serving = pin!(self.serve(call, here, body, Response::from));
                 in_turns(call, parse_turn.take(), serving).await
             };
             let turn = call.drawn.lock().turn.take();
-            let answer = match answer {
-                Ok(answer) if is_small(&answer) => return Ok(answer),
-                Ok(answer) => Box::pin(self.count(call, answer, turn.as_ref())).await,
+            let response = match response {
+                Ok(response) if is_small(&response) => return Ok(response),
+                Ok(response) => Box::pin(self.count(call, response, turn.as_ref())).await,
                 refused => refused,
             };
             drop(turn);
-            match answer {
+            match response {
                 Err(error) => Box::pin(self.wait_for_memory(call, error)).await?,
-                answer => return answer,
+                response => return response,
             }
         }
     }
@@ -105,18 +105,18 @@ impl ClientService {
         Ok(())
     }
 
-    /// Counts `answer` until it has been sent. Otherwise, clients that do not read their answers could exhaust the memory.
+    /// Counts `response` until it has been sent. Otherwise, clients that do not read their responses could exhaust the memory.
     async fn count(
         &self,
         call: &ClientRequest,
-        mut answer: Response,
+        mut response: Response,
         turn: Option<&Turn>,
     ) -> Result {
         let budget = self.app.budget.clone();
-        let body = std::mem::take(answer.response.body_mut());
+        let body = std::mem::take(response.response.body_mut());
         let body = if body.size_hint().exact().is_some() {
             Body::from(self.hold(call, in_memory(body))?)
-        } else if answer.response.extensions().get::<Endless>().is_some() {
+        } else if response.response.extensions().get::<Endless>().is_some() {
             // If a piece does not fit, the stream ends, and its client resumes.
             let hold = move |(): &mut (), piece: Result<Bytes, axum::Error>| {
                 let held = piece.map(|piece| budget.hold(piece, Purpose::Stream));
@@ -136,8 +136,8 @@ impl ClientService {
             // Files and the streams of other nodes pass in pieces of a fixed size.
             body
         };
-        *answer.response.body_mut() = body;
-        Ok(answer)
+        *response.response.body_mut() = body;
+        Ok(response)
     }
 
     /// Counts `bytes`, the response to `call`, until they have been sent.
@@ -160,18 +160,18 @@ impl ClientService {
     }
 
     /// Counts an error response, which can list thousands of results. If it does not fit, only its status and headers are sent.
-    pub(super) fn count_error(&self, mut answer: Response) -> Response {
-        if !is_small(&answer) {
-            let bytes = in_memory(std::mem::take(answer.response.body_mut()));
+    pub(super) fn count_error(&self, mut response: Response) -> Response {
+        if !is_small(&response) {
+            let bytes = in_memory(std::mem::take(response.response.body_mut()));
             let held = self.app.budget.hold(bytes, Purpose::Finished);
-            *answer.response.body_mut() = held.unwrap_or_default().into();
+            *response.response.body_mut() = held.unwrap_or_default().into();
         }
-        answer
+        response
     }
 }
 
-fn is_small(answer: &Response) -> bool {
-    let len = answer.response.body().size_hint().exact();
+fn is_small(response: &Response) -> bool {
+    let len = response.response.body().size_hint().exact();
     len.is_some_and(|len| len <= SMALL_BYTES_MAX as u64)
 }
 

@@ -81,8 +81,8 @@ impl Starting {
         request: Request<impl HttpBody<Data = Bytes, Error: Display>>,
         remote: Option<Remote>,
     ) -> HttpResponse {
-        if let Some(answer) = self.probe(&request) {
-            return self.mark(answer, &request_id(request.headers()));
+        if let Some(response) = self.probe(&request) {
+            return self.mark(response, &request_id(request.headers()));
         }
         match timeout_at((self.since + PATIENCE).into(), self.edge.wait()).await {
             Ok(edge) => edge.answer(request, remote).await,
@@ -96,7 +96,7 @@ impl Starting {
         }
     }
 
-    /// Returns the bytes of the answer to a connection or a request head that the listener refuses.
+    /// Returns the bytes of the response to a connection or a request head that the listener refuses.
     pub fn refuse(&self, refused: Refused) -> Bytes {
         // Nothing is known about the request, not even its method.
         let call = self.request(Method::GET, Uri::from_static("/"), HeaderMap::new());
@@ -112,10 +112,10 @@ impl Starting {
         ClientRequest::new(method, uri, headers, id, &self.limits)
     }
 
-    /// Returns the answer if the request is a health check. Returns `None` for any other request.
+    /// Returns the response if the request is a health check. Returns `None` for any other request.
     fn probe(&self, request: &Request<impl HttpBody>) -> Option<HttpResponse> {
         let is_probe = [Method::GET, Method::HEAD].contains(request.method());
-        let answer = match request.uri().path() {
+        let response = match request.uri().path() {
             "/livez" if is_probe => lines(&[("core", None)]),
             "/readyz" if is_probe => {
                 let waits = self.stage.borrow().to_string();
@@ -123,7 +123,7 @@ impl Starting {
             }
             _ => return None,
         };
-        Some(answer.into_response())
+        Some(response.into_response())
     }
 
     fn refused(&self, call: &ClientRequest, problem: &Problem) -> HttpResponse {
@@ -131,15 +131,15 @@ impl Starting {
         self.mark(problem.render(call, &raft), &call.request_id)
     }
 
-    fn mark(&self, mut answer: HttpResponse, id: &str) -> HttpResponse {
-        let headers = answer.headers_mut();
+    fn mark(&self, mut response: HttpResponse, id: &str) -> HttpResponse {
+        let headers = response.headers_mut();
         headers.insert(NODE, self.node.into());
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
         headers.insert(
             REQUEST_ID,
             HeaderValue::from_str(id).expect("checked or made as visible ASCII"),
         );
-        answer
+        response
     }
 }
 

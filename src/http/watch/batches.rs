@@ -32,7 +32,7 @@ pub async fn of_keys(reader: ReadHandle<'_>, after: u64, keys: Option<KeyRange>)
                 keys,
                 subjects: None,
             }),
-            None => Err(view.history()?.floor),
+            None => Err(view.retention()?.floor),
         })
     });
     read.await?.map_err(|floor| {

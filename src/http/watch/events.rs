@@ -301,7 +301,7 @@ async fn follow(
     let mut subscriber = Subscriber::new(app.clone(), topic, at);
     subscriber.wants_previous = wants_previous;
     subscriber.needs_leader = terms.level != ReadLevel::Follower;
-    // The first changes are read before the answer begins, so that a client that is too late gets an error response.
+    // The first changes are read before the response begins, so that a client that is too late gets an error response.
     let batch = subscriber.read().await?;
     wishes.epoch = app.positions().epoch;
     if batch.bytes() > SMALL_BYTES_MAX || (wants_previous && !batch.events.is_empty()) {
@@ -343,7 +343,7 @@ async fn follow(
     Ok(endless(app, EVENTS, first, rest).read(&permit.up_to(index)))
 }
 
-/// Returns an answer with the piece `first` and then the `rest`. It ends when this node stops.
+/// Returns a response with the piece `first` and then the `rest`. It ends when this node stops.
 pub fn endless(
     app: &Shared,
     media: &'static str,
@@ -355,9 +355,9 @@ pub fn endless(
         drop(phase.wait_for(|phase| *phase > Phase::Serving).await);
     };
     let pieces = stream::iter([first]).chain(rest.take_until(stops));
-    let mut answer = Response::stream(media, Body::from_stream(pieces.map(Ok::<_, Infallible>)));
-    answer.response.extensions_mut().insert(Endless);
-    answer.header(BUFFERING, HeaderValue::from_static("no"))
+    let mut response = Response::stream(media, Body::from_stream(pieces.map(Ok::<_, Infallible>)));
+    response.response.extensions_mut().insert(Endless);
+    response.header(BUFFERING, HeaderValue::from_static("no"))
 }
 
 /// Events as JSON.

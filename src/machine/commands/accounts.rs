@@ -14,7 +14,7 @@ use crate::record::accounts::{AccountRecord, Balance, CreditLimitRecord};
 use crate::record::changes::ChangeRecord;
 use crate::record::limits::Limits;
 use crate::reply::fields::{self, bit};
-use crate::reply::{Existence, Rejection, Reply};
+use crate::reply::{Existence, Refusal, Reply};
 use crate::store::Store;
 
 /// An account to create.
@@ -103,10 +103,10 @@ impl<'a> NewAccount<'a> {
             return Ok(existed.unless_different(different));
         }
         let Some(ledger) = ledger else {
-            return Ok(Reply::Rejected(Rejection::LedgerNotFound));
+            return Ok(Reply::Refused(Refusal::LedgerNotFound));
         };
         if credit_limit.is_some() && !limits.allow_credit_limit() {
-            return Ok(Reply::Rejected(Rejection::WrongKind));
+            return Ok(Reply::Refused(Refusal::WrongKind));
         }
         let number = store.account_count().checked_add(1);
         let number = number.ok_or_else(|| Fault::new("no account numbers are left"))?;

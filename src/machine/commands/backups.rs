@@ -10,7 +10,7 @@ use std::num::NonZeroU64;
 
 use crate::bytes::{DecodeError, Reader, push};
 use crate::fault::Fault;
-use crate::reply::{Rejection, Reply};
+use crate::reply::{Refusal, Reply};
 use crate::store::Store;
 
 /// The public name of a backup key, such as `2-9f3a61c0`. A newer key has a higher id.
@@ -102,7 +102,7 @@ fn key_bytes(key: Option<BackupKeyId>) -> [u8; 8] {
 pub enum BackupCommand {
     /// A leader makes backups with this key. A newer key in the policy stays.
     Use(Option<BackupKeyId>),
-    /// Make a full backup due. Without a policy, the reply is [`Rejection::KeyNotFound`].
+    /// Make a full backup due. Without a policy, the reply is [`Refusal::KeyNotFound`].
     RequestFull,
     /// Remove the policy.
     Forget,
@@ -146,7 +146,7 @@ impl BackupCommand {
             }),
             BackupCommand::Use(_) => Some(policy),
             BackupCommand::RequestFull if before.is_none() => {
-                return Ok(Reply::Rejected(Rejection::KeyNotFound));
+                return Ok(Reply::Refused(Refusal::KeyNotFound));
             }
             BackupCommand::RequestFull => Some(BackupPolicy {
                 full_from: index,

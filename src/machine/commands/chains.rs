@@ -30,7 +30,7 @@ use crate::id;
 use crate::mutants::{self, Mutant};
 use crate::new_transfer::{AccountRef, NewTransfer};
 use crate::record::refusal;
-use crate::reply::{Rejection, TransferResult};
+use crate::reply::{Refusal, TransferResult};
 use crate::store::Store;
 
 /// Posts the transfers of `batch`, which is one command of a log entry.
@@ -57,9 +57,9 @@ pub(super) fn post_batch<S: Store>(
                 rest = after;
             }
             None => {
-                results.resize(batch.len(), TransferResult::Refused(Rejection::ChainFailed));
+                results.resize(batch.len(), TransferResult::Refused(Refusal::ChainFailed));
                 if let Some(last) = results.last_mut() {
-                    *last = TransferResult::Refused(Rejection::ChainOpen);
+                    *last = TransferResult::Refused(Refusal::ChainOpen);
                 }
                 rest = &[];
             }
@@ -140,7 +140,7 @@ fn post_chain<S: Store>(
                 remember(store, first, refusal::CHAIN_FAILED)?;
             }
         }
-        let failed = TransferResult::Refused(Rejection::ChainFailed);
+        let failed = TransferResult::Refused(Refusal::ChainFailed);
         for result in results.iter_mut().skip(start) {
             let stays = match result {
                 // A chain may contain the same transfer twice. The second one then got the result `Exists`, although
@@ -166,7 +166,7 @@ fn repeat_transaction<S: Store>(
     store: &mut S,
     chain: &[NewTransfer<'_>],
 ) -> Result<Vec<TransferResult>, Fault> {
-    let failed = TransferResult::Refused(Rejection::ChainFailed);
+    let failed = TransferResult::Refused(Refusal::ChainFailed);
     let mut results = Vec::with_capacity(chain.len());
     for transfer in chain {
         results.push(match store.find_transfer(transfer.id)? {

@@ -35,10 +35,10 @@ use crate::record::changes::{
 };
 use crate::record::limits::Limits;
 use crate::record::transfers::{METADATA_LEN_MAX, METADATA_PAIRS_MAX};
-use crate::reply::{Rejection, Reply};
+use crate::reply::{Refusal, Reply};
 use crate::since;
 use crate::store::Store;
-use crate::stub::Past;
+use crate::stub::TransferStub;
 
 /// Follows the id of a transaction in a change of all its postings.
 pub const ALL_POSTINGS: &str = "/*";
@@ -246,7 +246,7 @@ impl<'a> Change<'a> {
             }
         };
         let Some(number) = store.find_account(id)? else {
-            return Ok(Reply::Rejected(Rejection::AccountNotFound));
+            return Ok(Reply::Refused(Refusal::AccountNotFound));
         };
         let account = account(store, number)?;
         let before = limits::present(store, number, &account)?;
@@ -256,7 +256,7 @@ impl<'a> Change<'a> {
         let Some(after) =
             after.filter(|after| credit_limit.is_none() || after.allow_credit_limit())
         else {
-            return Ok(Reply::Rejected(Rejection::WrongKind));
+            return Ok(Reply::Refused(Refusal::WrongKind));
         };
         // The metadata can still be refused, so the limits come last.
         let reply = self.change_targets(store)?;
@@ -297,9 +297,9 @@ impl<'a> Change<'a> {
         };
         let targets = match found {
             Ok(targets) => targets,
-            Err(rejection) => return Ok(Reply::Rejected(rejection)),
+            Err(refusal) => return Ok(Reply::Refused(refusal)),
         };
-        let too_large = Ok(Reply::Rejected(Rejection::MetadataTooLarge));
+        let too_large = Ok(Reply::Refused(Refusal::MetadataTooLarge));
         let change = read(self.metadata)?;
         let mut total: usize = targets.iter().map(|target| target.old.len()).sum();
         // Changes of single postings can exceed the limit. It must stay possible to remove a pair from all of them.
@@ -323,10 +323,10 @@ impl<'a> Change<'a> {
             }
             for target in alike {
                 if let Changed::Transfer { at, debit } = target.of
-                    && let Some(rejection) =
+                    && let Some(refusal) =
                         closes::refusal_of_change(store, at, debit, &target.old, &new)?
                 {
-                    return Ok(Reply::Rejected(rejection));
+                    return Ok(Reply::Refused(refusal));
                 }
                 total = total
                     .saturating_sub(target.old.len())
@@ -339,7 +339,7 @@ impl<'a> Change<'a> {
         }
         let is_indexed = cluster_version::of(store)? >= since::CHANGE_INDEX;
         for (alike, new) in &changed {
-            for &Target {
+            for &Object {
                 of,
                 ref old,
                 closes_or_opens,
@@ -375,7 +375,7 @@ fn decode_all_postings<'a>(reader: &mut Reader<'a>, len: usize) -> Result<&'a st
 }
 
 /// An object that a change applies to.
-struct Target<'a> {
+struct Object<'a> {
     of: Changed<'a>,
     /// Its metadata before the change.
     old: String,
@@ -384,15 +384,15 @@ struct Target<'a> {
 }
 
 /// The objects of a change, or the reason to refuse it.
-type Targets<'a> = Result<Vec<Target<'a>>, Rejection>;
+type Objects<'a> = Result<Vec<Object<'a>>, Refusal>;
 
 fn find_account<'a, S: Store>(
     store: &mut S,
     id: &'a str,
     closed: Option<bool>,
-) -> Result<Targets<'a>, Fault> {
+) -> Result<Objects<'a>, Fault> {
     let Some(number) = store.find_account(id)? else {
-        return Ok(Err(Rejection::AccountNotFound));
+        return Ok(Err(Refusal::AccountNotFound));
     };
     let marks = account(store, number)?.marks;
     let old = match marks & HAS_METADATA {
@@ -401,7 +401,7 @@ fn find_account<'a, S: Store>(
     };
     let was_closed = marks & CLOSED != 0;
     let is_closed = closed.unwrap_or(was_closed);
-    Ok(Ok(vec![Target {
+    Ok(Ok(vec![Object {
         of: Changed::Account {
             number,
             id,
@@ -418,27 +418,27 @@ fn find_transfers<S: Store>(
     store: &mut S,
     ids: impl IntoIterator<Item = String>,
     original: &str,
-) -> Result<Targets<'static>, Fault> {
-    let (mut targets, hash) = (Vec::new(), Past::hash(original));
+) -> Result<Objects<'static>, Fault> {
+    let (mut targets, hash) = (Vec::new(), TransferStub::hash(original));
     for id in ids {
         let Some(at) = store.find_transfer(&id)? else {
             break;
         };
-        let past = store.past(at)?;
+        let stub = store.stub(at)?;
         let changed = parse_metadata(store.row(&metadata_key(at))?)?;
-        let is_known = changed.is_some() || past.metadata == hash;
-        if past.refusal.is_some() || !is_known {
-            return Ok(Err(Rejection::WrongKind));
+        let is_known = changed.is_some() || stub.metadata == hash;
+        if stub.refusal.is_some() || !is_known {
+            return Ok(Err(Refusal::WrongKind));
         }
-        let debit = past.accounts[0];
-        targets.push(Target {
+        let debit = stub.accounts[0];
+        targets.push(Object {
             of: Changed::Transfer { at, debit },
             old: changed.unwrap_or_else(|| original.to_owned()),
             closes_or_opens: false,
         });
     }
     if targets.is_empty() {
-        return Ok(Err(Rejection::TransferNotFound));
+        return Ok(Err(Refusal::TransferNotFound));
     }
     Ok(Ok(targets))
 }
@@ -460,11 +460,14 @@ mod tests {
     #[test]
     fn only_new_forms_of_commands_need_the_new_version() {
         let mut new = account("a", "l", Limits::default());
-        assert_eq!((new.level(), set("").level()), (since::FIRST, 3));
+        assert_eq!(
+            (new.cluster_version(), set("").cluster_version()),
+            (since::FIRST, 3)
+        );
         if let Command::CreateAccount(new) = &mut new {
             new.metadata = "{}";
         }
-        assert_eq!(new.level(), 3);
+        assert_eq!(new.cluster_version(), 3);
     }
 
     #[test]
@@ -472,7 +475,7 @@ mod tests {
         let (id, original, metadata) = ("o/*", "{}", "{}");
         let of = ChangeOf::Transfer { id, original };
         let change = Change { of, metadata };
-        assert_eq!(Command::Change(change).level(), 4);
+        assert_eq!(Command::Change(change).cluster_version(), 4);
         let mut bytes = Vec::new();
         change.encode(&mut bytes);
         assert_eq!(bytes, b"\x04\x03o/*\x02\0{}{}");
@@ -503,7 +506,7 @@ mod tests {
         ];
         let entry = entry::assemble(&commands, 0);
         let replies = Memory::new().apply(1, &entry).unwrap().replies;
-        let refused = |is_debit| TransferResult::Refused(Rejection::AccountClosed { is_debit });
+        let refused = |is_debit| TransferResult::Refused(Refusal::AccountClosed { is_debit });
         assert_eq!(
             replies[4],
             Reply::Transfers([true, false].map(refused).into())
@@ -530,7 +533,7 @@ mod tests {
         let mut memory = Memory::new();
         let opening = [ledger("l"), account("a", "l", Limits::default())];
         memory.apply(1, &entry::assemble(&opening, 0)).unwrap();
-        let too_large = Reply::Rejected(Rejection::MetadataTooLarge);
+        let too_large = Reply::Refused(Refusal::MetadataTooLarge);
         for (index, metadata, expected) in [
             (2, pairs(0, METADATA_PAIRS_MAX, "\"\""), Reply::Changed),
             (3, pairs(99, 1, "\"\""), too_large.clone()),

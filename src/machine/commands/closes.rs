@@ -38,7 +38,7 @@ use crate::id::{AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
 use crate::position::Position;
 use crate::record::accounts::{Account, Balance};
-use crate::reply::{Rejection, Reply};
+use crate::reply::{Refusal, Reply};
 use crate::since;
 use crate::store::{Store, parse_row};
 
@@ -152,7 +152,7 @@ pub enum CloseCommand {
         /// The beginnings of these days, and of the first open one.
         days: Vec<DayStart>,
     },
-    /// Gives a ledger its time zone, unless it has this one. Another one is refused with [`Rejection::OtherTimeZone`].
+    /// Gives a ledger its time zone, unless it has this one. Another one is refused with [`Refusal::OtherTimeZone`].
     FixZone {
         /// Number of the ledger.
         ledger: LedgerNumber,
@@ -303,12 +303,12 @@ impl CloseCommand {
                 ref time_zone,
             } => {
                 if store.ledger(ledger).is_none() {
-                    return Ok(Reply::Rejected(Rejection::LedgerNotFound));
+                    return Ok(Reply::Refused(Refusal::LedgerNotFound));
                 }
                 match self::time_zone(store, ledger)? {
                     None => fix_zone(store, ledger, time_zone, index)?,
                     Some(own) if own == *time_zone => {}
-                    Some(_) => return Ok(Reply::Rejected(Rejection::OtherTimeZone)),
+                    Some(_) => return Ok(Reply::Refused(Refusal::OtherTimeZone)),
                 }
             }
             CloseCommand::Store(ref rows) => store_rows(store, rows)?,
@@ -337,11 +337,11 @@ fn begin<S: Store>(
     index: u64,
 ) -> Result<Reply, Fault> {
     if store.ledger(ledger).is_none() {
-        return Ok(Reply::Rejected(Rejection::LedgerNotFound));
+        return Ok(Reply::Refused(Refusal::LedgerNotFound));
     }
     // The leader has chosen the boundary by this zone. Another request may have fixed another one since.
     if time_zone(store, ledger)?.is_some_and(|own| own != zone) {
-        return Ok(Reply::Rejected(Rejection::WrongKind));
+        return Ok(Reply::Refused(Refusal::WrongKind));
     }
     let before = boundary.before;
     if let Some(last) = last_boundary(store, ledger)? {
@@ -429,14 +429,14 @@ pub(super) fn refusal<S: Store>(
     store: &mut S,
     ledger: LedgerNumber,
     metadata: &str,
-) -> Result<Option<Rejection>, Fault> {
+) -> Result<Option<Refusal>, Fault> {
     // Without a date in its metadata, a transfer has the day of its entry, which is always open: see `Boundary::last_entry`.
     let Some(day) = Day::in_metadata(metadata) else {
         return Ok(None);
     };
     let closed = last_boundary(store, ledger)?
         .filter(|last| day < last.before && !mutants::on(Mutant::ClosedDatePosted));
-    Ok(closed.map(|Boundary { before, .. }| Rejection::DateClosed { before }))
+    Ok(closed.map(|Boundary { before, .. }| Refusal::DateClosed { before }))
 }
 
 /// Returns the refusal of a change from the metadata `old` to `new`, if it gives or takes a closed
@@ -447,7 +447,7 @@ pub(super) fn refusal_of_change<S: Store>(
     debit: AccountNumber,
     old: &str,
     new: &str,
-) -> Result<Option<Rejection>, Fault> {
+) -> Result<Option<Refusal>, Fault> {
     let [old, new] = [old, new].map(Day::in_metadata);
     if old == new {
         return Ok(None);
@@ -459,5 +459,5 @@ pub(super) fn refusal_of_change<S: Store>(
     };
     // The machine knows no rules of time zones, so the log index tells whether the day of an entry is closed.
     let is_closed = |day: Option<Day>| day.map_or(at.index <= last_entry, |day| day < before);
-    Ok((is_closed(old) || is_closed(new)).then_some(Rejection::DateClosed { before }))
+    Ok((is_closed(old) || is_closed(new)).then_some(Refusal::DateClosed { before }))
 }

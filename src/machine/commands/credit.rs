@@ -59,7 +59,7 @@ mod tests {
     use super::*;
     use crate::testing::{account, ledger, transfer};
     use crate::{
-        AccountRef, Change, ChangeOf, Command, Limits, Memory, NewAccount, NewTransfer, Rejection,
+        AccountRef, Change, ChangeOf, Command, Limits, Memory, NewAccount, NewTransfer, Refusal,
         Reply, Step, TransferResult, entry,
     };
 
@@ -130,7 +130,7 @@ mod tests {
             spend("t", 1, Step::Sweep),
             spend("t", 1, hold),
         ] {
-            assert_eq!(command.level(), 4, "{command:?}");
+            assert_eq!(command.cluster_version(), 4, "{command:?}");
         }
     }
 
@@ -158,7 +158,7 @@ mod tests {
         let metadata = format!(r#"{{"a":"{}"}}"#, "x".repeat(crate::METADATA_LEN_MAX));
         assert_eq!(
             apply(memory, set(10, &metadata)),
-            Reply::Rejected(Rejection::MetadataTooLarge)
+            Reply::Refused(Refusal::MetadataTooLarge)
         );
         assert!(!is_posted(memory, spend("t", 1, Step::Transfer)));
     }

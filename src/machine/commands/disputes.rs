@@ -4,7 +4,7 @@
 //! come back, which wins it, or until [`DisputeCommand::Lose`]. A reversal that is no part of a dispute *withdraws* a wrong
 //! chargeback, which then has no state.
 //!
-//! The server proposes a refund that concerns a dispute only with a [`Statement`]. One without it is from an old log.
+//! The server proposes a refund that concerns a dispute only with a [`Intent`]. One without it is from an old log.
 //!
 //! A *repayment* is a refund of a refund that is no reversal. Chargebacks and repayments are the *claims* of a payment.
 //!
@@ -28,9 +28,9 @@ use crate::old_data::disputes::denies_dispute;
 use crate::position::Position;
 use crate::record::Record;
 use crate::record::kinds::Dispute;
-use crate::record::notes::{ByPosition, Label, Note, Statement};
+use crate::record::notes::{ByPosition, Intent, Label, Note};
 use crate::record::step::Step;
-use crate::reply::{Obstacle, Rejection, Reply, TransferResult};
+use crate::reply::{Obstacle, Refusal, Reply, TransferResult};
 use crate::since;
 use crate::store::{Store, parse_row};
 
@@ -90,9 +90,9 @@ fn lose<S: Store>(store: &mut S, transfers: &[Position]) -> Result<Reply, Fault>
         states.extend(state);
     }
     Ok(if states.is_empty() {
-        Reply::Rejected(Rejection::WrongKind)
+        Reply::Refused(Refusal::WrongKind)
     } else if states.iter().all(|state| *state == Dispute::Won) {
-        Reply::Rejected(Rejection::DisputeEnded { how: Dispute::Won })
+        Reply::Refused(Refusal::DisputeEnded { how: Dispute::Won })
     } else {
         Reply::Changed
     })
@@ -117,7 +117,7 @@ pub fn state(row: Option<&[u8]>, left: u128) -> Result<Option<Dispute>, Fault> {
 
 /// Returns the state of the transfer at `at`, if it is a chargeback that is not withdrawn.
 fn state_of<S: Store>(store: &mut S, at: Position) -> Result<Option<Dispute>, Fault> {
-    let Step::Refund { of: payment } = store.past(at)?.step else {
+    let Step::Refund { of: payment } = store.stub(at)?.step else {
         return Ok(None);
     };
     if store.row(&Claim { payment, at }.key())?.is_none() {
@@ -150,19 +150,19 @@ pub(super) fn refusal<S: Store>(
     store: &mut S,
     step: Step,
     label: &Label,
-) -> Result<Option<Rejection>, Fault> {
-    let (Some(said), Step::Refund { of }) = (label.statement, step) else {
-        return Ok(label.statement.map(|_| Rejection::WrongKind));
+) -> Result<Option<Refusal>, Fault> {
+    let (Some(said), Step::Refund { of }) = (label.intent, step) else {
+        return Ok(label.intent.map(|_| Refusal::WrongKind));
     };
     Ok(match said {
-        Statement::NoChargeback => None,
-        Statement::Chargeback => {
-            let is_of_refund = matches!(store.past(of)?.step, Step::Refund { .. });
-            (is_of_refund || label.role.is_some()).then_some(Rejection::WrongKind)
+        Intent::NoChargeback => None,
+        Intent::Chargeback => {
+            let is_of_refund = matches!(store.stub(of)?.step, Step::Refund { .. });
+            (is_of_refund || label.role.is_some()).then_some(Refusal::WrongKind)
         }
-        Statement::Win => match state_of(store, of)? {
-            None => Some(Rejection::WrongKind),
-            Some(how @ Dispute::Lost) => Some(Rejection::DisputeEnded { how }),
+        Intent::Win => match state_of(store, of)? {
+            None => Some(Refusal::WrongKind),
+            Some(how @ Dispute::Lost) => Some(Refusal::DisputeEnded { how }),
             // Nothing is left of a chargeback that is won, so the rules of refunds refuse a second win.
             Some(Dispute::Open | Dispute::Won) => None,
         },
@@ -202,7 +202,7 @@ impl PostedRefund {
         let (Step::Refund { of }, None) = (transfer.step, label.role) else {
             return Ok(None);
         };
-        let effect = if let Step::Refund { of: payment } = store.past(of)?.step {
+        let effect = if let Step::Refund { of: payment } = store.stub(of)?.step {
             // A later posting of the transaction can win the rest, so the final remainder does not tell.
             let is_last = store.referred(of)?.left.amount == 0;
             let withdraws = is_last && denies_dispute(transfer.id, label);
@@ -248,7 +248,7 @@ impl PostedRefund {
 /// from before [`since::DISPUTES`] may not be listed, so each forced refund gets the row.
 fn restate<S: Store>(store: &mut S, at: Position, withdraws: bool) -> Result<(), Fault> {
     let is_forced = Note::read(store, at)?.label.is_forced;
-    if !is_forced || !matches!(store.past(at)?.step, Step::Refund { .. }) {
+    if !is_forced || !matches!(store.stub(at)?.step, Step::Refund { .. }) {
         return Ok(());
     }
     let left = store.referred(at)?.left.amount;

@@ -16,7 +16,7 @@ use crate::fault::Fault;
 use crate::id::AccountNumber;
 use crate::record::Record;
 use crate::record::accounts::{Account, FROZEN, mark_key};
-use crate::reply::{Rejection, Reply};
+use crate::reply::{Refusal, Reply};
 use crate::store::{Store, parse_row};
 
 /// The frozen sides of an account.
@@ -53,7 +53,7 @@ pub struct FreezeCommand {
 impl FreezeCommand {
     pub(super) fn execute<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
         let Some(number) = store.find_account(&self.account)? else {
-            return Ok(Reply::Rejected(Rejection::AccountNotFound));
+            return Ok(Reply::Refused(Refusal::AccountNotFound));
         };
         let (key, value) = (
             mark_key(FROZEN, number),
@@ -74,14 +74,14 @@ pub(super) fn refusal<S: Store>(
     numbers: [AccountNumber; 2],
     accounts: &[Account; 2],
     waived: [bool; 2],
-) -> Result<Option<Rejection>, Fault> {
+) -> Result<Option<Refusal>, Fault> {
     for (side, own) in [Freeze::Debits, Freeze::Credits].into_iter().enumerate() {
         if accounts[side].marks & FROZEN != 0
             && !waived[side]
             && let Some(row) = store.row(&mark_key(FROZEN, numbers[side]))?
             && [own, Freeze::Both].contains(&parse_row(&row)?)
         {
-            return Ok(Some(Rejection::AccountFrozen {
+            return Ok(Some(Refusal::AccountFrozen {
                 is_debit: own == Freeze::Debits,
             }));
         }

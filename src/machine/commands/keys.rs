@@ -5,8 +5,8 @@
 //! was last created.
 //!
 //! The condition of a command is checked first. If a delete requires that the key exists, and the key does not exist,
-//! the reply is [`Rejection::PreconditionFailed`]. If the delete has no condition, or requires that the key does not
-//! exist, the reply is [`Rejection::KeyNotFound`].
+//! the reply is [`Refusal::PreconditionFailed`]. If the delete has no condition, or requires that the key does not
+//! exist, the reply is [`Refusal::KeyNotFound`].
 
 use super::copies::Cause;
 use super::revisions::Reviser;
@@ -14,7 +14,7 @@ use crate::bytes::{DecodeError, Reader};
 use crate::fault::Fault;
 use crate::mutants::{self, Mutant};
 use crate::record::keys::{KEY_LEN_MAX, KvMeta, ModIndex, Revisions, encoded_key_len};
-use crate::reply::{Rejection, Reply};
+use crate::reply::{Refusal, Reply};
 use crate::store::Store;
 
 /// Maximum length of a key before cluster version 5, in bytes.
@@ -96,11 +96,11 @@ impl<'a> KvPut<'a> {
         reviser: &mut Reviser,
     ) -> Result<Reply, Fault> {
         let old = store.kv(self.key)?;
-        if let Err(rejection) = check(self.expect, old) {
-            return Ok(Reply::Rejected(rejection));
+        if let Err(refusal) = check(self.expect, old) {
+            return Ok(Reply::Refused(refusal));
         }
         if is_deferred(reviser, self.key, old) {
-            return Ok(Reply::Rejected(Rejection::Deferred));
+            return Ok(Reply::Refused(Refusal::Deferred));
         }
         let revision = revise(store, reviser, self.key)?;
         let meta = KvMeta::after(old, at, revision);
@@ -134,12 +134,12 @@ impl<'a> KvDelete<'a> {
         reviser: &mut Reviser,
     ) -> Result<Reply, Fault> {
         let old = store.kv(self.key)?;
-        let was = match check(self.expect, old).and(old.ok_or(Rejection::KeyNotFound)) {
+        let was = match check(self.expect, old).and(old.ok_or(Refusal::KeyNotFound)) {
             Ok(old) => old.modified,
-            Err(rejection) => return Ok(Reply::Rejected(rejection)),
+            Err(refusal) => return Ok(Reply::Refused(refusal)),
         };
         if is_deferred(reviser, self.key, old) {
-            return Ok(Reply::Rejected(Rejection::Deferred));
+            return Ok(Reply::Refused(Refusal::Deferred));
         }
         let revision = revise(store, reviser, self.key)?;
         let key = self.key.as_bytes();
@@ -165,7 +165,7 @@ fn revise<S: Store>(store: &mut S, reviser: &mut Reviser, key: &str) -> Result<O
 
 /// Checks the condition of a command. `current` is the metadata of the key, or `None` if the key does not exist.
 #[inline]
-fn check(expect: Expect, current: Option<KvMeta>) -> Result<(), Rejection> {
+fn check(expect: Expect, current: Option<KvMeta>) -> Result<(), Refusal> {
     let current = current.map(|meta| meta.modified);
     let holds = match expect {
         _ if mutants::on(Mutant::CasUnconditional) => true,
@@ -176,7 +176,7 @@ fn check(expect: Expect, current: Option<KvMeta>) -> Result<(), Rejection> {
     };
     holds
         .then_some(())
-        .ok_or(Rejection::PreconditionFailed { current })
+        .ok_or(Refusal::PreconditionFailed { current })
 }
 
 /// Encodes a key and its condition: the kind of the condition u8 (0 any, 1 absent, 2 present, 3 at), a modification index,

@@ -12,7 +12,7 @@ use crate::fault::Fault;
 use crate::key_range::KeyRange;
 use crate::record::keys::ModIndex;
 use crate::record::timers::{Clock, Timer};
-use crate::reply::{Done, Rejection};
+use crate::reply::{Done, Refusal};
 use crate::since;
 use crate::store::Store;
 
@@ -59,9 +59,9 @@ pub(super) fn grant<S: Store>(
     id: u64,
     ttl: u64,
     purpose: Purpose,
-) -> Result<Result<Done, Rejection>, Fault> {
+) -> Result<Result<Done, Refusal>, Fault> {
     if store.row(&lease_key(id))?.is_some() {
-        return Ok(Err(Rejection::LeaseExists));
+        return Ok(Err(Refusal::LeaseExists));
     }
     let owner = match purpose {
         Purpose::OneKey => None,
@@ -70,7 +70,7 @@ pub(super) fn grant<S: Store>(
     if let Some(owner) = owner {
         let count = reviser.lease_counts.of(store, owner)?;
         if *count >= LEASES_MAX {
-            return Ok(Err(Rejection::TooManyLeases));
+            return Ok(Err(Refusal::TooManyLeases));
         }
         *count = count.saturating_add(1);
     }
@@ -92,9 +92,9 @@ pub(super) fn renew<S: Store>(
     time_ns: u64,
     id: u64,
     sender: Option<&Sender>,
-) -> Result<Result<Done, Rejection>, Fault> {
+) -> Result<Result<Done, Refusal>, Fault> {
     let Some(mut lease) = Lease::find(store, id, sender)? else {
-        return Ok(Err(Rejection::LeaseNotFound));
+        return Ok(Err(Refusal::LeaseNotFound));
     };
     lease.ends_ns = end_of_lease(lease.ttl, clocks::now(store, Clock::Lease, time_ns)?);
     lease_rows::set(store, id, Some(lease))?;
@@ -107,9 +107,9 @@ pub(super) fn revoke<S: Store>(
     reviser: &mut Reviser,
     id: u64,
     sender: Option<&Sender>,
-) -> Result<Result<Vec<Done>, Rejection>, Fault> {
+) -> Result<Result<Vec<Done>, Refusal>, Fault> {
     let Some(lease) = Lease::find(store, id, sender)? else {
-        return Ok(Err(Rejection::LeaseNotFound));
+        return Ok(Err(Refusal::LeaseNotFound));
     };
     let now_ns = clocks::now(store, Clock::Lease, reviser.time_ns)?;
     end(store, reviser, id, lease, now_ns)?;

@@ -11,7 +11,7 @@ use crate::record::Record;
 use crate::record::accounts::Balance;
 use crate::record::ledgers::LedgerRecord;
 use crate::reply::fields::{self, bit};
-use crate::reply::{Existence, Rejection, Reply};
+use crate::reply::{Existence, Refusal, Reply};
 use crate::store::Store;
 
 /// Maximum length of the asset code of a ledger, in bytes.
@@ -69,7 +69,7 @@ impl<'a> NewLedger<'a> {
             if *existence == Existence::Created {
                 closes::fix_zone(store, number, time_zone, index)?;
             } else if closes::time_zone(store, number)?.as_deref() != Some(time_zone) {
-                return Ok(Reply::Rejected(Rejection::OtherTimeZone));
+                return Ok(Reply::Refused(Refusal::OtherTimeZone));
             }
         }
         Ok(reply)

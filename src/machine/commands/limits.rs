@@ -56,11 +56,11 @@ mod tests {
     use crate::NormalSide;
     use crate::testing::{account, ledger, transfer};
     use crate::{
-        AccountRef, Change, ChangeOf, Command, Memory, NewTransfer, Rejection, Reply, Step,
+        AccountRef, Change, ChangeOf, Command, Memory, NewTransfer, Refusal, Reply, Step,
         TransferResult, entry, reply, since,
     };
 
-    const WRONG_KIND: Reply = Reply::Rejected(Rejection::WrongKind);
+    const WRONG_KIND: Reply = Reply::Refused(Refusal::WrongKind);
 
     fn bits(bits: u8) -> Limits {
         Limits::from_bits(bits).unwrap()
@@ -127,11 +127,12 @@ mod tests {
 
     #[test]
     fn only_a_side_that_the_limits_do_not_imply_needs_version_8() {
-        let level = |limits: u8, side| account("a", "l", bits(limits).on_side(side)).level();
-        assert_eq!(level(0, NormalSide::Credit), since::FIRST);
-        assert_eq!(level(2, NormalSide::Debit), since::FIRST);
-        assert_eq!(level(0, NormalSide::Debit), 8);
-        assert_eq!(set(1, None, "").level(), 8);
+        let version =
+            |limits: u8, side| account("a", "l", bits(limits).on_side(side)).cluster_version();
+        assert_eq!(version(0, NormalSide::Credit), since::FIRST);
+        assert_eq!(version(2, NormalSide::Debit), since::FIRST);
+        assert_eq!(version(0, NormalSide::Debit), 8);
+        assert_eq!(set(1, None, "").cluster_version(), 8);
     }
 
     #[test]
@@ -168,7 +169,7 @@ mod tests {
         for other in [bits(0), bits(2)] {
             assert!(matches!(
                 apply(memory, account("a", "l", other)),
-                Reply::Rejected(_)
+                Reply::Refused(_)
             ));
         }
     }
@@ -177,7 +178,7 @@ mod tests {
     fn a_refused_change_adds_no_limit() {
         let memory = &mut with_account(bits(0));
         let metadata = format!(r#"{{"a":"{}"}}"#, "x".repeat(crate::METADATA_LEN_MAX));
-        let too_large = Reply::Rejected(Rejection::MetadataTooLarge);
+        let too_large = Reply::Refused(Refusal::MetadataTooLarge);
         assert_eq!(apply(memory, set(1, None, &metadata)), too_large);
         assert_eq!(apply(memory, set(3, Some(5), "")), WRONG_KIND);
         assert_eq!(apply(memory, set(2, Some(5), "")), WRONG_KIND);

@@ -105,7 +105,7 @@ use crate::new_transfer::NewTransfer;
 use crate::record::Record;
 use crate::record::keys::ModIndex;
 use crate::record::replies::key_len;
-use crate::record::retention::Window;
+use crate::record::retention::Retention;
 use crate::reply::Reply;
 use crate::since;
 use crate::store::Store;
@@ -128,9 +128,9 @@ pub enum Command<'a> {
     /// limits or its credit limit.
     Change(Change<'a>),
     /// Set the retention limits of the journal.
-    Window(Window),
+    Retention(Retention),
     /// Truncate the journal up to an entry. Only the leader creates this command.
-    Cut {
+    Truncation {
         /// Log index of the last truncated entry.
         last: u64,
     },
@@ -243,8 +243,10 @@ impl<'a> Command<'a> {
             }
             Command::Transfers(batch) => encode_batch(batch, push(TRANSFERS, out)),
             Command::Change(change) => change.encode(push(CHANGE, out)),
-            Command::Window(retention) => retention.encode(push(RETENTION, out)),
-            Command::Cut { last } => push(TRUNCATION, out).extend_from_slice(&last.to_le_bytes()),
+            Command::Retention(retention) => retention.encode(push(RETENTION, out)),
+            Command::Truncation { last } => {
+                push(TRUNCATION, out).extend_from_slice(&last.to_le_bytes())
+            }
             Command::Keys(command) => command.encode(push(KEYS, out)),
             Command::KeysFrom(request) => request.encode(push(KEYS_FROM, out)),
             Command::SkipRevisions { to } => {
@@ -302,8 +304,8 @@ impl<'a> Command<'a> {
                 }
             }
             DISPUTE => Command::Dispute(from_postcard(reader.remainder(), "dispute")?),
-            RETENTION => Command::Window(Window::decode(reader)?),
-            TRUNCATION => Command::Cut {
+            RETENTION => Command::Retention(Retention::decode(reader)?),
+            TRUNCATION => Command::Truncation {
                 last: reader.u64("last closed index")?,
             },
             kind => return Err(DecodeError::new(format!("unknown kind {kind}"))),
@@ -372,11 +374,11 @@ impl<'a> Command<'a> {
             }
             Command::Dispute(command) => command.execute(store),
             Command::Change(change) => change.execute(store, at.index),
-            Command::Window(retention) => {
-                store.append(&Record::Window(*retention))?;
+            Command::Retention(retention) => {
+                store.append(&Record::Retention(*retention))?;
                 Ok(Reply::Changed)
             }
-            Command::Cut { last } => truncate(store, reviser, *last),
+            Command::Truncation { last } => truncate(store, reviser, *last),
             Command::Keyed(_) => Err(Fault::new(
                 "an entry cannot have an idempotency key within another one",
             )),
@@ -384,15 +386,15 @@ impl<'a> Command<'a> {
     }
 
     /// Returns the cluster version that this command needs: see [`entry::CLUSTER_VERSION`].
-    pub fn level(&self) -> u8 {
+    pub fn cluster_version(&self) -> u8 {
         match self {
-            Command::Keyed(once) => once.command.level(),
-            Command::KeysFrom(request) => request.command.level().max(since::KEYS_FROM),
+            Command::Keyed(once) => once.command.cluster_version(),
+            Command::KeysFrom(request) => request.command.cluster_version().max(since::KEYS_FROM),
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
             Command::Backups(_) => since::BACKUP_POLICY,
             Command::Postings(postings) => postings
                 .iter()
-                .map(|posting| posting.terms.label.level())
+                .map(|posting| posting.terms.label.cluster_version())
                 .fold(since::POSTING_TERMS, u8::max),
             Command::Freeze(_) => since::FREEZES,
             Command::Close(CloseCommand::BeginWithDays { .. }) => since::FIXED_DAYS,
@@ -401,7 +403,7 @@ impl<'a> Command<'a> {
             }
             Command::Dispute(_) => since::DISPUTES,
             Command::Close(_) => since::CLOSES,
-            Command::Keys(command) => command.level(),
+            Command::Keys(command) => command.cluster_version(),
             Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. })
                 if is_long_key(key) =>
             {
@@ -431,9 +433,11 @@ impl<'a> Command<'a> {
             }) => since::CREDIT_LIMITS,
             Command::CreateAccount(new) if !new.metadata.is_empty() => since::CHANGES,
             Command::Change(change) if change.transaction().is_some() => since::TRANSACTION_CHANGES,
-            Command::Cut { .. } if mutants::on(Mutant::CutWithOldMember) => since::FIRST,
+            Command::Truncation { .. } if mutants::on(Mutant::TruncationWithOldMember) => {
+                since::FIRST
+            }
             Command::Change(_) => since::CHANGES,
-            Command::Window(_) | Command::Cut { .. } => since::RETENTION,
+            Command::Retention(_) | Command::Truncation { .. } => since::RETENTION,
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::CreateLedger(_)
@@ -461,8 +465,8 @@ impl<'a> Command<'a> {
             | Command::Keys(_)
             | Command::KeysFrom(_)
             | Command::SkipRevisions { .. }
-            | Command::Window(_)
-            | Command::Cut { .. }
+            | Command::Retention(_)
+            | Command::Truncation { .. }
             | Command::Backups(_) => false,
         }
     }
@@ -471,9 +475,9 @@ impl<'a> Command<'a> {
     pub fn only_deletes(&self) -> bool {
         match self {
             Command::KvDelete(_)
-            | Command::Window(_)
+            | Command::Retention(_)
             | Command::Backups(_)
-            | Command::Cut { .. }
+            | Command::Truncation { .. }
             | Command::SkipRevisions { .. } => true,
             Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) => {
                 !command.adds()

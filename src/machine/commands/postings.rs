@@ -41,7 +41,7 @@ use crate::fault::Fault;
 use crate::new_transfer::NewTransfer;
 use crate::record::notes::{ByPosition, Note, Request};
 use crate::record::refusal;
-use crate::reply::{Rejection, TransferResult};
+use crate::reply::{Refusal, TransferResult};
 use crate::store::Store;
 
 fn transfers<'a>(postings: &[Posting<'a>]) -> Vec<NewTransfer<'a>> {
@@ -95,7 +95,7 @@ struct Attempt<'a> {
     results: Vec<TransferResult>,
     tried: Vec<Tried<'a>>,
     /// The place of the refused posting, and the reason.
-    cause: Option<(usize, Rejection)>,
+    cause: Option<(usize, Refusal)>,
     /// Number of the requested postings up to the end of the last group that was posted.
     posted_len: usize,
     unwritten: Unwritten,
@@ -121,7 +121,7 @@ fn attempt<'a, S: Store>(
         let plan = match group::plan(store, &unwritten, group, time_ns, cluster_version)? {
             Ok(plan) => plan,
             Err(refusal) => {
-                cause = Some((start.saturating_add(refusal.place), refusal.rejection));
+                cause = Some((start.saturating_add(refusal.place), refusal.why));
                 break;
             }
         };
@@ -160,8 +160,8 @@ fn attempt<'a, S: Store>(
             if let TransferResult::Created(at) = results[place] {
                 unwritten.add(store, &transfer, label, at)?;
             }
-            if let TransferResult::Refused(rejection) = results[place] {
-                cause = Some((place, rejection));
+            if let TransferResult::Refused(why) = results[place] {
+                cause = Some((place, why));
                 break 'groups;
             }
         }
@@ -206,10 +206,10 @@ fn post<S: Store>(
         mut unwritten,
         ..
     } = done;
-    if let Some((place, rejection)) = cause {
+    if let Some((place, refusal)) = cause {
         store.undo_to(mark)?;
-        fail(&mut results, place, rejection);
-        remember_refusal(store, &mut tried, rejection)?;
+        fail(&mut results, place, refusal);
+        remember_refusal(store, &mut tried, refusal)?;
     }
     // What is skipped depends on the state, so a repetition cannot find it out again.
     let skipped = (0..chain.len()).filter(|place| results[*place] == TransferResult::Skipped);
@@ -254,9 +254,9 @@ fn post<S: Store>(
 fn remember_refusal<S: Store>(
     store: &mut S,
     tried: &mut Vec<Tried<'_>>,
-    rejection: Rejection,
+    refusal: Refusal,
 ) -> Result<(), Fault> {
-    let (Some(number), Some(cause)) = (rejection.remembered_as(), tried.pop()) else {
+    let (Some(number), Some(cause)) = (refusal.remembered_as(), tried.pop()) else {
         tried.clear();
         return Ok(());
     };

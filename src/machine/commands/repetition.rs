@@ -8,12 +8,12 @@ use crate::position::Position;
 use crate::record::notes::{Label, Note, Role};
 use crate::record::step::Step;
 use crate::reply::fields::{self, bit};
-use crate::reply::{Rejection, TransferResult};
+use crate::reply::{Refusal, TransferResult};
 use crate::store::Store;
-use crate::stub::Past;
+use crate::stub::TransferStub;
 
 /// Refusal of a transfer whose id belongs to a chain with other transfers or other terms.
-pub(super) const OTHER_CHAIN: Rejection = Rejection::ExistsWithDifferentFields {
+pub(super) const OTHER_CHAIN: Refusal = Refusal::ExistsWithDifferentFields {
     fields: fields::LINKED,
 };
 
@@ -23,8 +23,8 @@ pub(super) fn compare<S: Store>(
     transfer: &NewTransfer<'_>,
     position: Position,
 ) -> Result<TransferResult, Fault> {
-    let past = store.past(position)?;
-    if !past.may_be(transfer.id) {
+    let stub = store.stub(position)?;
+    if !stub.may_be(transfer.id) {
         let id = transfer.id;
         return Err(Fault::new(format!(
             "record {position}: is not transfer {id:?}"
@@ -32,38 +32,38 @@ pub(super) fn compare<S: Store>(
     }
     // The accounts of a step follow from the earlier transfer.
     let follow = transfer.step.of().is_some();
-    let debit = follow || is_account(store, transfer.debit, past.accounts[0], &past.missing[0])?;
-    let credit = follow || is_account(store, transfer.credit, past.accounts[1], &past.missing[1])?;
-    let was_sweep = past.all && past.step.of().is_none();
+    let debit = follow || is_account(store, transfer.debit, stub.accounts[0], &stub.missing[0])?;
+    let credit = follow || is_account(store, transfer.credit, stub.accounts[1], &stub.missing[1])?;
+    let was_sweep = stub.all && stub.step.of().is_none();
     let amount = if was_sweep {
         sweeps::maximum(store, position)?
-    } else if past.all {
+    } else if stub.all {
         0
     } else {
-        past.amount
+        stub.amount
     };
     let fields = bit(!debit, fields::DEBIT_ACCOUNT)
         | bit(!credit, fields::CREDIT_ACCOUNT)
-        | differences(transfer.step.recorded(), past.step)
+        | differences(transfer.step.recorded(), stub.step)
         | bit(amount != transfer.amount, fields::AMOUNT)
         | bit(was_sweep != transfer.step.is_sweep(), fields::AMOUNT)
-        | bit(past.code != transfer.code, fields::CODE)
+        | bit(stub.code != transfer.code, fields::CODE)
         | bit(
-            past.metadata != Past::hash(transfer.metadata),
+            stub.metadata != TransferStub::hash(transfer.metadata),
             fields::METADATA,
         )
-        | bit(past.linked != transfer.linked, fields::LINKED);
+        | bit(stub.linked != transfer.linked, fields::LINKED);
     if fields != 0 {
-        let different = Rejection::ExistsWithDifferentFields { fields };
+        let different = Refusal::ExistsWithDifferentFields { fields };
         return Ok(TransferResult::Refused(different));
     }
     // Notes exist only from cluster version 5 on, so this changes no earlier rule.
     let label = Note::read(store, position)?.label;
-    if label.needs_terms(store, past.step)? {
+    if label.needs_terms(store, stub.step)? {
         return Ok(TransferResult::Refused(OTHER_CHAIN));
     }
-    Ok(match past.refusal {
-        Some(rejection) => TransferResult::Refused(rejection),
+    Ok(match stub.refusal {
+        Some(refusal) => TransferResult::Refused(refusal),
         None => TransferResult::Exists(position),
     })
 }

@@ -24,7 +24,7 @@ use crate::fault::Fault;
 use crate::mutants::{self, Mutant};
 use crate::record::Record;
 use crate::record::keys::{KeyRecord, KvMeta, KvPutRecord, ModIndex};
-use crate::reply::Rejection;
+use crate::reply::Refusal;
 use crate::since;
 use crate::store::{AuxiliaryRow, Store};
 
@@ -177,10 +177,10 @@ impl Counter {
     }
 
     /// Checks that the keys can be read at `revision`.
-    pub fn check(&self, revision: u64) -> Result<(), Rejection> {
+    pub fn check(&self, revision: u64) -> Result<(), Refusal> {
         match revision {
-            _ if revision > self.revision => Err(Rejection::FutureRevision),
-            _ if revision < self.compacted => Err(Rejection::Compacted),
+            _ if revision > self.revision => Err(Refusal::FutureRevision),
+            _ if revision < self.compacted => Err(Refusal::Compacted),
             _ => Ok(()),
         }
     }

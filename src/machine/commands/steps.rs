@@ -28,7 +28,7 @@ use crate::position::Position;
 use crate::record::accounts::{Account, Balance, CLOSED};
 use crate::record::notes::Source;
 use crate::record::step::{Ending, Step};
-use crate::reply::Rejection;
+use crate::reply::Refusal;
 use crate::store::Store;
 use crate::stub::{Referred, Sequel};
 
@@ -88,7 +88,7 @@ pub(super) fn plan<S: Store>(
     numbers: [AccountNumber; 2],
     circumstances: &Circumstances,
     time_ns: u64,
-) -> Result<Result<StepPlan, Rejection>, Fault> {
+) -> Result<Result<StepPlan, Refusal>, Fault> {
     let accounts = [account(store, numbers[0])?, account(store, numbers[1])?];
     // The freeze is read here, but each kind decides whether it applies, and at which place in the order of refusals.
     let frozen = freezes::refusal(store, numbers, &accounts, circumstances.waiver.freeze)?;
@@ -134,7 +134,7 @@ struct Planner<'a, S> {
     accounts: [Account; 2],
     circumstances: &'a Circumstances,
     /// The refusal that a freeze causes, if a freeze applies to the step.
-    frozen: Option<Rejection>,
+    frozen: Option<Refusal>,
     time_ns: u64,
 }
 
@@ -169,7 +169,7 @@ impl<S: Store> Planner<'_, S> {
     fn hold(&self, transfer: StepPlan, lasts_ns: u64) -> Result<StepPlan, Stop> {
         let with_hold = |sum: u128| {
             sum.checked_add(transfer.amount)
-                .ok_or(Rejection::AmountOverflow)
+                .ok_or(Refusal::AmountOverflow)
         };
         let [mut debit, mut credit] = transfer.pending;
         (debit.debits, credit.credits) = (with_hold(debit.debits)?, with_hold(credit.credits)?);
@@ -229,12 +229,12 @@ impl<S: Store> Planner<'_, S> {
     ) -> Result<Referred, Stop> {
         let mut earlier = self.store.referred(of)?;
         if earlier.sequel != sequel || earlier.accounts != accounts {
-            return Err(Rejection::WrongKind.into());
+            return Err(Refusal::WrongKind.into());
         }
         // An entry fires only a limited number of timers. The result must not depend on whether this one was among them.
         let is_over = earlier.is_over(self.time_ns);
         if let Some(how) = earlier.left.ended.or(is_over.then_some(Ending::Expired)) {
-            return Err(Rejection::HoldEnded { how }.into());
+            return Err(Refusal::HoldEnded { how }.into());
         }
         // A reversal in the same transaction has not written its rows yet: see `commands/postings/unwritten.rs`.
         earlier.left.amount = earlier
@@ -260,19 +260,19 @@ impl<S: Store> Planner<'_, S> {
         })
     }
 
-    fn check_open(&self) -> Result<(), Rejection> {
+    fn check_open(&self) -> Result<(), Refusal> {
         let waived = self.circumstances.waiver.closing;
         let is_closed = |side: usize| self.accounts[side].marks & CLOSED != 0 && !waived[side];
         if is_closed(0) && closing_stops_debits() {
-            return Err(Rejection::AccountClosed { is_debit: true });
+            return Err(Refusal::AccountClosed { is_debit: true });
         }
         if is_closed(1) {
-            return Err(Rejection::AccountClosed { is_debit: false });
+            return Err(Refusal::AccountClosed { is_debit: false });
         }
         Ok(())
     }
 
-    fn check_not_frozen(&self) -> Result<(), Rejection> {
+    fn check_not_frozen(&self) -> Result<(), Refusal> {
         self.frozen.map_or(Ok(()), Err)
     }
 
@@ -291,11 +291,11 @@ impl<S: Store> Planner<'_, S> {
 }
 
 /// Divides `remaining` into the amount of a step and the rest. An `asked` amount of 0 stands for everything.
-fn split(remaining: u128, asked: u128) -> Result<(u128, u128), Rejection> {
+fn split(remaining: u128, asked: u128) -> Result<(u128, u128), Refusal> {
     let amount = if asked == 0 { remaining } else { asked };
     match remaining.checked_sub(amount) {
         Some(rest) if amount > 0 => Ok((amount, rest)),
-        _ => Err(Rejection::ExceedsRemaining { remaining }),
+        _ => Err(Refusal::ExceedsRemaining { remaining }),
     }
 }
 

@@ -1,11 +1,11 @@
 //! Lets the rules of a command end with `?`, at a refusal as well as at a fault.
 
 use crate::fault::Fault;
-use crate::reply::Rejection;
+use crate::reply::Refusal;
 
 /// The reason why a command has no plan.
 pub(super) enum Stop {
-    Refused(Rejection),
+    Refused(Refusal),
     Failed(Fault),
 }
 
@@ -15,8 +15,8 @@ impl From<Fault> for Stop {
     }
 }
 
-impl From<Rejection> for Stop {
-    fn from(rejection: Rejection) -> Stop {
-        Stop::Refused(rejection)
+impl From<Refusal> for Stop {
+    fn from(refusal: Refusal) -> Stop {
+        Stop::Refused(refusal)
     }
 }

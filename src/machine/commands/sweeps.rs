@@ -19,7 +19,7 @@ use crate::position::Position;
 use crate::record::accounts::Balance;
 use crate::record::holds::{NO_MAXIMUM, maximum_key};
 use crate::record::notes::Source;
-use crate::reply::Rejection;
+use crate::reply::Refusal;
 use crate::store::{Store, parse_amount};
 
 /// Returns what a sweep without a maximum takes, or its refusal if that is nothing. Both pairs of sums have
@@ -28,13 +28,13 @@ pub(super) fn amount(
     source: Source,
     posted: [Balance; 2],
     pending: [Balance; 2],
-) -> Result<u128, Rejection> {
+) -> Result<u128, Refusal> {
     let available = match available(posted[0], pending[0]) {
-        0 => Err(Rejection::exceeds_credits(posted[0], pending[0].debits)),
+        0 => Err(Refusal::exceeds_credits(posted[0], pending[0].debits)),
         amount => Ok(amount),
     };
     let owed = match owed(posted[1], pending[1]) {
-        0 => Err(Rejection::exceeds_debits(posted[1], pending[1].credits)),
+        0 => Err(Refusal::exceeds_debits(posted[1], pending[1].credits)),
         amount => Ok(amount),
     };
     match source {

@@ -34,7 +34,7 @@
 //! retry then gets the same refusal, even if the missing account has been created or the balance has become sufficient
 //! in the meantime. The reason is that the client may already have acted on the refusal, so a late retry must not post
 //! the transfer. After the other refusals, the client can use the id for a corrected request.
-//! [`Rejection::permanence`] says whether an unchanged one can still succeed.
+//! [`Refusal::permanence`] says whether an unchanged one can still succeed.
 
 use super::lookup::{account, missing_account, pending_pair, resolve};
 use super::repetition::{OTHER_CHAIN, compare};
@@ -51,7 +51,7 @@ use crate::record::accounts::{
 use crate::record::holds::StepRecord;
 use crate::record::step::Step;
 use crate::record::transfers::TransferRecord;
-use crate::reply::{Rejection, TransferResult};
+use crate::reply::{Refusal, TransferResult};
 use crate::store::Store;
 
 /// The ledgers in which the current log entry has posted transfers. The totals of these ledgers are checked at the end
@@ -106,7 +106,7 @@ enum Verdict<'a> {
     /// The id of the transfer is already recorded. The transfer gets this result, and the state does not change.
     Known(TransferResult),
     /// Refuse the transfer.
-    Refuse(Rejection),
+    Refuse(Refusal),
 }
 
 /// Posts a transfer, unless it must be refused. Also returns the refusal that the caller must [`remember`].
@@ -122,11 +122,8 @@ pub(super) fn try_post<S: Store>(
         Verdict::Post(ledger, record) => (ledger, store.append(&Record::Transfer(record))?),
         Verdict::Step(ledger, record) => (ledger, store.append(&Record::Step(*record))?),
         Verdict::Known(result) => return Ok((result, None)),
-        Verdict::Refuse(rejection) => {
-            return Ok((
-                TransferResult::Refused(rejection),
-                rejection.remembered_as(),
-            ));
+        Verdict::Refuse(refusal) => {
+            return Ok((TransferResult::Refused(refusal), refusal.remembered_as()));
         }
     };
     touched.add(ledger);
@@ -141,10 +138,10 @@ fn decide<'a, S: Store>(
     circumstances: Option<&Circumstances>,
     time_ns: u64,
 ) -> Result<Verdict<'a>, Fault> {
-    let refuse = |rejection| Ok(Verdict::Refuse(rejection));
+    let refuse = |refusal| Ok(Verdict::Refuse(refusal));
     // In a step, zero stands for all that is left.
     if transfer.amount == 0 && transfer.step.of().is_none() {
-        return refuse(Rejection::AmountMustNotBeZero);
+        return refuse(Refusal::AmountMustNotBeZero);
     }
     // The id comes before every rule that depends on the state, so that a retry gets the first result.
     let known = store.find_transfer(transfer.id)?;
@@ -154,7 +151,7 @@ fn decide<'a, S: Store>(
         let is_transaction = match transfer.linked && matches!(result, TransferResult::Exists(_)) {
             true => store.find_transfer(&id::posting(transfer.id, 2))?.is_some(),
             // Only the first posting of a refused transaction has this refusal.
-            false => result == TransferResult::Refused(Rejection::ChainFailed),
+            false => result == TransferResult::Refused(Refusal::ChainFailed),
         };
         return Ok(Verdict::Known(match is_transaction {
             true => TransferResult::Refused(OTHER_CHAIN),
@@ -169,18 +166,18 @@ fn decide<'a, S: Store>(
         (debit, credit) => debit == credit,
     };
     if same {
-        return refuse(Rejection::AccountsMustDiffer);
+        return refuse(Refusal::AccountsMustDiffer);
     }
     let Some(debit_number) = debit_number else {
-        return refuse(Rejection::DebitAccountNotFound);
+        return refuse(Refusal::DebitAccountNotFound);
     };
     let Some(credit_number) = credit_number else {
-        return refuse(Rejection::CreditAccountNotFound);
+        return refuse(Refusal::CreditAccountNotFound);
     };
     let debit = account(store, debit_number)?;
     let credit = account(store, credit_number)?;
     if debit.ledger != credit.ledger {
-        return refuse(Rejection::LedgerMismatch);
+        return refuse(Refusal::LedgerMismatch);
     }
     let number = debit.ledger;
     let ledger = store
@@ -189,9 +186,9 @@ fn decide<'a, S: Store>(
     // Only metadata can name a closed date, and holds and voids are in no sum of a close.
     if !transfer.metadata.is_empty()
         && transfer.step.moves()
-        && let Some(rejection) = closes::refusal(store, number, transfer.metadata)?
+        && let Some(refusal) = closes::refusal(store, number, transfer.metadata)?
     {
-        return refuse(rejection);
+        return refuse(refusal);
     }
     // This is the only test that an ordinary transfer needs because of holds, credit limits, added limits and
     // closed or frozen accounts.
@@ -212,7 +209,7 @@ fn decide<'a, S: Store>(
     Ok(
         match steps::plan(store, transfer, numbers, &circumstances, time_ns)? {
             Ok(plan) => settle(transfer, numbers, accounts, totals, Some(plan)),
-            Err(rejection) => Verdict::Refuse(rejection),
+            Err(refusal) => Verdict::Refuse(refusal),
         },
     )
 }
@@ -236,7 +233,7 @@ fn settle<'a>(
         totals[0].checked_add(moved),
         totals[1].checked_add(moved),
     ) else {
-        return refuse(Rejection::AmountOverflow);
+        return refuse(Refusal::AmountOverflow);
     };
     // The limits count held money as if it had moved.
     let held = plan.filter(|_| !mutants::on(Mutant::HeldMoneySpent));
@@ -247,7 +244,7 @@ fn settle<'a>(
         .checked_add(pending.0)
         .zip(credits.checked_add(pending.1));
     let Some((debits_counted, credits_counted)) = counted else {
-        return refuse(Rejection::AmountOverflow);
+        return refuse(Refusal::AmountOverflow);
     };
     let amount = plan.map_or(transfer.amount, |plan| plan.amount);
     let debt_max = plan.map_or([0; 2], |plan| plan.debt_max);
@@ -259,14 +256,14 @@ fn settle<'a>(
         // The refusal shows the account without this transfer, and a new hold is already among the pending sums.
         let counted = debits_counted.saturating_sub(amount);
         let pending = counted.saturating_sub(debit.balance.debits);
-        return refuse(Rejection::exceeds_credits(debit.balance, pending));
+        return refuse(Refusal::exceeds_credits(debit.balance, pending));
     }
     if credit.limits.credits_must_not_exceed_debits
         && credits_counted > credit.balance.debits.saturating_add(debt_max[1])
     {
         let counted = credits_counted.saturating_sub(amount);
         let pending = counted.saturating_sub(credit.balance.credits);
-        return refuse(Rejection::exceeds_debits(credit.balance, pending));
+        return refuse(Refusal::exceeds_debits(credit.balance, pending));
     }
     let credits = match mutants::on(Mutant::LegLost) {
         true => credit.balance.credits,

@@ -28,7 +28,7 @@ use super::work::{Allowance, Effort};
 use crate::bytes::{DecodeError, Reader, push_postcard};
 use crate::fault::Fault;
 use crate::record::keys::ModIndex;
-use crate::reply::{Done, Rejection, Reply};
+use crate::reply::{Done, Refusal, Reply};
 use crate::since;
 use crate::store::Store;
 
@@ -135,12 +135,12 @@ impl KeyCommand {
     }
 
     /// Returns the cluster version that this command needs.
-    pub(super) fn level(&self) -> u8 {
+    pub(super) fn cluster_version(&self) -> u8 {
         if let KeyCommand::RaiseRevision(_) = self {
             return since::RAISE_REVISION;
         }
-        let levels = self.ops().iter().map(Op::level);
-        levels.max().unwrap_or(since::KEY_COMMANDS)
+        let versions = self.ops().iter().map(Op::cluster_version);
+        versions.max().unwrap_or(since::KEY_COMMANDS)
     }
 
     /// Returns true if the command can create keys or leases.
@@ -171,7 +171,7 @@ impl KeyCommand {
     ) -> Result<Reply, Fault> {
         let time_ns = reviser.time_ns;
         let counter = reviser.begin(store)?;
-        let one = |done: Result<Done, Rejection>| done.map(|done| vec![done]);
+        let one = |done: Result<Done, Refusal>| done.map(|done| vec![done]);
         let results = match *self {
             KeyCommand::Txn(ref ops) => {
                 let counter = *counter;
@@ -185,10 +185,10 @@ impl KeyCommand {
                 reviser.work.add(effort, plan.allowance);
                 match planned {
                     Ok(_) if reviser.copies.defers(Cause::Txn(effort)) && plan.replaces_value() => {
-                        Err(Rejection::Deferred)
+                        Err(Refusal::Deferred)
                     }
                     Ok(results) => plan.commit(reviser, effort).map(|()| Ok(results))?,
-                    Err(Stop::Refused(rejection)) => Err(rejection),
+                    Err(Stop::Refused(refusal)) => Err(refusal),
                     Err(Stop::Failed(fault)) => return Err(fault),
                 }
             }
@@ -203,7 +203,7 @@ impl KeyCommand {
             KeyCommand::Renew(id) => one(leases::renew(store, time_ns, id, sender)?),
             KeyCommand::Revoke(id) => leases::revoke(store, reviser, id, sender)?,
             KeyCommand::Compact(revision) if revision <= counter.compacted => {
-                Err(Rejection::Compacted)
+                Err(Refusal::Compacted)
             }
             KeyCommand::Compact(revision) => counter.check(revision).map(|()| {
                 counter.compacted = revision;
@@ -215,6 +215,6 @@ impl KeyCommand {
             }
         };
         let revision = reviser.begin(store)?.revision;
-        Ok(results.map_or_else(Reply::Rejected, |results| Reply::Keys { revision, results }))
+        Ok(results.map_or_else(Reply::Refused, |results| Reply::Keys { revision, results }))
     }
 }

@@ -7,7 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::reply::Rejection;
+use crate::reply::Refusal;
 
 /// Maximum work of a transaction. All transactions of an entry with [`Effort::Full`] share it.
 pub const TXN_WORK_MAX: usize = 256 << 20;
@@ -55,14 +55,14 @@ impl Allowance {
 
     /// Counts `work`. The refusal tells whether a larger allowance could help.
     #[inline]
-    pub(super) fn spend(&mut self, work: usize) -> Result<(), Rejection> {
+    pub(super) fn spend(&mut self, work: usize) -> Result<(), Refusal> {
         self.used = self.used.saturating_add(work);
         if self.used <= self.max {
             Ok(())
         } else if self.max < TXN_WORK_MAX {
-            Err(Rejection::Deferred)
+            Err(Refusal::Deferred)
         } else {
-            Err(Rejection::TxnTooLarge)
+            Err(Refusal::TxnTooLarge)
         }
     }
 }

@@ -153,7 +153,7 @@ fn an_entry_of_another_version_is_refused() {
 fn a_transaction_needs_the_version_that_knows_its_ids() {
     let version = |ids: &[&'static str]| {
         let chain = ids.iter().copied().map(transfer).collect();
-        Command::Transfers(chain).level()
+        Command::Transfers(chain).cluster_version()
     };
     assert_eq!(version(&["o77", "o78"]), since::FIRST);
     assert_eq!(version(&["o77", "o77/2", "o77/3"]), 3);

@@ -32,7 +32,7 @@ fn a_new_key_is_refused_while_as_many_as_may_be_are_held() {
     assert!(written(&apply_one(&mut store, under("known", put(b"x")))));
     store.replies_pretended = KEYS_MAX - 2;
     assert!(written(&apply_one(&mut store, under("last", put(b"x")))));
-    let full = Reply::Rejected(Rejection::IdempotencyKeysFull);
+    let full = Reply::Refused(Refusal::IdempotencyKeysFull);
     for _ in 0..2 {
         assert_eq!(apply_one(&mut store, under("new", put(b"y"))), full);
     }
@@ -60,17 +60,14 @@ fn an_entry_forgets_at_most_1024_keys_and_one_for_each_command() {
     let held = |store: &mut Memory, stamp_ns, commands: &[Command<'_>]| {
         let index = store.applied() + 1;
         store.apply(index, &assemble(commands, stamp_ns)).unwrap();
-        store.answer_count()
+        store.reply_count()
     };
     assert_eq!(held(&mut store, 25 * HOUR_NS - 1, &[]), 4000);
     assert_eq!(held(&mut store, 25 * HOUR_NS, &[]), 4000 - 1024);
     let two = [put(b"y"), put(b"z")];
     assert_eq!(held(&mut store, 0, &two), 4000 - 1024 - 1026);
-    assert_eq!(store.find_answer("k2049").unwrap(), None);
-    assert!(
-        store.find_answer("k2050").unwrap().is_some(),
-        "oldest first"
-    );
+    assert_eq!(store.find_reply("k2049").unwrap(), None);
+    assert!(store.find_reply("k2050").unwrap().is_some(), "oldest first");
     assert_eq!(held(&mut store, 0, &[]), 4000 - 3 * 1024 - 2);
     assert_eq!(held(&mut store, 0, &[]), 0);
 }
@@ -106,10 +103,10 @@ fn the_bytes_of_a_reply_are_fixed_and_lead_back_to_it() {
         index: 300,
         record: 2,
     });
-    let refused = TransferResult::Refused(Rejection::ChainFailed);
+    let refused = TransferResult::Refused(Refusal::ChainFailed);
     for (reply, bytes) in [
         (
-            Reply::Rejected(Rejection::PreconditionFailed { current: Some(at) }),
+            Reply::Refused(Refusal::PreconditionFailed { current: Some(at) }),
             &b"\0\x01\x01\xac\x02\x01"[..],
         ),
         (
@@ -135,7 +132,7 @@ fn the_bytes_of_a_reply_are_fixed_and_lead_back_to_it() {
 
 #[test]
 fn a_stored_reply_contains_no_other_reply() {
-    let reply = Reply::Rejected(Rejection::KeyNotFound);
+    let reply = Reply::Refused(Refusal::KeyNotFound);
     assert_eq!(Reply::from_bytes(&reply.to_bytes()), Ok(reply.clone()));
     let mut nested = reply;
     for _ in 0..3 {

@@ -35,7 +35,7 @@ impl Role {
 
 /// What a refund says about a dispute: see `commands/disputes.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Statement {
+pub enum Intent {
     /// It is a chargeback.
     Chargeback = 1,
     /// It is none, although it is forced. As a reversal, it withdraws a wrong chargeback.
@@ -71,7 +71,7 @@ pub struct Label {
     /// Set if the posting is a sweep that is skipped if it has nothing to take.
     pub is_optional: bool,
     /// What a refund says about a dispute.
-    pub statement: Option<Statement>,
+    pub intent: Option<Intent>,
     /// The source of the amount of a sweep.
     pub source: Source,
 }
@@ -81,7 +81,7 @@ const FORCED: u8 = 1;
 const REVERSAL: u8 = 2;
 const OPTIONAL: u8 = 4;
 // The statement and the source have two bits each, which begin at these places.
-const STATEMENT_AT: u8 = 3;
+const INTENT_AT: u8 = 3;
 const SOURCE_AT: u8 = 5;
 
 impl Serialize for Label {
@@ -95,20 +95,16 @@ impl<'de> Deserialize<'de> for Label {
         let (name, role, flags) = <(_, _, u8)>::deserialize(deserializer)?;
         let [is_forced, is_reversal, is_optional] =
             [FORCED, REVERSAL, OPTIONAL].map(|flag| flags & flag != 0);
-        let [statement, source] = [STATEMENT_AT, SOURCE_AT].map(|at| (flags >> at) & 0b11);
+        let [intent, source] = [INTENT_AT, SOURCE_AT].map(|at| (flags >> at) & 0b11);
         let label = Label {
             name,
             role,
             is_forced,
             is_reversal,
             is_optional,
-            statement: [
-                Statement::Chargeback,
-                Statement::NoChargeback,
-                Statement::Win,
-            ]
-            .into_iter()
-            .find(|known| *known as u8 == statement),
+            intent: [Intent::Chargeback, Intent::NoChargeback, Intent::Win]
+                .into_iter()
+                .find(|known| *known as u8 == intent),
             source: [Source::Owed, Source::AvailableAndOwed]
                 .into_iter()
                 .find(|known| *known as u8 == source)
@@ -127,21 +123,21 @@ impl Label {
         bit(self.is_forced, FORCED)
             | bit(self.is_reversal, REVERSAL)
             | bit(self.is_optional, OPTIONAL)
-            | (self.statement.map_or(0, |statement| statement as u8) << STATEMENT_AT)
+            | (self.intent.map_or(0, |intent| intent as u8) << INTENT_AT)
             | ((self.source as u8) << SOURCE_AT)
     }
 
     /// Returns the label without its condition. A win and a forced reversal have one effect, so either repeats the other.
     pub fn without_condition(&self) -> Label {
         Label {
-            statement: self.statement.filter(|said| *said != Statement::Win),
+            intent: self.intent.filter(|said| *said != Intent::Win),
             ..self.clone()
         }
     }
 
     /// Returns the cluster version that a posting with this label needs.
-    pub(crate) fn level(&self) -> u8 {
-        if self.statement.is_some() {
+    pub(crate) fn cluster_version(&self) -> u8 {
+        if self.intent.is_some() {
             since::DISPUTES
         } else if self.source != Source::Available {
             since::OWED_AMOUNTS

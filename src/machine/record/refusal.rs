@@ -1,20 +1,20 @@
 //! Numbers that [`crate::TransferRecord::refusal`] uses for the reasons of refusals. Existing numbers must never change.
 
-/// Stands for [`crate::Rejection::DebitAccountNotFound`].
+/// Stands for [`crate::Refusal::DebitAccountNotFound`].
 pub const DEBIT_ACCOUNT_NOT_FOUND: u16 = 1;
-/// Stands for [`crate::Rejection::CreditAccountNotFound`].
+/// Stands for [`crate::Refusal::CreditAccountNotFound`].
 pub const CREDIT_ACCOUNT_NOT_FOUND: u16 = 2;
-/// Stands for [`crate::Rejection::AmountOverflow`].
+/// Stands for [`crate::Refusal::AmountOverflow`].
 pub const AMOUNT_OVERFLOW: u16 = 3;
-/// Stands for [`crate::Rejection::ExceedsCredits`].
+/// Stands for [`crate::Refusal::ExceedsCredits`].
 pub const EXCEEDS_CREDITS: u16 = 4;
-/// Stands for [`crate::Rejection::ExceedsDebits`].
+/// Stands for [`crate::Refusal::ExceedsDebits`].
 pub const EXCEEDS_DEBITS: u16 = 5;
-/// Stands for [`crate::Rejection::ChainFailed`]. Only the first posting of a transaction has it.
+/// Stands for [`crate::Refusal::ChainFailed`]. Only the first posting of a transaction has it.
 pub const CHAIN_FAILED: u16 = 6;
-/// Stands for [`crate::Rejection::AccountClosed`], if this is the debit account.
+/// Stands for [`crate::Refusal::AccountClosed`], if this is the debit account.
 pub const DEBIT_ACCOUNT_CLOSED: u16 = 7;
-/// Stands for [`crate::Rejection::AccountClosed`], if this is the credit account.
+/// Stands for [`crate::Refusal::AccountClosed`], if this is the credit account.
 pub const CREDIT_ACCOUNT_CLOSED: u16 = 8;
 /// The highest number.
 pub const LAST: u16 = CREDIT_ACCOUNT_CLOSED;

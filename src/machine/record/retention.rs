@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `w` | the [`Window`], if it was ever set |
+//! | `w` | the [`Retention`], if it was ever set |
 //! | `x`, last truncated log index u64 (big-endian) | empty; a truncation |
 //!
 //! In the log and in the journal, the retention has its three limits and a truncation has its log
@@ -13,14 +13,14 @@ use crate::fault::Fault;
 use crate::row_write::RowChange;
 
 /// Key of the auxiliary row with the retention limits.
-pub const WINDOW_KEY: &[u8] = b"w";
+pub const RETENTION_KEY: &[u8] = b"w";
 /// First byte of the key of a truncation.
 const TRUNCATION: u8 = b'x';
 
 /// Retention limits of the journal. An entry stays in the journal while it is within all three.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Window {
-    /// Maximum age of an entry, in nanoseconds of log time. With [`Window::FOREVER`], nothing is
+pub struct Retention {
+    /// Maximum age of an entry, in nanoseconds of log time. With [`Retention::FOREVER`], nothing is
     /// truncated, whatever the other limits are.
     pub age_ns: u64,
     /// Maximum number of later log entries.
@@ -29,10 +29,10 @@ pub struct Window {
     pub bytes: u64,
 }
 
-impl Default for Window {
+impl Default for Retention {
     /// Returns a day, a million entries and 1 GiB.
-    fn default() -> Window {
-        Window {
+    fn default() -> Retention {
+        Retention {
             age_ns: 24 * 60 * 60 * 1_000_000_000,
             entries: 1_000_000,
             bytes: 1 << 30,
@@ -40,13 +40,13 @@ impl Default for Window {
     }
 }
 
-impl Window {
+impl Retention {
     /// The age that keeps the whole journal.
     pub const FOREVER: u64 = u64::MAX;
 
     /// Decodes the auxiliary row with the retention limits. Without this row, the default applies.
-    pub fn of(row: Option<&[u8]>) -> Result<Window, Fault> {
-        let retention = row.map(|row| Window::decode(&mut Reader::new(row)));
+    pub fn of(row: Option<&[u8]>) -> Result<Retention, Fault> {
+        let retention = row.map(|row| Retention::decode(&mut Reader::new(row)));
         Ok(retention
             .transpose()
             .map_err(Fault::damage)?
@@ -59,8 +59,8 @@ impl Window {
         }
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Window, DecodeError> {
-        let retention = Window {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<Retention, DecodeError> {
+        let retention = Retention {
             age_ns: reader.u64("age")?,
             entries: reader.u64("number of entries")?,
             bytes: reader.u64("size")?,
@@ -72,7 +72,7 @@ impl Window {
     pub(crate) fn row(&self) -> RowChange {
         let mut value = Vec::new();
         self.encode(&mut value);
-        (WINDOW_KEY.to_vec(), Some(value))
+        (RETENTION_KEY.to_vec(), Some(value))
     }
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn truncation_key(last: u64) -> Vec<u8> {
 }
 
 /// Returns the range of the keys of all truncations that go beyond the entry at `index`.
-pub fn cuts_after(index: u64) -> [Vec<u8>; 2] {
+pub fn truncations_after(index: u64) -> [Vec<u8>; 2] {
     [
         [&truncation_key(index)[..], &[0]].concat(),
         vec![TRUNCATION + 1],
@@ -90,7 +90,7 @@ pub fn cuts_after(index: u64) -> [Vec<u8>; 2] {
 }
 
 /// Returns the last truncated log index in the key of a truncation.
-pub fn parse_cut_key(key: &[u8]) -> Option<u64> {
+pub fn parse_truncation_key(key: &[u8]) -> Option<u64> {
     let last = key.strip_prefix(&[TRUNCATION])?.try_into().ok()?;
     Some(u64::from_be_bytes(last))
 }

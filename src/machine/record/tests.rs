@@ -70,11 +70,11 @@ fn the_layout_of_every_record_is_fixed() {
             b"\x04\x01\x05\0\x09\0\0\0\x08\0\0\0\0\0\0\0\x07\0\0\0alice",
         ),
         (
-            Record::Answered(ReplyRecord { key: "a b", fingerprint: *b"0123456789abcdef0123456789ABCDEF", time_ns: 7, reply: b"r\xff" }),
+            Record::ReplyStored(ReplyRecord { key: "a b", fingerprint: *b"0123456789abcdef0123456789ABCDEF", time_ns: 7, reply: b"r\xff" }),
             b"\x06\x03\x07\0\0\0\0\0\0\x000123456789abcdef0123456789ABCDEFa br\xff",
         ),
         (
-            Record::AnswerForgotten(ForgottenRecord { key: "a b", at: Position { index: 5, record: 6 } }),
+            Record::ReplyForgotten(ForgottenRecord { key: "a b", at: Position { index: 5, record: 6 } }),
             b"\x07\x05\0\0\0\0\0\0\0\x06\0\0\0a b",
         ),
         (

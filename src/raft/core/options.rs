@@ -46,7 +46,7 @@ pub struct Options {
     pub queue_commands_max: usize,
     /// Maximum total size, in bytes, of the commands that wait to be proposed or are in flight.
     pub queue_bytes_max: usize,
-    /// Maximum time that the oldest command may wait for its answer. If it has waited longer, and the unanswered commands are
+    /// Maximum time that the oldest command may wait for its response. If it has waited longer, and the unanswered commands are
     /// larger than a few full log entries, new writes are refused because of overload. Large commands wait for their turn while the
     /// state would need more than a quarter of this time for the queue.
     pub queue_wait_max: Duration,
@@ -61,13 +61,13 @@ pub struct Options {
     /// second: see [`quorate_machine::timers`].
     pub tick: Duration,
     /// Minimum time for which entries that are too old for the journal are collected before the leader truncates it.
-    pub cut_every: Duration,
+    pub truncation_every: Duration,
     /// Folders to which the operator has moved period files, separated by commas.
     pub history_dirs: Option<String>,
     /// Highest cluster version that this node announces to the cluster, and to which it raises the cluster as the leader.
-    pub level: u8,
-    /// Lowest cluster version at which this node accepts writes, unless `level` is lower.
-    pub level_min: u8,
+    pub cluster_version: u8,
+    /// Lowest cluster version at which this node accepts writes, unless `cluster_version` is lower.
+    pub cluster_version_min: u8,
     /// Settings for snapshots and for purging the log.
     pub snapshots: SnapshotOptions,
     /// Thresholds of free disk space below which writes are refused.
@@ -88,8 +88,8 @@ impl Options {
     }
 
     /// Returns the lowest cluster version at which this node accepts writes. Each member must know it.
-    pub(crate) fn lowest_level(&self) -> u8 {
-        self.level_min.min(self.level)
+    pub(crate) fn lowest_version(&self) -> u8 {
+        self.cluster_version_min.min(self.cluster_version)
     }
 
     /// Returns openraft's configuration for these options.
@@ -148,10 +148,10 @@ impl Default for Options {
             flush_abort: Duration::from_secs(10),
             clock_tolerance: Duration::from_secs(5),
             tick: Duration::from_millis(250),
-            cut_every: Duration::from_secs(3600),
+            truncation_every: Duration::from_secs(3600),
             history_dirs: None,
-            level: entry::CLUSTER_VERSION,
-            level_min: entry::CLUSTER_VERSION_MIN,
+            cluster_version: entry::CLUSTER_VERSION,
+            cluster_version_min: entry::CLUSTER_VERSION_MIN,
             snapshots: SnapshotOptions::default(),
             space: SpaceOptions::default(),
             scrub: ScrubOptions::default(),

@@ -167,16 +167,16 @@ impl Request {
     /// Returns whether the caller has given up.
     pub fn is_abandoned(&self) -> bool {
         match &self.waiter {
-            Waiter::View(answer) => answer.is_closed(),
-            Waiter::Index(answer) => answer.is_closed(),
+            Waiter::View(response) => response.is_closed(),
+            Waiter::Index(response) => response.is_closed(),
         }
     }
 
     /// Answers the request with an error. Does nothing if the caller has given up.
     pub fn refuse(self, error: ReadError) {
         match self.waiter {
-            Waiter::View(answer) => drop(answer.send(Err(error))),
-            Waiter::Index(answer) => drop(answer.send(Err(error))),
+            Waiter::View(response) => drop(response.send(Err(error))),
+            Waiter::Index(response) => drop(response.send(Err(error))),
         }
     }
 }
@@ -187,8 +187,8 @@ pub async fn ask<T>(
     deadline: Instant,
     waiter: impl FnOnce(oneshot::Sender<Result<T, ReadError>>) -> Waiter,
 ) -> Result<T, ReadError> {
-    let (answer, result) = oneshot::channel();
-    let waiter = waiter(answer);
+    let (response, result) = oneshot::channel();
+    let waiter = waiter(response);
     let wait = async {
         queue.send(Request { deadline, waiter }).await.ok()?;
         result.await.ok()
@@ -216,7 +216,7 @@ struct Proof {
 }
 
 impl Proofs {
-    /// Records that the leader has answered with read index `index` to a question that this node sent at `asked`. The answers
+    /// Records that the leader has answered with read index `index` to a question that this node sent at `asked`. The responses
     /// must be recorded in the order in which the questions were sent.
     pub fn add(&self, asked: Moment, index: u64) {
         let mut known = self.lock();

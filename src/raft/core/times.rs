@@ -9,7 +9,7 @@
 //!
 //! | time | length | use |
 //! |---|---|---|
-//! | [`lease`] | `election_max` | wait for a leader or a majority before an answer |
+//! | [`lease`] | `election_max` | wait for a leader or a majority before a response |
 //! | [`LEASE_READ_FRACTION`] | 0.6 leases, or of a voter's shorter promise | reads at level `lease` |
 //! | [`vote_gate`] | 1.3 leases | refusal of votes after a restart |
 //! | [`silence_max`] | 2 leases | a node counts as unreachable |

@@ -24,7 +24,7 @@
 //!
 //! A new leader of three nodes needs only the vote of one other node, because its own run covers the moment of that answer. A new
 //! leader of five nodes has read two other clocks once each, at different moments, and must read them again. [`LogClock::stamp_ns`]
-//! waits for these answers. Without a time, the first entry could record a new idempotency key with the time of the last write,
+//! waits for these responses. Without a time, the first entry could record a new idempotency key with the time of the last write,
 //! which can be days ago.
 
 use std::collections::{BTreeMap, BTreeSet};

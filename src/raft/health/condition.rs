@@ -20,13 +20,13 @@ use crate::wire::{Candidacy, LeaderReport, MemberReport};
 /// Clones share the facts.
 #[derive(Clone, Default)]
 pub struct Condition {
-    facts: Arc<Mutex<Facts>>,
+    facts: Arc<Mutex<Symptoms>>,
     /// The profile of this node. It is set once the node has started.
     pub profile: Arc<OnceLock<Profile>>,
 }
 
 #[derive(Default)]
-pub struct Facts {
+pub struct Symptoms {
     /// The problems of this node that it has measured itself.
     pub causes: BTreeSet<Cause>,
     /// How long the disk has lately needed for one write.
@@ -97,7 +97,7 @@ pub struct FromMember {
 
 impl Condition {
     /// Locks the facts. The caller must not hold the lock across an await.
-    pub fn lock(&self) -> MutexGuard<'_, Facts> {
+    pub fn lock(&self) -> MutexGuard<'_, Symptoms> {
         self.facts.lock()
     }
 
@@ -107,7 +107,7 @@ impl Condition {
     }
 }
 
-impl Facts {
+impl Symptoms {
     /// Returns the longest recent wait for the disk or the state. Nodes compare each other by it.
     pub fn delay(&self) -> Duration {
         self.disk_delay.get().max(self.apply_delay.get())

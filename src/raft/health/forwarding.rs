@@ -15,7 +15,7 @@ use quorate_storage::{next_pulse, now};
 use tokio::time::sleep_until;
 
 use crate::core::{Member, Options, RaftMetrics, times};
-use crate::health::condition::{Condition, Facts};
+use crate::health::condition::{Condition, Symptoms};
 use crate::health::contact::{self, LastContact};
 use crate::store::Raft;
 
@@ -161,7 +161,7 @@ impl Forwarding {
 
 /// Records the `result` of a probe of node `id` that `began` at that time.
 pub fn record(
-    facts: &mut Facts,
+    facts: &mut Symptoms,
     (id, began): (u64, Instant),
     result: Result<(), ProbeError>,
     options: &Options,

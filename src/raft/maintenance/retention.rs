@@ -1,5 +1,5 @@
 //! Enforces the retention of the journal: the leader proposes truncations, and each node archives
-//! the entries up to them. The storage decides what is due ([`State::next_cut`],
+//! the entries up to them. The storage decides what is due ([`State::next_truncation`],
 //! [`State::archive_next`]).
 
 use std::sync::Arc;
@@ -84,20 +84,21 @@ impl ArchiveTask {
     /// Proposes a truncation if this node leads and one is due.
     async fn propose_truncation(&self) {
         // This entry does not pass the queue, so it must itself wait until the cluster version has been raised.
-        let is_known = self.state.level() >= Command::Cut { last: 0 }.level();
+        let is_known =
+            self.state.cluster_version() >= Command::Truncation { last: 0 }.cluster_version();
         let Some(now_ns) = self.ticker.now().filter(|_| is_known) else {
             return;
         };
-        let (state, pause_ns) = (self.state.clone(), nanos(self.options.cut_every));
+        let (state, pause_ns) = (self.state.clone(), nanos(self.options.truncation_every));
         let is_short = self.space.room() > DiskLevel::Enough;
         // A read that fails because of damage has raised the alarm of the state. Any other read is repeated in the next round.
         if let Ok(Ok(Some(last))) =
-            blocking::run(move || state.next_cut(now_ns, pause_ns, is_short)).await
+            blocking::run(move || state.next_truncation(now_ns, pause_ns, is_short)).await
         {
             // After an outage, entries can be old when they are applied. A running export must still get its turn to read them.
             tokio::time::sleep(NOTICE).await;
-            let commands = [Command::Cut { last }];
-            // Without a majority, the answer may never come, and this node may have its own work meanwhile.
+            let commands = [Command::Truncation { last }];
+            // Without a majority, the response may never come, and this node may have its own work meanwhile.
             let _ = tokio::time::timeout(PAUSE, self.ticker.propose(&commands, now_ns)).await;
         }
     }

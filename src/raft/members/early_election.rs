@@ -8,7 +8,7 @@
 //!
 //! A refused connection proves nothing, because a firewall or a proxy can cause it, too. This task
 //! therefore only starts the pre-vote that the core would start later, under the same conditions.
-//! No voter changes its rules for an answer. If all turns fail, the timer of the core takes over.
+//! No voter changes its rules for a response. If all turns fail, the timer of the core takes over.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -138,7 +138,7 @@ impl EarlyElection {
     }
 
     /// Returns whether a new connection to the leader fails at once. A proxy in front of a dead
-    /// process accepts the connection and closes it. The content of an answer does not matter.
+    /// process accepts the connection and closes it. The content of a response does not matter.
     async fn seems_dead(&self, lease: &GrantedLease) -> bool {
         let PeerContext { dir, options, .. } = &*self.context;
         let (id, member) = (lease.leader, &lease.member);

@@ -35,7 +35,10 @@ impl Members {
     /// # Errors
     /// If the node does not answer, or knows only a lower cluster version.
     pub async fn check_formats(&self, id: u64, member: &Member) -> Result<(), MemberError> {
-        let wanted = self.state.level().max(self.context.options.lowest_level());
+        let wanted = self
+            .state
+            .cluster_version()
+            .max(self.context.options.lowest_version());
         let new = [(id, member.clone())];
         self.check_know(wanted, "all commands of this cluster", new)
             .await
@@ -50,8 +53,17 @@ impl Members {
     }
 
     /// Asks member `id` for the highest cluster version that it knows.
-    pub(super) async fn ask_level(&self, id: u64, member: &Member) -> Result<u8, CallError> {
-        match ask_member(&self.context.dir, &self.call, Call::Level, id, member, &[]).await {
+    pub(super) async fn ask_version(&self, id: u64, member: &Member) -> Result<u8, CallError> {
+        match ask_member(
+            &self.context.dir,
+            &self.call,
+            Call::ClusterVersion,
+            id,
+            member,
+            &[],
+        )
+        .await
+        {
             // Each node that knows more than the first cluster version also knows this question.
             Err(CallError::Unsupported) => Ok(since::FIRST),
             asked => asked,
@@ -69,7 +81,7 @@ impl Members {
         let mut old = Vec::new();
         // The leader may change its own address, but a node refuses connections to itself.
         for (id, member) in nodes.into_iter().filter(|(id, _)| *id != me) {
-            match self.ask_level(id, &member).await {
+            match self.ask_version(id, &member).await {
                 Ok(newest) if newest >= wanted => {}
                 Ok(_) => old.push(format!("node {id}")),
                 Err(error) => {
@@ -91,7 +103,7 @@ impl Members {
 
     /// Checks that all members know the highest cluster version of this node.
     async fn check_cluster_version(&self) -> Result<(), MemberError> {
-        let newest = self.context.options.level;
+        let newest = self.context.options.cluster_version;
         let what = "the commands of this version";
         self.check_know(newest, what, self.others()).await
     }
@@ -119,7 +131,7 @@ impl Members {
     /// Finishes upgrades for as long as the consensus core runs: raises the cluster version once all members have known the
     /// new one for [`RETURN_MAX`]. A new cluster has no release to return to, so its version is raised at once.
     pub async fn finish_upgrades(self) {
-        self.reach_lowest_level().await;
+        self.reach_lowest_version().await;
         // Time since which all members are known to be upgraded.
         let mut since = None;
         // Set once a member knew only a lower version. The cluster can then return to that version, even if it is new.
@@ -128,7 +140,7 @@ impl Members {
             pulse(self.context.options.tick).await;
             let metrics = self.raft.metrics().borrow_watched().clone();
             let leads = metrics.state == ServerState::Leader;
-            if !leads || self.state.level() >= self.context.options.level {
+            if !leads || self.state.cluster_version() >= self.context.options.cluster_version {
                 since = None;
                 *self.upgrade.lock() = None;
                 continue;
@@ -146,7 +158,9 @@ impl Members {
                 (since, was_old) = (None, true);
             }
             let why = checked.map_or_else(|error| error.to_string(), |()| CAN_FINISH.to_owned());
-            *self.upgrade.lock() = (self.state.level() < self.context.options.level).then_some(why);
+            *self.upgrade.lock() = (self.state.cluster_version()
+                < self.context.options.cluster_version)
+                .then_some(why);
         }
     }
 
@@ -158,11 +172,14 @@ impl Members {
         if metrics.state != ServerState::Leader {
             return Err(MemberError::NotLeader(contact::leader(&metrics)));
         }
-        let (current, newest) = (self.state.level(), self.context.options.level);
+        let (current, newest) = (
+            self.state.cluster_version(),
+            self.context.options.cluster_version,
+        );
         if current >= newest {
             return Ok(current);
         }
-        if !mutants::on(Mutant::LevelWithOldMember) {
+        if !mutants::on(Mutant::VersionWithOldMember) {
             self.check_cluster_version().await?;
         }
         tracing::info!("all members know level {newest}, so the cluster uses it from now on");

@@ -60,8 +60,8 @@ pub async fn adopt(
         node_uuid,
         cluster_id,
     };
-    let answer = ask(call, (id, addr), Call::Adopt, &request).await;
-    match answer.map_err(|why| unreachable(id, addr, &why))? {
+    let response = ask(call, (id, addr), Call::Adopt, &request).await;
+    match response.map_err(|why| unreachable(id, addr, &why))? {
         AdoptResponse::Adopted => Ok(()),
         AdoptResponse::Refused(why) => {
             let why = format!("node {id} at {addr} refused: {why}");

@@ -19,21 +19,23 @@ use crate::write::ticks;
 impl Members {
     /// Returns once the state of this node has that version. Until then, every node looks for outdated members, so that it neither
     /// follows nor elects one.
-    pub(super) async fn reach_lowest_level(&self) {
+    pub(super) async fn reach_lowest_version(&self) {
         let (options, outdated) = (&self.context.options, &self.context.health.outdated);
-        while self.state.level() < options.lowest_level() {
+        while self.state.cluster_version() < options.lowest_version() {
             let others = self.others();
             let asked = others.iter().map(|(id, member)| self.examine(*id, member));
             let known = join_all(asked).await;
             if self.leads_and_is_current() && outdated.check_all().is_ok() {
                 // Any raise ends the way back, so nothing is gained by stopping below a version that all members know.
-                let all_know = known.iter().all(|level| *level >= Some(options.level));
-                let level = if all_know {
-                    options.level
+                let all_know = known
+                    .iter()
+                    .all(|cluster_version| *cluster_version >= Some(options.cluster_version));
+                let cluster_version = if all_know {
+                    options.cluster_version
                 } else {
-                    options.lowest_level()
+                    options.lowest_version()
                 };
-                if self.raise_among(&others, level).await {
+                if self.raise_among(&others, cluster_version).await {
                     break;
                 }
             }
@@ -53,21 +55,22 @@ impl Members {
     /// Records whether member `id` is outdated. Returns the highest cluster version that it knows, unless it is silent.
     async fn examine(&self, id: u64, member: &Member) -> Option<u8> {
         let options = &self.context.options;
-        let asked = timeout(times::probe(options), self.ask_level(id, member)).await;
-        let level = asked.ok().and_then(Result::ok);
-        let is_outdated = level.is_some_and(|level| level < options.lowest_level());
+        let asked = timeout(times::probe(options), self.ask_version(id, member)).await;
+        let cluster_version = asked.ok().and_then(Result::ok);
+        let is_outdated = cluster_version
+            .is_some_and(|cluster_version| cluster_version < options.lowest_version());
         self.context.health.outdated.set(id, is_outdated);
-        level
+        cluster_version
     }
 
-    /// Raises the cluster version to `level`, if `others` are still the other members. Returns whether it has done so.
-    async fn raise_among(&self, others: &[(u64, Member)], level: u8) -> bool {
+    /// Raises the cluster version to `cluster_version`, if `others` are still the other members. Returns whether it has done so.
+    async fn raise_among(&self, others: &[(u64, Member)], cluster_version: u8) -> bool {
         let _running = self.running.lock().await;
-        let is_raised = self.state.level() >= self.context.options.lowest_level();
+        let is_raised = self.state.cluster_version() >= self.context.options.lowest_version();
         if is_raised || self.others() != others {
             return false;
         }
-        tracing::info!("raising the cluster version to {level}");
-        ticks::propose(&self.raft, entry::switch(level)).await
+        tracing::info!("raising the cluster version to {cluster_version}");
+        ticks::propose(&self.raft, entry::switch(cluster_version)).await
     }
 }

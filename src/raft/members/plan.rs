@@ -18,7 +18,7 @@ type Changes = ChangeMembers<u64, Member>;
 
 /// Next step of a membership change.
 #[derive(Debug)]
-pub enum Plan {
+pub enum NextStep {
     /// No step is necessary, because the change is already in effect.
     Done,
     /// This leader must first transfer leadership, because the change takes away its vote.
@@ -45,7 +45,7 @@ pub fn plan(
     now: &Metrics,
     change: &MemberChange,
     fitness: impl Fn(u64) -> Fitness,
-) -> Result<Plan, MemberError> {
+) -> Result<NextStep, MemberError> {
     if now.state != ServerState::Leader {
         return Err(MemberError::NotLeader(contact::leader(now)));
     }
@@ -84,7 +84,7 @@ struct At<'a> {
 }
 
 impl At<'_> {
-    fn add(&self, id: u64, member: &Member) -> Result<Plan, MemberError> {
+    fn add(&self, id: u64, member: &Member) -> Result<NextStep, MemberError> {
         if let Some(known) = self.stored.get_node(&id) {
             if !is_same_directory(known, member) {
                 return Err(MemberError::IdUsed(format!(
@@ -104,7 +104,7 @@ impl At<'_> {
                     "node {id} is already a member, and cannot become a permanent replica: remove it, and add a new node"
                 ))),
                 (false, true) => Err(MemberError::Replica(id)),
-                _ => Ok(Plan::Done),
+                _ => Ok(NextStep::Done),
             };
         }
         let next = ids::next_id(self.stored);
@@ -135,7 +135,7 @@ impl At<'_> {
         }
     }
 
-    fn relocate(&self, id: u64, member: &Member) -> Result<Plan, MemberError> {
+    fn relocate(&self, id: u64, member: &Member) -> Result<NextStep, MemberError> {
         let known = self.known(id)?;
         if !is_same_directory(known, member) {
             return Err(MemberError::PeerUnreachable(format!(
@@ -146,7 +146,7 @@ impl At<'_> {
         }
         let is_named = known.uuid == member.uuid || member.uuid.is_empty();
         if known.is_reached_as(member) && is_named {
-            return Ok(Plan::Done);
+            return Ok(NextStep::Done);
         }
         self.check_addresses(id, member)?;
         let moved = Member {
@@ -160,12 +160,12 @@ impl At<'_> {
         Ok(self.propose(ChangeMembers::SetNodes(nodes), true))
     }
 
-    fn promote(&self, id: u64, lag_max: Option<u64>, force: bool) -> Result<Plan, MemberError> {
+    fn promote(&self, id: u64, lag_max: Option<u64>, force: bool) -> Result<NextStep, MemberError> {
         if self.known(id)?.replica {
             return Err(MemberError::Replica(id));
         }
         if self.is_voter(id) {
-            return Ok(Plan::Done);
+            return Ok(NextStep::Done);
         }
         let mut voters = self.voters();
         voters.insert(id);
@@ -177,22 +177,22 @@ impl At<'_> {
         Ok(self.propose(ChangeMembers::AddVoterIds(ids), true))
     }
 
-    fn demote(&self, id: u64, force: bool) -> Result<Plan, MemberError> {
+    fn demote(&self, id: u64, force: bool) -> Result<NextStep, MemberError> {
         self.known(id)?;
         if !self.is_voter(id) {
-            return Ok(Plan::Done);
+            return Ok(NextStep::Done);
         }
         self.check_without(id, force)?;
         if id == self.now.id {
-            return Ok(Plan::HandOver);
+            return Ok(NextStep::HandOver);
         }
         let ids = BTreeSet::from([id]);
         Ok(self.propose(ChangeMembers::RemoveVoters(ids), true))
     }
 
-    fn remove(&self, id: u64, force: bool) -> Result<Plan, MemberError> {
+    fn remove(&self, id: u64, force: bool) -> Result<NextStep, MemberError> {
         if ids::is_removed(self.stored, id) {
-            return Ok(Plan::Done);
+            return Ok(NextStep::Done);
         }
         let known = self.known(id)?;
         let mut changed = self.memory_without(id);
@@ -202,7 +202,7 @@ impl At<'_> {
         }
         self.check_without(id, force)?;
         if id == self.now.id {
-            return Ok(Plan::HandOver);
+            return Ok(NextStep::HandOver);
         }
         changed.insert(id, leaving(known));
         let gone = ChangeMembers::RemoveVoters(BTreeSet::from([id]));
@@ -215,12 +215,12 @@ impl At<'_> {
         new: u64,
         lag_max: Option<u64>,
         force: bool,
-    ) -> Result<Plan, MemberError> {
+    ) -> Result<NextStep, MemberError> {
         if self.known(new)?.replica {
             return Err(MemberError::Replica(new));
         }
         if ids::is_removed(self.stored, old) && self.is_voter(new) {
-            return Ok(Plan::Done);
+            return Ok(NextStep::Done);
         }
         let known = self.known(old)?;
         if !self.is_voter(old) {
@@ -239,7 +239,7 @@ impl At<'_> {
             self.check_quorum(&voters, Some(new))?;
         }
         if old == self.now.id {
-            return Ok(Plan::HandOver);
+            return Ok(NextStep::HandOver);
         }
         let mut changed = self.memory_without(old);
         changed.insert(old, leaving(known));
@@ -247,8 +247,8 @@ impl At<'_> {
         Ok(self.propose(batch(changed, exchanged), false))
     }
 
-    fn propose(&self, changes: Changes, retain: bool) -> Plan {
-        Plan::Propose(Proposal {
+    fn propose(&self, changes: Changes, retain: bool) -> NextStep {
+        NextStep::Propose(Proposal {
             changes,
             retain,
             decided_on: *self.stored.log_id(),

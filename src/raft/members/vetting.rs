@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use crate::core::{MemberChange, MemberError, RaftMetrics};
 use crate::health::{Fitness, PeerContext, overview};
 use crate::members::link_test::passes;
-use crate::members::plan::{self, Plan};
+use crate::members::plan::{self, NextStep};
 use crate::network::unary::UnaryCall;
 
 /// Plans `change` with the healthy members that pass the test. The call ends as soon as enough of them have.
@@ -20,13 +20,13 @@ pub async fn plan(
     call: &UnaryCall,
     seen: &RaftMetrics,
     change: &MemberChange,
-) -> Result<Plan, MemberError> {
+) -> Result<NextStep, MemberError> {
     // The responses in `seen` grow old during the tests, so each member is judged once.
     let ids = seen.membership_config.nodes().map(|(id, _)| *id);
     let judgements = BTreeMap::from_iter(ids.map(|id| (id, overview::fitness(context, seen, id))));
     let fitness = |id| judgements.get(&id).copied().unwrap_or(Fitness::Silent);
     let untested = plan::plan(seen, change, fitness)?;
-    if !matches!(untested, Plan::Propose(_)) {
+    if !matches!(untested, NextStep::Propose(_)) {
         return Ok(untested);
     }
     let members = seen.membership_config.nodes();

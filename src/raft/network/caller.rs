@@ -47,8 +47,8 @@ impl<C: Connect> Caller<C> {
         let mut message = Segments::default();
         body(&header, &mut message);
         let calling = self.pool.call(call, message.into_bytes(), self.limits);
-        let answer = calling.await?;
-        let received = PeerResponse::decode(answer.body)?;
+        let response = calling.await?;
+        let received = PeerResponse::decode(response.body)?;
         if let PeerResponse::Refused(reason) = received.response {
             return Err(CallError::Refused(reason));
         }
@@ -59,14 +59,14 @@ impl<C: Connect> Caller<C> {
             )));
         }
         let health = &self.shared.health;
-        health.hear(self.target, answer.sent, received.signs);
-        Ok((answer.sent, received))
+        health.hear(self.target, response.sent, received.signs);
+        Ok((response.sent, received))
     }
 
     /// Exchanges a message that has no effect on the peer.
     pub async fn ping(&self, vote: &RaftVote) -> Result<(), CallError> {
         let put = |header: &Header, out: &mut Segments| header.encode(out);
-        self.call(Call::Level, convert::vote(vote), put)
+        self.call(Call::ClusterVersion, convert::vote(vote), put)
             .await
             .map(drop)
     }

@@ -173,7 +173,7 @@ impl<C: Connect> Link<C> {
                     | Call::CanLead
                     | Call::ReadIndex
                     | Call::MembershipFormat
-                    | Call::Level => RPCTypes::AppendEntries,
+                    | Call::ClusterVersion => RPCTypes::AppendEntries,
                 },
                 id: self.shared.dir.identity().node_id,
                 target: self.target,

@@ -101,13 +101,13 @@ impl<C: Connect> Shared<C> {
         let is_voter = |id| members.voter_ids().any(|voter| voter == id);
         let others = members.nodes().filter(|(id, _)| **id != me);
         for (&id, member) in others.filter(|(id, _)| is_voter(me) && is_voter(**id)) {
-            let Ok(test) = request(&self.dir, Call::Level, id, member, &[]) else {
+            let Ok(test) = request(&self.dir, Call::ClusterVersion, id, member, &[]) else {
                 continue;
             };
             let addr = self.dir.peer_addr(id, &member.peer_addr);
             for (lane, spares) in SPARES {
                 let pool = self.pools.get(id, &addr, lane);
-                pool.keep_spares(spares, (Call::Level, &test));
+                pool.keep_spares(spares, (Call::ClusterVersion, &test));
             }
         }
         self.pools.close_unused();

@@ -249,7 +249,7 @@ impl<C: Connect> Pool<C> {
         tokio::select! {
             biased;
             ended = exchange(connection) => ended,
-            answer = hedging, if is_hedged => Ok(answer),
+            response = hedging, if is_hedged => Ok(response),
             dead = self.dead.wait_for(heard) => Err(dead),
         }
     }
@@ -263,12 +263,12 @@ impl<C: Connect> Pool<C> {
     ) -> T {
         let began = now();
         if let Ok(connection) = self.open_new().await
-            && let Some(answer) = exchange(connection).await
+            && let Some(response) = exchange(connection).await
         {
             sleep(self.lease / LAST_CHANCE_PART).await;
             tracing::debug!(addr = self.addr, "only a new connection answers");
             self.dead.declare(began);
-            return answer;
+            return response;
         }
         std::future::pending().await
     }

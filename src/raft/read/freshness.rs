@@ -194,7 +194,7 @@ impl Prober {
             applied,
             staleness_ms: staleness.map(millis),
         });
-        let answer = ask_member(
+        let response = ask_member(
             &self.context.dir,
             &self.call,
             Call::ReadIndex,
@@ -204,7 +204,7 @@ impl Prober {
         );
         let given = tokio::select! {
             biased;
-            given = answer => given.map_err(|error| error.to_string())?,
+            given = response => given.map_err(|error| error.to_string())?,
             () = replaced(self.server.clone(), id) => return Err("the leader was replaced".to_owned()),
             () = tokio::time::sleep_until(deadline.into()) => return Err("no answer in time".to_owned()),
         };

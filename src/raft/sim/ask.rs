@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_machine::{
-    Command, Expect, KeyedCommand, KvMeta, KvPut, ModIndex, Rejection, Reply, idempotency,
+    Command, Expect, KeyedCommand, KvMeta, KvPut, ModIndex, Refusal, Reply, idempotency,
 };
 use quorate_storage::now;
 
@@ -43,7 +43,7 @@ pub enum Ask {
 /// Answer to a request.
 #[derive(Clone, Debug)]
 pub enum Said {
-    /// The answer to a read.
+    /// The response to a read.
     Value {
         /// Applied index when the value was read.
         applied: u64,
@@ -72,7 +72,7 @@ pub enum Said {
     Unknown(String),
 }
 
-/// Place for an answer that is still to come.
+/// Place for a response that is still to come.
 #[derive(Clone, Debug, Default)]
 pub struct Slot(Arc<Mutex<Option<Said>>>);
 
@@ -81,7 +81,7 @@ impl Slot {
         *self.0.lock() = Some(said);
     }
 
-    /// Removes the answer, if it has arrived.
+    /// Removes the response, if it has arrived.
     pub fn take(&self) -> Option<Said> {
         self.0.lock().take()
     }
@@ -155,7 +155,7 @@ fn told(written: Result<Written, WriteError>) -> Said {
                 index: written.index,
                 done: Some(modified),
             },
-            Reply::Rejected(Rejection::PreconditionFailed { .. }) => Said::Put {
+            Reply::Refused(Refusal::PreconditionFailed { .. }) => Said::Put {
                 index: written.index,
                 done: None,
             },

@@ -107,7 +107,7 @@ impl Drive {
         let request = match self.request.take() {
             Some(request) if request.speed == speed => request,
             Some(request) => Request::new(request.work, speed),
-            None if self.writer.is_witness_due() => Request::new(Work::SyncMark, speed),
+            None if self.writer.is_mark_due() => Request::new(Work::SyncMark, speed),
             None if self.writer.is_due() => {
                 self.writer.begin();
                 Request::new(Work::Entries, speed)
@@ -121,7 +121,7 @@ impl Drive {
         // The watchdog of the log reports a failure.
         let _ = match request.work {
             Work::Entries => self.writer.end(),
-            Work::SyncMark => self.writer.sync_witness(),
+            Work::SyncMark => self.writer.sync_mark(),
         };
     }
 

@@ -74,7 +74,7 @@ impl Way {
 /// State of a node's address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Door {
-    /// The machine has no power, so there is no answer.
+    /// The machine has no power, so there is no response.
     Dark,
     /// No process runs, so connections are refused.
     #[default]

@@ -154,7 +154,7 @@ impl StateStore for MemoryState {
     }
 
     /// Upgrades are not simulated.
-    fn level(&self) -> u8 {
+    fn cluster_version(&self) -> u8 {
         entry::CLUSTER_VERSION
     }
 

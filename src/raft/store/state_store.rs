@@ -14,7 +14,7 @@ pub trait StateStore: Send + Sync + 'static {
     fn applied(&self) -> Applied;
 
     /// Returns the cluster version as of the last applied entry.
-    fn level(&self) -> u8;
+    fn cluster_version(&self) -> u8;
 
     /// Applies `entries` in order. Returns one list per entry, with the replies to the commands of that entry. Blocking. Only one
     /// caller at a time may call this.
@@ -115,8 +115,8 @@ impl StateStore for State {
     }
 
     #[inline]
-    fn level(&self) -> u8 {
-        State::level(self)
+    fn cluster_version(&self) -> u8 {
+        State::cluster_version(self)
     }
 
     fn apply(&self, entries: &[LogEntry]) -> Result<Vec<Vec<Reply>>, Fault> {

@@ -42,7 +42,7 @@ pub(crate) fn fast() -> Options {
         quorum_loss_probe: Duration::from_millis(2000),
         flush_abort: PATIENCE,
         // The log contains only the entries of the tests.
-        level: since::FIRST,
+        cluster_version: since::FIRST,
         ..Options::default()
     }
 }

@@ -41,7 +41,7 @@ fn says(hello: HelloResponse, handle: Option<RaftHandle>) -> UnaryCall {
     Arc::new(move |_, call, _| {
         let (hello, handle) = (hello.clone(), handle.clone());
         Box::pin(async move {
-            let answer = match call {
+            let response = match call {
                 Call::Hello => postcard::to_stdvec(&hello),
                 Call::Adopt => {
                     if let Some(handle) = handle {
@@ -53,7 +53,7 @@ fn says(hello: HelloResponse, handle: Option<RaftHandle>) -> UnaryCall {
                     }
                     postcard::to_stdvec(&AdoptResponse::Adopted)
                 }
-                Call::Level => {
+                Call::ClusterVersion => {
                     let mut out = Segments::default();
                     let level = PeerResponse::Rare(rare::encode(&entry::CLUSTER_VERSION).into());
                     level.encode(0, PeerHealth::healthy().signs(), &mut out);
@@ -61,7 +61,7 @@ fn says(hello: HelloResponse, handle: Option<RaftHandle>) -> UnaryCall {
                 }
                 other => panic!("{other:?}"),
             };
-            Ok(Bytes::from(answer.unwrap()))
+            Ok(Bytes::from(response.unwrap()))
         })
     })
 }

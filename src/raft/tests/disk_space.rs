@@ -155,7 +155,7 @@ async fn with_little_room_the_log_keeps_no_tail() {
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_save_space_only_while_the_leader_has_little_room() {
     let options = Options {
-        level: entry::CLUSTER_VERSION,
+        cluster_version: entry::CLUSTER_VERSION,
         ..patient()
     };
     let cluster = Cluster::formed_with(1, options).await;

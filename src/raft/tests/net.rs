@@ -149,7 +149,7 @@ impl TestNet {
         self.wires.lock().unwrap().forgets
     }
 
-    /// Requests of node `to` still reach node `from`, but the answers are lost. Requests from `from` to `to` are lost, too.
+    /// Requests of node `to` still reach node `from`, but the responses are lost. Requests from `from` to `to` are lost, too.
     pub(crate) fn partition_one_way(&self, from: u64, to: u64) {
         self.wires.lock().unwrap().partitions.insert((from, to));
     }
@@ -178,8 +178,8 @@ impl TestNet {
         Arc::new(move |(_, addr), call, body| {
             let net = net.clone();
             Box::pin(async move {
-                let answer = net.answer(from, &addr, call, body).await;
-                answer.map_err(CallError::Refused)
+                let response = net.answer(from, &addr, call, body).await;
+                response.map_err(CallError::Refused)
             })
         })
     }
@@ -270,17 +270,17 @@ impl Connection {
         Ok(raft)
     }
 
-    /// The answer to what was sent at `sent`, if it gets back, and with it what the peer's clock shows.
+    /// The response to what was sent at `sent`, if it gets back, and with it what the peer's clock shows.
     async fn back<T, E: Display>(
         &self,
         sent: Instant,
-        answer: impl Future<Output = Result<T, E>>,
+        response: impl Future<Output = Result<T, E>>,
     ) -> Result<T, RPCError<Types>> {
-        let answer = self.net.response_of(self.to, answer).await;
+        let response = self.net.response_of(self.to, response).await;
         let (_, there) = self.there()?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
         me.health.hear(self.to, sent, there.health.signs());
-        answer.map_err(lost)
+        response.map_err(lost)
     }
 }
 
@@ -365,15 +365,15 @@ impl RaftNetworkV2<Types> for Connection {
         check_no_transfer(&there, vote, has_entries).map_err(|refusal| lost(refusal.reason))?;
         let sent = Instant::now();
         let term = request.vote.leader_id.term;
-        let answer = self.back(sent, raft.append_entries(request)).await?;
+        let response = self.back(sent, raft.append_entries(request)).await?;
         let me = self.net.reach(self.to, self.from).map_err(lost)?;
-        if !matches!(answer, Err(AppendError::HigherVote(_))) && !self.net.forgets() {
+        if !matches!(response, Err(AppendError::HigherVote(_))) && !self.net.forgets() {
             let promise = there.health.signs().promise;
             me.health
                 .confirmed
                 .note(self.to, term, Ack { sent, promise });
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn vote(

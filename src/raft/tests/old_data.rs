@@ -12,7 +12,7 @@ use crate::tests::upgrades::start_with;
 
 fn current() -> Options {
     Options {
-        level: entry::CLUSTER_VERSION,
+        cluster_version: entry::CLUSTER_VERSION,
         ..fast()
     }
 }
@@ -40,7 +40,7 @@ async fn the_version_is_raised_although_a_member_is_gone_for_good() {
     let grant = Command::Keys(KeyCommand::Grant { id: 0, ttl: 60 });
     cluster.handle(leader).write(&grant, soon()).await.unwrap();
     let node = &cluster.nodes[&leader];
-    assert_eq!(node.state().level(), entry::CLUSTER_VERSION_MIN);
+    assert_eq!(node.state().cluster_version(), entry::CLUSTER_VERSION_MIN);
     assert_eq!(node.get("key").as_deref(), Some("old"));
     change(&cluster.handles(), remove(3)).await.unwrap();
     assert_eq!(cluster.faults(), [""; 0]);
@@ -80,11 +80,14 @@ async fn nothing_is_written_or_raised_until_the_last_old_node_has_stopped() {
     );
     let rounds = Instant::now() + fast().heartbeat * 5;
     assert!(!handle.wait_applied(last.unwrap() + 1, rounds).await);
-    assert_eq!(cluster.nodes[&leader].state().level(), since::FIRST);
+    assert_eq!(
+        cluster.nodes[&leader].state().cluster_version(),
+        since::FIRST
+    );
 
     cluster.crash(3).await;
     eventually("the version is raised", || {
-        cluster.nodes[&leader].state().level() >= entry::CLUSTER_VERSION_MIN
+        cluster.nodes[&leader].state().cluster_version() >= entry::CLUSTER_VERSION_MIN
     })
     .await;
     cluster.start(3).await;

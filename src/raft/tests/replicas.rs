@@ -33,7 +33,7 @@ async fn all_voters_count_for_a_stricter_acknowledgement_and_replicas_do_not() {
     let handle = cluster.handle(1);
     let patience = now() + Duration::from_millis(100);
     assert!(!handle.is_on_all_voters(written.index, patience).await);
-    // Once the node is back, a caller that still waits gets its answer.
+    // Once the node is back, a caller that still waits gets its response.
     let (handle, index) = (handle.clone(), written.index);
     let waiting = tokio::spawn(async move { handle.is_on_all_voters(index, soon()).await });
     cluster.start(3).await;

@@ -67,7 +67,7 @@ async fn a_write_sent_again_is_done_once_through_failing_leaders_and_power_cuts(
     assert!(again.replayed);
     assert_eq!((again.index, &again.reply), (first.index, &first.reply));
     let other = put_once(cluster.handle(leader), "k", "3").await;
-    assert!(matches!(other.reply, Reply::Rejected(_)), "{other:?}");
+    assert!(matches!(other.reply, Reply::Refused(_)), "{other:?}");
     assert_eq!(cluster.nodes[&leader].get("a").as_deref(), Some("2"));
     cluster.converge().await;
     assert!(cluster.faults().is_empty());

@@ -6,7 +6,7 @@ use crate::tests::cluster::{Cluster, patient, soon};
 /// With these options, each leader was chosen by the one before it.
 fn without_elections() -> Options {
     Options {
-        level: Options::default().level,
+        cluster_version: Options::default().cluster_version,
         ..patient()
     }
 }

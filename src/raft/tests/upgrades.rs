@@ -15,8 +15,8 @@ const GRANT: Command<'_> = Command::Keys(KeyCommand::Grant { id: 0, ttl: 1 });
 /// A node that knows [`GRANT`], and works beside nodes that do not.
 fn upgraded(base: Options) -> Options {
     Options {
-        level: entry::CLUSTER_VERSION,
-        level_min: since::FIRST,
+        cluster_version: entry::CLUSTER_VERSION,
+        cluster_version_min: since::FIRST,
         tick: Duration::from_millis(20),
         ..base
     }
@@ -36,7 +36,7 @@ async fn the_journal_is_not_truncated_while_a_node_is_old() {
     let formed = cluster.handle(1).initialize(cluster.members()).await;
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.handle(cluster.leader().await);
-    let written = leader.write(&Command::Cut { last: 1 }, soon()).await;
+    let written = leader.write(&Command::Truncation { last: 1 }, soon()).await;
     assert!(
         matches!(written, Err(WriteError::UpgradePending(_))),
         "{written:?}"
@@ -79,7 +79,10 @@ async fn new_commands_wait_until_every_node_knows_them() {
         told().is_some_and(|why| why.contains("quorate upgrade finish"))
     })
     .await;
-    assert_eq!(cluster.nodes[&leader].state().level(), since::FIRST);
+    assert_eq!(
+        cluster.nodes[&leader].state().cluster_version(),
+        since::FIRST
+    );
     for _ in 0..2 {
         let version = cluster.handle(leader).finish_upgrade(soon()).await;
         assert_eq!(version.unwrap(), entry::CLUSTER_VERSION);
@@ -105,7 +108,7 @@ async fn a_new_cluster_uses_what_all_its_nodes_know() {
     assert_eq!(formed.unwrap(), Initialized::Formed);
     let leader = cluster.leader().await;
     eventually("the cluster version is raised", || {
-        cluster.nodes[&leader].state().level() == entry::CLUSTER_VERSION
+        cluster.nodes[&leader].state().cluster_version() == entry::CLUSTER_VERSION
     })
     .await;
     cluster.handle(leader).write(&GRANT, soon()).await.unwrap();

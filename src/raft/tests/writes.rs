@@ -90,7 +90,7 @@ async fn an_entry_replaced_by_another_leader_has_an_unknown_outcome() {
     .await;
 }
 
-/// Waits until node 1 has handed over everything it was asked for, of which some has no answer.
+/// Waits until node 1 has handed over everything it was asked for, of which some has no response.
 async fn all_handed_over(cluster: &Cluster) {
     let batcher = &cluster.handle(1).node.queue;
     eventually("everything is handed over", || {
@@ -122,7 +122,7 @@ async fn a_waiting_write_expires_and_a_proposed_one_is_unknown() {
     );
 }
 
-/// What was proposed before the quorum was gone has no answer and takes every place in flight; what comes later must not wait
+/// What was proposed before the quorum was gone has no response and takes every place in flight; what comes later must not wait
 /// behind it.
 #[tokio::test(flavor = "multi_thread")]
 async fn behind_what_has_no_answer_nothing_waits_for_its_deadline() {
@@ -167,7 +167,7 @@ async fn a_command_larger_than_an_entry_is_refused() {
     );
 }
 
-/// Without a quorum nothing that was proposed gets an answer, and those who asked have long been told that it is unknown.
+/// Without a quorum nothing that was proposed gets a response, and those who asked have long been told that it is unknown.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_stops_waits_for_no_answer_that_nobody_waits_for() {
     let cluster = Cluster::without_elections().await;

@@ -98,7 +98,7 @@ const CODES: [(Call, u8); 11] = [
     (Call::CanLead, 8),
     (Call::ReadIndex, 9),
     (Call::MembershipFormat, 10),
-    (Call::Level, 11),
+    (Call::ClusterVersion, 11),
 ];
 
 /// Kind of a request between nodes. Each kind has its own HTTP path. Every request except [`Call::Snapshot`] gets exactly one
@@ -124,7 +124,7 @@ pub enum Call {
     /// Asks a node for the newest format of memberships that it can read. Only a leader of 0.1.7 asks, before it adds a replica.
     MembershipFormat,
     /// Asks a node for the highest cluster version that it knows: see [`quorate_machine::entry::CLUSTER_VERSION`].
-    Level,
+    ClusterVersion,
     /// Asks a node for the digests of its state at certain log indexes.
     Marks,
     /// Asks a node for the manifest or a piece of a snapshot. Only a node that has no state to start from sends this.
@@ -146,7 +146,7 @@ impl Call {
         Call::CanLead,
         Call::ReadIndex,
         Call::MembershipFormat,
-        Call::Level,
+        Call::ClusterVersion,
         Call::Marks,
         Call::Fetch,
     ];
@@ -163,7 +163,7 @@ impl Call {
             Call::CanLead => "/raft/can-lead",
             Call::ReadIndex => "/raft/read-index",
             Call::MembershipFormat => "/raft/membership-format",
-            Call::Level => "/raft/level",
+            Call::ClusterVersion => "/raft/level",
             Call::Marks => "/raft/marks",
             Call::Fetch => "/raft/fetch",
             Call::Snapshot => SNAPSHOT_PATH,

@@ -8,7 +8,7 @@
 //! busy one replicates hundreds of commands in each round. The caller encodes each command once, and this module only
 //! concatenates the encoded commands.
 //!
-//! The answer to a caller depends on the progress of its command. A command that is still in the queue is certainly *not
+//! The response to a caller depends on the progress of its command. A command that is still in the queue is certainly *not
 //! applied*. After the batcher has taken a command from the queue, its outcome is *unknown* unless consensus reports it.
 
 use std::sync::Arc;
@@ -47,7 +47,7 @@ fn entries_max(waits: Option<Duration>, most: usize) -> usize {
     }
 }
 
-/// Number of entries and commands that were proposed and have no answer yet.
+/// Number of entries and commands that were proposed and have no response yet.
 #[derive(Default)]
 struct InFlight {
     entries: AtomicUsize,
@@ -115,19 +115,19 @@ pub fn new(
     (queue, task)
 }
 
-/// Waits for the answer to a queued command.
+/// Waits for the response to a queued command.
 pub async fn answer(mut ticket: Ticket, deadline: Instant) -> Result<Written, WriteError> {
     tokio::select! {
         biased;
-        answer = &mut ticket.answer => answer.unwrap_or_else(|_| Err(lost())),
+        response = &mut ticket.answer => response.unwrap_or_else(|_| Err(lost())),
         () = tokio::time::sleep_until(deadline.into()) => {
             if ticket.withdraw() {
                 return Err(WriteError::Expired);
             }
-            // The batcher has already taken the command. If the answer has arrived in the meantime, it is returned instead of
+            // The batcher has already taken the command. If the response has arrived in the meantime, it is returned instead of
             // "unknown".
             match ticket.answer.try_recv() {
-                Ok(answer) => answer,
+                Ok(response) => response,
                 Err(_) if mutants::on(Mutant::TimeoutNotApplied) => Err(WriteError::Expired),
                 Err(_) => Err(WriteError::Unknown(
                     "the deadline passed after the command was proposed".to_owned(),
@@ -145,7 +145,7 @@ impl Task {
     /// Proposes batches of commands for as long as the consensus core runs.
     pub async fn run(mut self) {
         // The commands are meant for this cluster version or a later one. It never falls, so one wait is enough.
-        while self.state.level() < self.options.lowest_level() {
+        while self.state.cluster_version() < self.options.lowest_version() {
             if self.queue.backlog().commands == 0 {
                 self.queue.changed().await;
             } else {
@@ -187,7 +187,7 @@ impl Task {
 
     /// Returns whether a batch may be proposed now. It must be pointless to wait for more commands.
     /// Waiting is pointless in three cases: few enough entries and commands are in flight ([`InFlight::leaves_room`]), the batch
-    /// is full, or a proposed command has had no answer for the duration of a lease. In the last case there is no quorum, and
+    /// is full, or a proposed command has had no response for the duration of a lease. In the last case there is no quorum, and
     /// consensus immediately refuses the new proposal for that reason. `waits` is the result of [`Task::waits`].
     fn may_send(&self, waits: Option<Duration>) -> bool {
         let backlog = self.queue.backlog();
@@ -198,15 +198,15 @@ impl Task {
             || waits.is_some_and(|waits| waits >= times::lease(&self.options))
     }
 
-    /// Returns how long the oldest proposed command has waited for its answer.
+    /// Returns how long the oldest proposed command has waited for its response.
     fn waits(&self) -> Option<Duration> {
         let since = self.queue.unanswered_since()?;
         Some(now().saturating_duration_since(since))
     }
 
-    /// Waits until a command arrives, or an entry is answered or has waited long for its answer.
+    /// Waits until a command arrives, or an entry is answered or has waited long for its response.
     async fn wait_for_room(&self, waits: Option<Duration>) {
-        // The answer of [`Task::may_send`] can change when the oldest command reaches one of these ages.
+        // The response of [`Task::may_send`] can change when the oldest command reaches one of these ages.
         let next = waits.and_then(|waits| {
             let ages = [SOON, times::lease(&self.options)];
             ages.into_iter()
@@ -252,7 +252,7 @@ impl Task {
             "every entry can be sent to the other nodes"
         );
         if self.space.room() > DiskLevel::Enough {
-            entry::save_space(&mut bytes, self.state.level());
+            entry::save_space(&mut bytes, self.state.cluster_version());
         }
         let (commands, len) = (batch.len(), bytes.len());
         // The entry is counted before it is proposed, because the responder can run before that call returns.
@@ -336,7 +336,7 @@ pub fn leader(forward: ForwardToLeader<Types>) -> Option<(u64, Member)> {
     Some((forward.leader_id?, forward.leader_node?))
 }
 
-/// Sends the answers for the commands of an entry to their callers. The entry was proposed at the time `proposed`.
+/// Sends the responses for the commands of an entry to their callers. The entry was proposed at the time `proposed`.
 fn hand_out(
     queue: &Queue,
     batch: Vec<Waiting>,

@@ -3,7 +3,7 @@
 //! A command passes through three stages. While it is *waiting*, it is in this queue and certainly not applied. Once it is
 //! *handed over*, the batcher has taken it, and its outcome is open. It is *done* when its outcome is known. At its deadline, a
 //! command can be withdrawn only while it is waiting. A mutex ensures that it is not handed over at the same time, so a caller
-//! gets the answer "not applied" only if the command can no longer be proposed. A command that was handed over counts against the
+//! gets the response "not applied" only if the command can no longer be proposed. A command that was handed over counts against the
 //! limits until it is done, even if its caller is gone, because the limits bound memory and the data that waits for the disk.
 
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ use crate::write::apply_rate::ApplyRate;
 /// Answer to one command.
 pub type CommandOutcome = Result<Written, WriteError>;
 
-/// A command that has no answer yet.
+/// A command that has no response yet.
 pub struct Waiting {
     /// Space for the header of a log entry, followed by the encoded command.
     pub bytes: Vec<u8>,
@@ -39,7 +39,7 @@ pub struct Waiting {
 pub struct Limits {
     pub commands: usize,
     pub bytes: usize,
-    /// Maximum time that the oldest command may wait for its answer. This limit applies only while the commands without an answer
+    /// Maximum time that the oldest command may wait for its response. This limit applies only while the commands without a response
     /// have more than `wait_bytes` bytes in total, and are at least `wait_commands`.
     pub wait: Duration,
     pub wait_commands: usize,
@@ -106,7 +106,7 @@ struct Inner {
     /// Number of commands that are waiting or handed over.
     commands: usize,
     bytes: usize,
-    /// Number of tickets held by callers that wait for an answer or have not read it yet.
+    /// Number of tickets held by callers that wait for a response or have not read it yet.
     callers: usize,
     /// Error for new commands. `None` while the queue is open.
     closed: Option<WriteError>,
@@ -120,7 +120,7 @@ pub struct Backlog {
     pub bytes: usize,
 }
 
-/// Ticket for a queued command. The caller of the command holds it, and receives the answer through it.
+/// Ticket for a queued command. The caller of the command holds it, and receives the response through it.
 pub struct Ticket {
     queue: Arc<Queue>,
     number: u64,
@@ -291,13 +291,13 @@ impl Queue {
         }
     }
 
-    /// Returns the arrival time of the oldest command that was handed over and has no answer yet.
+    /// Returns the arrival time of the oldest command that was handed over and has no response yet.
     pub fn unanswered_since(&self) -> Option<Instant> {
         let inner = self.inner.lock();
         inner.handed_over.first_key_value().map(|(_, since)| *since)
     }
 
-    /// Returns the number of commands without an answer, both waiting and handed over.
+    /// Returns the number of commands without a response, both waiting and handed over.
     pub fn pending(&self) -> usize {
         self.inner.lock().commands
     }
@@ -323,7 +323,7 @@ impl Queue {
         self.release(&mut inner, waiting.weight);
         inner.handed_over.remove(&waiting.number);
         drop(inner);
-        // An error is ignored, because the caller may no longer wait for the answer.
+        // An error is ignored, because the caller may no longer wait for the response.
         let _ = waiting.answer.send(answer);
     }
 
@@ -339,7 +339,7 @@ impl Queue {
         self.inner.lock().closed = Some(WriteError::NotReady(why.to_owned()));
     }
 
-    /// Returns whether any caller still waits for an answer. Callers that gave up do not count, because a command that was handed
+    /// Returns whether any caller still waits for a response. Callers that gave up do not count, because a command that was handed
     /// over may stay unanswered for any length of time if there is no quorum.
     pub fn is_awaited(&self) -> bool {
         let inner = self.inner.lock();
@@ -431,7 +431,7 @@ impl Inner {
     }
 
     /// Returns the reason to refuse a command if answers take too long. Commands are answered in order, so a new one waits at
-    /// least as long for its answer as the oldest one has already waited.
+    /// least as long for its response as the oldest one has already waited.
     fn answered_too_late(&self, limits: Limits, now: Instant) -> Option<String> {
         // A command is never split, so it fills one entry however large it is.
         if self.bytes <= limits.wait_bytes || self.commands < limits.wait_commands {

@@ -105,7 +105,7 @@ impl Ticker {
         let mut bytes = entry::assemble(commands, now_ns);
         // Leases can end in any entry.
         if self.space.room() > DiskLevel::Enough {
-            entry::save_space(&mut bytes, self.state.level());
+            entry::save_space(&mut bytes, self.state.cluster_version());
         }
         propose(&self.raft, bytes).await
     }

@@ -9,7 +9,7 @@ use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::reply::Existence;
 use quorate_machine::{
     AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Freeze, KeyRecord, KvPutRecord,
-    Memory, NO_MAXIMUM, Past, Record, Rejection, Reply, Step, Store, TransferResult,
+    Memory, NO_MAXIMUM, Record, Refusal, Reply, Step, Store, TransferResult, TransferStub,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -72,16 +72,16 @@ pub struct Line {
 
 impl Line {
     /// Sets the outcome of the command. `refused` is the reason if the command was refused, and `None` if it succeeded.
-    fn told(self, refused: Option<Rejection>) -> Line {
+    fn told(self, refused: Option<Refusal>) -> Line {
         Line {
             result: Some(refused.is_none()),
-            code: refused.map(|rejection| rejection.code()),
+            code: refused.map(|refusal| refusal.code()),
             ..self
         }
     }
 
     /// Sets the outcome of an earlier command that this one repeats.
-    fn repeated(self, refused: Option<Rejection>) -> Line {
+    fn repeated(self, refused: Option<Refusal>) -> Line {
         Line {
             dup: true,
             ..self.told(refused)
@@ -179,7 +179,7 @@ pub(crate) fn pair(
                 copied += value.len();
                 continue;
             }
-            Record::Answered(stored) => {
+            Record::ReplyStored(stored) => {
                 stored_replies.insert(stored.key, stored.reply);
                 continue;
             }
@@ -198,7 +198,7 @@ pub(crate) fn pair(
         };
         recorded.insert(
             (f, object),
-            Past::of_record(record).and_then(|past| past.refusal),
+            TransferStub::of_record(record).and_then(|stub| stub.refusal),
         );
     }
     let commands = commands(entry, time_ns)?;
@@ -246,15 +246,13 @@ pub(crate) fn pair(
         let (line, object) = (lines[place].clone(), object(&lines[place]));
         lines[place] = match recorded.get(&object).filter(|_| named[&object] == 1) {
             Some(refusal) => line.told(*refusal),
-            None if line.f == "put" && line.expect.is_none() => {
-                line.told(Some(Rejection::Deferred))
-            }
+            None if line.f == "put" && line.expect.is_none() => line.told(Some(Refusal::Deferred)),
             None if line.f == "put" && copied >= COPY_BUDGET => Line {
                 result: Some(false),
                 ..line
             },
             None if line.f == "put" => {
-                line.told(Some(Rejection::PreconditionFailed { current: None }))
+                line.told(Some(Refusal::PreconditionFailed { current: None }))
             }
             None => line,
         };
@@ -304,10 +302,10 @@ impl<'a> EntryLines<'a> {
                     self.chain(chain, &results, key.is_some(), blank)?;
                 }
             }
-            (Some(batch), Reply::Rejected(rejection)) => {
+            (Some(batch), Reply::Refused(refusal)) => {
                 for new in batch {
                     let line = self.asked(new, blank)?;
-                    self.lines.push(line.told(Some(*rejection)));
+                    self.lines.push(line.told(Some(*refusal)));
                 }
             }
             _ => self.lines.push(told(command, reply, key.is_some(), blank)),
@@ -341,7 +339,7 @@ impl<'a> EntryLines<'a> {
         for (mut posting, result) in remaining.into_iter().zip(results) {
             if has_terms && let Some(at) = result.position() {
                 let amount = match &mut self.known {
-                    Known::State(state) => Some(state.past(at)?.amount),
+                    Known::State(state) => Some(state.stub(at)?.amount),
                     Known::Records(_, recorded) => {
                         recorded.amounts.get(posting.transfer.id).copied()
                     }
@@ -372,7 +370,7 @@ impl<'a> EntryLines<'a> {
         let is_known =
             before.is_some_and(|at| at.index < blank.index) || self.recorded.contains(new.id);
         let refusal = match result {
-            TransferResult::Refused(rejection) => rejection.remembered_as(),
+            TransferResult::Refused(why) => why.remembered_as(),
             TransferResult::Created(_) | TransferResult::Exists(_) | TransferResult::Skipped => {
                 None
             }
@@ -384,13 +382,11 @@ impl<'a> EntryLines<'a> {
         self.lines.push(match *result {
             TransferResult::Created(_) => line.told(None),
             TransferResult::Exists(_) if has_key || !has_failed => line.repeated(None),
-            TransferResult::Refused(rejection) if has_key || (refusal.is_some() && !is_known) => {
-                line.told(Some(rejection))
+            TransferResult::Refused(why) if has_key || (refusal.is_some() && !is_known) => {
+                line.told(Some(why))
             }
             _ if has_failed && is_known => line,
-            TransferResult::Refused(rejection) if refusal.is_some() => {
-                line.repeated(Some(rejection))
-            }
+            TransferResult::Refused(why) if refusal.is_some() => line.repeated(Some(why)),
             _ => Line {
                 result: Some(false),
                 ..line
@@ -424,7 +420,7 @@ impl<'a> EntryLines<'a> {
             value["linked"] = json!(true);
         }
         match (new.step.of(), &mut self.known) {
-            (Some(of), Known::State(state)) => value["of"] = json!(state.past(of)?.id),
+            (Some(of), Known::State(state)) => value["of"] = json!(state.stub(of)?.id),
             (Some(of), Known::Records(..)) => value["of_position"] = json!(of.to_string()),
             (None, _) => {}
         }
@@ -534,13 +530,13 @@ fn told(command: &Command<'_>, reply: &Reply, has_key: bool, blank: &Line) -> Li
             existence: Existence::Existed,
             ..
         } if !has_key => line,
-        Reply::Rejected(_) if is_create && !has_key => line,
-        Reply::Rejected(Rejection::PreconditionFailed { current: None })
+        Reply::Refused(_) if is_create && !has_key => line,
+        Reply::Refused(Refusal::PreconditionFailed { current: None })
             if f == "delete" && !has_key =>
         {
-            line.told(Some(Rejection::KeyNotFound))
+            line.told(Some(Refusal::KeyNotFound))
         }
-        Reply::Rejected(rejection) => line.told(Some(*rejection)),
+        Reply::Refused(refusal) => line.told(Some(*refusal)),
         _ => line.told(None),
     }
 }

@@ -31,7 +31,7 @@ struct Run {
 
 /// A plan for reading a range of entries. The plan is made while the mutex of the log is held. The disk is read after the mutex
 /// is released.
-struct Plan {
+struct ReadPlan {
     runs: Vec<Run>,
     cached: Vec<LogEntry>,
 }
@@ -102,9 +102,9 @@ fn clip(inner: &Inner, range: &Range<u64>) -> Range<u64> {
     range.start.max(inner.view.first)..range.end.min(inner.view.end())
 }
 
-fn plan(inner: &Inner, range: Range<u64>, bytes_max: u64) -> Plan {
+fn plan(inner: &Inner, range: Range<u64>, bytes_max: u64) -> ReadPlan {
     let range = clip(inner, &range);
-    let mut plan = Plan {
+    let mut plan = ReadPlan {
         runs: Vec::new(),
         cached: Vec::new(),
     };
@@ -139,7 +139,7 @@ fn plan(inner: &Inner, range: Range<u64>, bytes_max: u64) -> Plan {
     plan
 }
 
-impl Plan {
+impl ReadPlan {
     fn add(&mut self, inner: &Inner, index: u64, place: Place) {
         assert!(
             self.cached.is_empty(),

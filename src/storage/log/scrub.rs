@@ -55,7 +55,7 @@ fn walk(
     file: &dyn File,
     pace: &mut dyn FnMut(u64) -> bool,
 ) -> io::Result<Option<(u64, Chain, &'static str)>> {
-    let mut window = Window {
+    let mut window = LoadedPart {
         file,
         length: file.length()?,
         bytes: Vec::new(),
@@ -85,7 +85,7 @@ fn walk(
 }
 
 /// The part of a file that is in memory. This is one piece of the file, or several pieces if a record is longer than a piece.
-struct Window<'a> {
+struct LoadedPart<'a> {
     file: &'a dyn File,
     /// Length of the file.
     length: u64,
@@ -94,7 +94,7 @@ struct Window<'a> {
     start: u64,
 }
 
-impl Window<'_> {
+impl LoadedPart<'_> {
     fn end(&self) -> u64 {
         self.start + self.bytes.len() as u64
     }

@@ -137,7 +137,7 @@ pub struct LogOptions {
     /// Interval between two syncs of the sync mark in the background. The mark records up to which
     /// position the log is durable. After a power cut, the file can be out of date by about this
     /// interval. The interval is also the maximum delay of an operation that no caller waits for.
-    pub witness_sync: Duration,
+    pub mark_sync: Duration,
 }
 
 impl Default for LogOptions {
@@ -145,7 +145,7 @@ impl Default for LogOptions {
         LogOptions {
             segment_bytes: 64 << 20,
             cache_bytes: 64 << 20,
-            witness_sync: Duration::from_millis(150),
+            mark_sync: Duration::from_millis(150),
         }
     }
 }

@@ -109,7 +109,7 @@ impl<D: Disk> Wal<D> {
     /// # Errors
     /// If the disk fails. Every later call then fails, too.
     pub fn persist_mark(&mut self) -> io::Result<()> {
-        crash::at("witness:begin");
+        crash::at("sync-mark:begin");
         self.guarded(|wal| wal.mark.sync())
     }
 
@@ -269,7 +269,7 @@ impl<D: Disk> Wal<D> {
         // The sync mark must follow the sync: if it were ahead of the log, a harmless power cut would look like a loss. It must
         // precede the acknowledgement, or damage to this group could pass for a torn tail.
         self.mark_now()?;
-        crash::at("log:witnessed");
+        crash::at("log:marked");
         // Segments are released only now that the purge is durable. A start would otherwise miss their entries, and refuse the
         // log.
         if ops.iter().any(|op| matches!(op, Op::Purge(_))) {

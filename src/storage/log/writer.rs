@@ -26,13 +26,13 @@ pub struct LogWriter<D: Disk> {
     /// Operations that were taken from the queue but are not written yet.
     begun: Option<QueuedWork>,
     mark_synced: Instant,
-    witness_sync: Duration,
+    mark_sync: Duration,
 }
 
 impl<D: Disk> LogWriter<D> {
     pub(super) fn new(wal: Wal<D>, shared: Arc<Shared>) -> LogWriter<D> {
         LogWriter {
-            witness_sync: wal.options.witness_sync,
+            mark_sync: wal.options.mark_sync,
             wal,
             shared,
             chores: None,
@@ -90,20 +90,20 @@ impl<D: Disk> LogWriter<D> {
     /// Returns whether [`LogWriter::step`] has something to write now. This is the case if an operation must be written
     /// immediately, or if an operation without a waiting caller has been queued long enough.
     pub fn is_due(&self) -> bool {
-        self.shared.is_due(self.witness_sync)
+        self.shared.is_due(self.mark_sync)
     }
 
-    /// Returns whether [`LogWriter::sync_witness`] is due.
-    pub fn is_witness_due(&self) -> bool {
-        self.wal.mark.is_dirty() && now() - self.mark_synced >= self.witness_sync
+    /// Returns whether [`LogWriter::sync_mark`] is due.
+    pub fn is_mark_due(&self) -> bool {
+        self.wal.mark.is_dirty() && now() - self.mark_synced >= self.mark_sync
     }
 
     /// Syncs the sync mark. The interval between two syncs is
-    /// [`witness_sync`](super::shape::LogOptions::witness_sync).
+    /// [`mark_sync`](super::shape::LogOptions::mark_sync).
     ///
     /// # Errors
     /// If the log has failed.
-    pub fn sync_witness(&mut self) -> io::Result<()> {
+    pub fn sync_mark(&mut self) -> io::Result<()> {
         self.mark_synced = now();
         let result = self.wal.persist_mark();
         self.shared.note_sync();
@@ -218,19 +218,19 @@ impl<D: Disk> LogWriter<D> {
     fn run_until_closed(&mut self) -> io::Result<()> {
         loop {
             let dirty = self.wal.mark.is_dirty();
-            let mark_due = dirty.then(|| self.mark_synced + self.witness_sync);
-            match self.shared.wait(mark_due, self.witness_sync) {
+            let mark_due = dirty.then(|| self.mark_synced + self.mark_sync);
+            match self.shared.wait(mark_due, self.mark_sync) {
                 Wake::Work => self.step()?,
                 Wake::Idle => {
                     self.step()?;
-                    self.sync_witness()?;
+                    self.sync_mark()?;
                 }
                 Wake::Stop => return self.step(),
             }
             // Under constant load, the writer never wakes as idle, and the sync mark on the disk would fall behind without
             // limit.
-            if self.is_witness_due() {
-                self.sync_witness()?;
+            if self.is_mark_due() {
+                self.sync_mark()?;
             }
         }
     }

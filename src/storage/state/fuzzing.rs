@@ -1,11 +1,11 @@
 //! The readers of the tables, for the fuzzer.
 
-use quorate_machine::{Past, Position, digest};
+use quorate_machine::{Position, TransferStub, digest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::archive::periods::{Block, Stored};
-use super::archive::rows::{Stub, StubRow, checksummed};
+use super::archive::rows::{PackedStub, StubRow, checksummed};
 use super::db::dirs::strange;
 use super::db::journal::{Chunk, ChunkCopy};
 use super::db::layout::{
@@ -14,7 +14,7 @@ use super::db::layout::{
     push_page_row, reply_order_key, reply_row,
 };
 use super::db::meta::{
-    AnswersRow, AppliedRow, Indexed, MembershipRow, MetaRow, Origin, Tallies, decode,
+    AppliedRow, Indexed, MembershipRow, MetaRow, Origin, RepliesRow, Tallies, decode,
 };
 use super::verify::journal_reader::JournalReader;
 
@@ -28,11 +28,11 @@ pub(crate) fn database_manifest(bytes: &[u8]) {
 /// Reads a block of a period file, and a stub row with the right checksum.
 pub(crate) fn period(bytes: &[u8]) {
     for (_, _, stored) in Block::read::<Stored<'_>>(bytes).unwrap_or_default() {
-        stored.record().as_ref().map(Stub::of);
+        stored.record().as_ref().map(PackedStub::of);
     }
     let row = StubRow::decode(b"key", &checksummed(b"key", &[bytes]));
     for (_, _, stub) in row.into_iter().flat_map(|row| row.items) {
-        stub.past().as_ref().map(Past::as_record);
+        stub.unpack().as_ref().map(TransferStub::as_record);
     }
 }
 
@@ -90,7 +90,7 @@ pub(crate) fn rows(bytes: &[u8]) {
     pair(bytes);
     meta::<Origin>(bytes);
     meta::<AppliedRow>(bytes);
-    meta::<AnswersRow>(bytes);
+    meta::<RepliesRow>(bytes);
     meta::<MembershipRow>(bytes);
     meta::<Indexed>(bytes);
     meta::<Tallies>(bytes);

@@ -154,7 +154,7 @@ impl State {
     /// Returns the cluster version as of the last applied entry: see
     /// [`quorate_machine::entry::CLUSTER_VERSION`].
     #[inline]
-    pub fn level(&self) -> u8 {
+    pub fn cluster_version(&self) -> u8 {
         self.core().cluster_version.load(Ordering::Acquire)
     }
 
@@ -162,7 +162,7 @@ impl State {
     ///
     /// # Errors
     /// If an earlier entry failed while it was being applied.
-    pub fn answers_held(&self) -> Result<u64, Fault> {
+    pub fn replies_held(&self) -> Result<u64, Fault> {
         Ok(self.core().read()?.replies.row.count)
     }
 
@@ -242,7 +242,7 @@ impl State {
 
     /// Writes all recent transfers and balances to their tables now, instead of later in the background. This call blocks the
     /// thread.
-    pub fn seal(&self) -> Result<(), Fault> {
+    pub fn flush_index(&self) -> Result<(), Fault> {
         self.engine().flusher.run_now()
     }
 
@@ -498,7 +498,7 @@ fn forget_keys(path: &Path) -> Result<(), Fault> {
     let db = Db::open(path, Access::Existing, SCAN_CACHE_BYTES)?;
     let mut batch = db.batch();
     batch.delete_range(Table::KeyedCommand, &[], REPLIES_END);
-    meta::put(&mut batch, &meta::AnswersRow::default());
+    meta::put(&mut batch, &meta::RepliesRow::default());
     db.write(batch)?;
     db.flush()
 }

@@ -10,7 +10,7 @@ use super::db::layout::parse_position;
 use super::db::old_data::id_keys::IdKey;
 use super::db::{Table, wait_for_disk};
 use super::memory::filter::Filter;
-use super::pasts::PastReader;
+use super::stubs::StubReader;
 
 /// Fewer keys are read one by one, which needs no change of thread while the blocks are cached. More are read together and in
 /// order, which costs far less for each.
@@ -131,7 +131,7 @@ impl Core {
         let at = parse_position(value).ok_or_else(|| damaged("is not a position".to_owned()))?;
         // Two long ids have the same key only if their BLAKE3 hashes are equal. In this practically impossible case, the node stops
         // instead of confusing the two transfers.
-        if matches!(key, IdKey::Digest(_)) && !PastReader::default().read(self, at)?.may_be(id) {
+        if matches!(key, IdKey::Digest(_)) && !StubReader::default().read(self, at)?.may_be(id) {
             return Err(damaged(format!(
                 "leads to record {at}, which has another id"
             )));

@@ -23,8 +23,8 @@ use super::db::layout::{
     parse_auxiliary_row_key, parse_page,
 };
 use super::db::meta::{
-    AnswersRow, AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing,
-    MembershipRow, Origin, StepLists,
+    AppliedRow, BalancesTally, Floor, FlushPoint, IdsTally, Indexed, Indexing, MembershipRow,
+    Origin, RepliesRow, StepLists,
 };
 use super::db::old_data::own_days;
 use super::db::old_data::partial_indexes::Searchable;
@@ -50,7 +50,7 @@ pub struct Stamps {
     pub cluster_version: u8,
     pub applied: AppliedRow,
     pub membership: Option<MembershipRow>,
-    pub replies: AnswersRow,
+    pub replies: RepliesRow,
     pub searchable: Option<Searchable>,
     pub step_lists: Option<StepLists>,
     pub class_lists: Option<ClassLists>,

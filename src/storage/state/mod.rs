@@ -22,7 +22,7 @@
 //! | `db` | RocksDB: tables, layout of rows and of the journal, checksums, and marks of damage |
 //! | `memory` | the live state: balances, recent transfers, caches and filters |
 //! | `options`, `stats`, `read_fault` | settings, statistics, and the errors of reads |
-//! | `core`, `lookup`, `hold_lookup`, `id_lookup`, `pasts` | the database with the live state, and look-ups of rows, holds, transfer ids and earlier transfers |
+//! | `core`, `lookup`, `hold_lookup`, `id_lookup`, `stubs` | the database with the live state, and look-ups of rows, holds, transfer ids and earlier transfers |
 //! | `write` | applying entries, and index flushes |
 //! | `archive` | moving the old part of the journal to period files |
 //! | `load` | restoring the live state when a database is opened |
@@ -45,18 +45,18 @@ mod load;
 mod lookup;
 mod memory;
 mod options;
-mod pasts;
 mod read;
 mod read_fault;
 pub mod scaled;
 mod stats;
+mod stubs;
 #[cfg(test)]
 mod tests;
 mod verify;
 mod write;
 
 pub use archive::archiver::NextArchiving;
-pub use archive::archiver::Retention;
+pub use archive::archiver::RetentionStatus;
 pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
 pub use handle::State;

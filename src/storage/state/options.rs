@@ -18,7 +18,7 @@ const FILTER_BYTES_MIN: usize = 8 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateOptions {
     /// Number of journal bytes after which an index flush begins.
-    pub seal_journal_bytes: u64,
+    pub index_flush_journal_bytes: u64,
     /// Memory for the caches of keys, of auxiliary rows, of account ids and of RocksDB's blocks,
     /// in bytes.
     pub cache_bytes: u64,
@@ -34,7 +34,7 @@ impl Default for StateOptions {
     /// compactions, but a start must replay it.
     fn default() -> StateOptions {
         StateOptions {
-            seal_journal_bytes: 512 << 20,
+            index_flush_journal_bytes: 512 << 20,
             cache_bytes: 512 << 20,
             accounts_bytes: 512 << 20,
             id_filter_bytes: 512 << 20,
@@ -46,7 +46,7 @@ impl StateOptions {
     /// Returns the size of the recent transfers and holds in memory that starts an index flush, in bytes. The journal usually
     /// reaches its size first, but a transfer with many short pairs of metadata is larger in memory than in the journal.
     pub fn recents_bytes(&self) -> u64 {
-        (self.seal_journal_bytes / 4 * 3).clamp(12 << 20, 384 << 20)
+        (self.index_flush_journal_bytes / 4 * 3).clamp(12 << 20, 384 << 20)
     }
 
     /// Returns the size of the largest filter of ids that the node loads or builds, in bytes.
@@ -141,7 +141,7 @@ impl Tuning {
             + old_values_bytes;
         let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
-            index_flush_journal_bytes: options.seal_journal_bytes,
+            index_flush_journal_bytes: options.index_flush_journal_bytes,
             early_flush_journal_bytes: 48 << 20,
             index_flush_recents_bytes: as_index(options.recents_bytes()),
             ingest_transfers_min: 100_000,

@@ -88,8 +88,8 @@ impl Counters {
             encode: self.encode_ns.time(),
             write: self.write_ns.time(),
             stall: self.stall_ns.time(),
-            seals: self.index_flushes.get(),
-            seal: self.index_flush_ns.time(),
+            index_flushes: self.index_flushes.get(),
+            index_flush: self.index_flush_ns.time(),
             journal_bytes: self.journal_bytes.get(),
             rolled_bytes: self.rolled_bytes.get(),
         }
@@ -119,9 +119,9 @@ pub struct Stats {
     /// data for the next index flush has grown to twice the amount that starts an index flush.
     pub stall: Duration,
     /// Number of finished index flushes.
-    pub seals: u64,
+    pub index_flushes: u64,
     /// Total duration of the index flushes.
-    pub seal: Duration,
+    pub index_flush: Duration,
     /// Number of bytes written to the journal.
     pub journal_bytes: u64,
     /// Size of the part of the journal that was replayed when the database was opened, in bytes.

@@ -24,7 +24,7 @@ const AUTHORS: [&str; 3] = ["admin", "desk", "shop"];
 
 fn configure(config: &mut Config) {
     config.require_tokens = true;
-    config.raft.cut_every = Duration::from_secs(1);
+    config.raft.truncation_every = Duration::from_secs(1);
 }
 
 fn index_of(text: &Value) -> u64 {

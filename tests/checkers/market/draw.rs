@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use super::{
-    ACCOUNTS, Deal, Kind, Order, Part, Posting, Role, Rules, Side, Source, Statement, Subject,
+    ACCOUNTS, Deal, Kind, Order, Part, Posting, Role, Rules, Side, Source, Intent, Subject,
     Sweep, Transaction,
 };
 
@@ -102,8 +102,8 @@ impl Dealer {
                     |posting: &Posting| posting.kind == Kind::Refund && posting.forced;
                 if self.rules == Rules::Newest && earlier.iter().any(is_forced_refund) {
                     // It may be a chargeback, which a node lets only a win or a withdrawal take back.
-                    let said = pick([Statement::Win, Statement::NoChargeback], dice);
-                    order.force |= said == Statement::Win;
+                    let said = pick([Intent::Win, Intent::NoChargeback], dice);
+                    order.force |= said == Intent::Win;
                     (order.reversal, order.statement) = (true, Some(said));
                     vec![order]
                 } else {
@@ -129,18 +129,18 @@ impl Dealer {
             return order;
         }
         order.statement = match (dice(8), order.reversal) {
-            (0, false) => Some(Statement::Chargeback),
-            (0 | 1, true) => Some(Statement::Win),
-            (2, _) if order.force || order.reversal => Some(Statement::NoChargeback),
+            (0, false) => Some(Intent::Chargeback),
+            (0 | 1, true) => Some(Intent::Win),
+            (2, _) if order.force || order.reversal => Some(Intent::NoChargeback),
             // A node demands that a forced refund says whether it is a chargeback.
             (_, false) if order.force && self.rules == Rules::Newest => {
-                Some(pick([Statement::Chargeback, Statement::NoChargeback], dice))
+                Some(pick([Intent::Chargeback, Intent::NoChargeback], dice))
             }
             _ => None,
         };
         order.force |= matches!(
             order.statement,
-            Some(Statement::Chargeback | Statement::Win)
+            Some(Intent::Chargeback | Intent::Win)
         );
         order
     }

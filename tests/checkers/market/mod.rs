@@ -106,7 +106,7 @@ pub struct Order {
     /// Whether a refund is a chargeback, is none, or wins a dispute. The API implies `force` for a chargeback, and also `reversal`
     /// for a win, so the caller must set those flags too.
     #[serde(default)]
-    pub statement: Option<Statement>,
+    pub statement: Option<Intent>,
 }
 
 impl Order {
@@ -144,7 +144,7 @@ pub enum Source {
 /// What a refund says about a dispute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Statement {
+pub enum Intent {
     /// It opens one.
     Chargeback,
     /// It is no part of one.

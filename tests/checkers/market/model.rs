@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::disputes::{Dispute, Disputes};
 use super::{
-    ACCOUNTS, Deal, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Source, Statement,
+    ACCOUNTS, Deal, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Source, Intent,
     Subject, Sweep, Transaction, posting_id,
 };
 
@@ -56,7 +56,7 @@ struct Draft {
     earlier: Option<Posting>,
     /// For a part, the accounts of its payment, unless that has nothing to move.
     payment: Option<[String; 2]>,
-    statement: Option<Statement>,
+    statement: Option<Intent>,
 }
 
 impl Market {
@@ -152,7 +152,7 @@ impl Market {
         let named = payments.filter(|payment| name.is_none() || payment[0].name == *name);
         let mut payments = Vec::from_iter(named.map(<[_]>::to_vec));
         let is_chargeback = |payment: &Vec<Posting>| self.disputes.state(&payment[0].id).is_some();
-        if order.statement == Some(Statement::Win) && payments.iter().any(is_chargeback) {
+        if order.statement == Some(Intent::Win) && payments.iter().any(is_chargeback) {
             payments.retain(is_chargeback);
         }
         payments
@@ -271,11 +271,11 @@ impl Market {
     fn check_kind(&self, order: &Order, earlier: &Posting) -> Result<(), &'static str> {
         let is_refund = earlier.kind == Kind::Refund;
         match (order.statement, self.disputes.state(&earlier.id)) {
-            (Some(Statement::Chargeback), _) if is_refund || earlier.role.is_some() => {
+            (Some(Intent::Chargeback), _) if is_refund || earlier.role.is_some() => {
                 Err("wrong_kind")
             }
-            (Some(Statement::Win), None | Some(Dispute::Withdrawn)) => Err("wrong_kind"),
-            (Some(Statement::Win), Some(Dispute::Lost)) => Err("dispute_ended"),
+            (Some(Intent::Win), None | Some(Dispute::Withdrawn)) => Err("wrong_kind"),
+            (Some(Intent::Win), Some(Dispute::Lost)) => Err("dispute_ended"),
             _ if order.reversal && !is_refund => Err("wrong_kind"),
             _ => Ok(()),
         }
@@ -286,7 +286,7 @@ impl Market {
         let is_kept_fee = parts
             .iter()
             .all(|part| part.posting.role == Some(Role::Fee))
-            && matches!(order.statement, None | Some(Statement::NoChargeback))
+            && matches!(order.statement, None | Some(Intent::NoChargeback))
             && !self
                 .disputes
                 .is_claimed(&payment.id, |claim| self.left(claim));
@@ -294,8 +294,8 @@ impl Market {
     }
 
     /// Follows the accepted `refund` of `earlier` in the disputes. The remainders show it already.
-    fn follow_refund(&mut self, refund: &Posting, earlier: &Posting, statement: Option<Statement>) {
-        let is_denied = statement == Some(Statement::NoChargeback);
+    fn follow_refund(&mut self, refund: &Posting, earlier: &Posting, statement: Option<Intent>) {
+        let is_denied = statement == Some(Intent::NoChargeback);
         if earlier.kind != Kind::Refund {
             if refund.forced && !is_denied {
                 self.disputes.add_chargeback(&earlier.id, refund);

@@ -40,7 +40,7 @@ pub(crate) fn play(seed: u64) -> Played {
     });
     let mut setup = Setup::new(clocks.collect(), options());
     // Crashes then meet the sync mark in all its states.
-    setup.log.witness_sync = Duration::from_millis(50);
+    setup.log.mark_sync = Duration::from_millis(50);
     let laggard = Laggard::draw(seed, &mut setup);
     let mut stage = match Stage::new(seed, random, setup) {
         Ok(stage) => stage,

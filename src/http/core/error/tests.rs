@@ -5,40 +5,40 @@ use crate::core::request::tests::call;
 
 #[test]
 fn the_code_of_a_refusal_is_the_name_the_machine_gives_it() {
-    for rejection in [
-        Rejection::KeyNotFound,
-        Rejection::PreconditionFailed { current: None },
-        Rejection::LedgerNotFound,
-        Rejection::ExistsWithDifferentFields { fields: 1 },
-        Rejection::AmountMustNotBeZero,
-        Rejection::AccountsMustDiffer,
-        Rejection::DebitAccountNotFound,
-        Rejection::CreditAccountNotFound,
-        Rejection::LedgerMismatch,
-        Rejection::AmountOverflow,
-        Rejection::ExceedsCredits {
+    for refusal in [
+        Refusal::KeyNotFound,
+        Refusal::PreconditionFailed { current: None },
+        Refusal::LedgerNotFound,
+        Refusal::ExistsWithDifferentFields { fields: 1 },
+        Refusal::AmountMustNotBeZero,
+        Refusal::AccountsMustDiffer,
+        Refusal::DebitAccountNotFound,
+        Refusal::CreditAccountNotFound,
+        Refusal::LedgerMismatch,
+        Refusal::AmountOverflow,
+        Refusal::ExceedsCredits {
             balance: Default::default(),
         },
-        Rejection::ExceedsDebits {
+        Refusal::ExceedsDebits {
             balance: Default::default(),
         },
-        Rejection::ChainOpen,
-        Rejection::ChainFailed,
-        Rejection::IdempotencyKeyReused {
+        Refusal::ChainOpen,
+        Refusal::ChainFailed,
+        Refusal::IdempotencyKeyReused {
             index: 7,
             time_ns: 1,
         },
-        Rejection::IdempotencyKeysFull,
+        Refusal::IdempotencyKeysFull,
     ] {
-        let code = Code::of_refusal(&rejection);
-        assert_eq!(code.name(), rejection.code());
-        assert!(!describe_refusal(&rejection).is_empty());
+        let code = Code::of_refusal(&refusal);
+        assert_eq!(code.name(), refusal.code());
+        assert!(!describe_refusal(&refusal).is_empty());
     }
 }
 
 #[test]
 fn a_refusal_and_a_missing_path_of_one_name_have_different_statuses() {
-    let refused = Code::of_refusal(&Rejection::LedgerNotFound);
+    let refused = Code::of_refusal(&Refusal::LedgerNotFound);
     assert_eq!(refused.status().as_u16(), 422);
     assert_eq!(Code::LedgerNotFound.status().as_u16(), 404);
     assert_eq!(refused.name(), Code::LedgerNotFound.name());

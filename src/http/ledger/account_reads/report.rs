@@ -6,7 +6,7 @@ use quorate_storage::state::{AccountPage, AccountQuery, AccountRow, Reading};
 use crate::app::Shared;
 use crate::core::{ClientRequest, EarlierState, Permitted, ReadTerms, Result, Rows};
 use crate::ledger::ledgers::account_body;
-use crate::ledger::past::{self, Cutoff, Past};
+use crate::ledger::past::{self, Cutoff, PastState};
 
 /// Some accounts of a list, and the place after which it continues.
 type Accounts = Rows<AccountState, String>;
@@ -15,7 +15,7 @@ type Accounts = Rows<AccountState, String>;
 pub(super) struct Report {
     pub(super) query: AccountQuery,
     pub(super) cutoff: Cutoff,
-    pub(super) past: Option<Past>,
+    pub(super) past: Option<PastState>,
 }
 
 impl Report {
@@ -43,7 +43,7 @@ impl Report {
     pub(super) fn use_close<'c>(
         &mut self,
         permit: Permitted<'c>,
-        closed: Option<Past>,
+        closed: Option<PastState>,
     ) -> Permitted<'c> {
         let Some(closed) = closed else {
             return permit;
@@ -54,7 +54,7 @@ impl Report {
 
     /// Returns the field `final`. A list that selects by later metadata can change with it.
     pub(super) fn is_final(&self, reading: &Reading<'_>) -> Option<bool> {
-        let Past { index, is_final } = self.past?;
+        let PastState { index, is_final } = self.past?;
         Some(is_final && (self.query.metadata.is_empty() || reading.index() == index))
     }
 

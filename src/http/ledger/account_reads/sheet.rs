@@ -1,4 +1,4 @@
-//! A whole list of accounts as a spreadsheet. The accounts are read while the answer is being sent.
+//! A whole list of accounts as a spreadsheet. The accounts are read while the response is being sent.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ const COLUMNS: [&str; 11] = [
 /// Number of accounts that are read together.
 const CHUNK: usize = 1000;
 
-/// Creates the answer with all accounts of `report`.
+/// Creates the response with all accounts of `report`.
 pub(super) async fn answer(permit: Permitted<'_>, report: Report, needs_length: bool) -> Result {
     let report = Arc::new(report);
     let begin = permit.download(move |reading, shown| {
@@ -41,7 +41,7 @@ pub(super) async fn answer(permit: Permitted<'_>, report: Report, needs_length: 
             more: None,
             length: None,
         };
-        // Once the answer has begun, no error could name a missing period file.
+        // Once the response has begun, no error could name a missing period file.
         if needs_length || (report.past.is_some() && reading.lacks_files()) {
             sheet.length = Some(sheet.clone().measure(reading)?);
         }
@@ -62,10 +62,10 @@ pub(super) async fn answer(permit: Permitted<'_>, report: Report, needs_length: 
     // After an error, the body ends without its last chunk, so that the client notices it.
     let rest = rest.map_err(|_| std::io::Error::other("a read failed"));
     let body = Body::from_stream(stream::iter([Ok(text)]).chain(rest));
-    let answer = Response::stream(CSV_WITH_HEADER, body).read(&shown);
+    let response = Response::stream(CSV_WITH_HEADER, body).read(&shown);
     Ok(match length {
-        Some(length) if needs_length => answer.of_length(length as u64),
-        _ => answer,
+        Some(length) if needs_length => response.of_length(length as u64),
+        _ => response,
     })
 }
 

@@ -46,7 +46,7 @@ async fn the_answer_tells_the_fate_of_each_in_order() {
     let results = [
         TransferResult::Created(at),
         TransferResult::Exists(at),
-        TransferResult::Refused(Rejection::ChainFailed),
+        TransferResult::Refused(Refusal::ChainFailed),
     ];
     let some = answer(&describe(
         5,

@@ -2,16 +2,16 @@
 //! therefore hold at every cluster version.
 
 use quorate_machine::Step;
-use quorate_machine::notes::Statement;
+use quorate_machine::notes::Intent;
 use quorate_machine::postings::Tie;
 
 use super::resolved::Resolved;
 use crate::core::{ApiError, Result};
-use crate::ledger::facts::Facts;
+use crate::ledger::fixed_data::FixedData;
 
 /// Refuses the `steps` for one posting of a request if it leaves their meaning open. `wrong` creates the error for a field.
 pub async fn check(
-    facts: Facts<'_>,
+    fixed: FixedData<'_>,
     steps: &[Resolved<'_>],
     wrong: impl Fn(&str, String) -> ApiError,
 ) -> Result<()> {
@@ -21,9 +21,9 @@ pub async fn check(
         let denies_reversal = sent.options().denies_reversal;
         let is_of_chargeback = step.earlier.as_ref().is_some_and(|it| it.is_chargeback);
         if is_of_chargeback {
-            let is_stated = step.is_reversal() && step.statement().is_some();
+            let is_stated = step.is_reversal() && step.intent().is_some();
             // A repetition posts nothing, so no rule that is newer than its first request may refuse it.
-            if is_stated || (denies_reversal && facts.is_recorded(&sent.id).await?) {
+            if is_stated || (denies_reversal && fixed.is_recorded(&sent.id).await?) {
                 continue;
             }
             let detail = format!(
@@ -49,7 +49,7 @@ impl Resolved<'_> {
         let is_refund = |step: Step| matches!(step, Step::Refund { .. });
         is_refund(self.step)
             && self.tie() != Tie::Part
-            && self.statement() != Some(Statement::Chargeback)
+            && self.intent() != Some(Intent::Chargeback)
             && self.earlier.as_ref().is_some_and(|earlier| {
                 is_refund(earlier.step) && !earlier.is_refused && !earlier.is_reversal
             })

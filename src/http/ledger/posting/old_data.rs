@@ -28,7 +28,7 @@ use super::prepared::Prepared;
 use crate::access::Caller;
 use crate::app::Shared;
 use crate::core::{Cost, Result};
-use crate::ledger::facts::Facts;
+use crate::ledger::fixed_data::FixedData;
 
 /// Gives each repetition in `postings` the form in which it was recorded, and tells the state machine what it needs to decide about
 /// the others.
@@ -45,15 +45,15 @@ pub async fn adapt(
     {
         return Ok(());
     }
-    let facts = Facts::new(app, deadline);
+    let fixed = FixedData::new(app, deadline);
     kept_fees::check(app, caller, postings, deadline).await?;
-    statements::restore(facts, postings).await?;
+    statements::restore(fixed, postings).await?;
     if !may_exist(app, deadline).await? {
         return Ok(());
     }
-    without_terms::restore(facts, postings).await?;
-    codes::restore(facts, postings).await?;
-    let payments = claims::payments_in_question(postings, facts.cluster_version());
+    without_terms::restore(fixed, postings).await?;
+    codes::restore(fixed, postings).await?;
+    let payments = claims::payments_in_question(postings, fixed.cluster_version());
     claims::recall(app, payments, deadline).await
 }
 
@@ -70,9 +70,9 @@ async fn may_exist(app: &Shared, deadline: Instant) -> Result<bool> {
     if let Some(known) = app.has_old_ledgers.get() {
         return Ok(*known);
     }
-    let Some(start) = Facts::new(app, deadline)
-        .read(Cost::Point, |history| {
-            history.start_of_version(since::DISPUTES)
+    let Some(start) = FixedData::new(app, deadline)
+        .read(Cost::Point, |recordings| {
+            recordings.start_of_version(since::DISPUTES)
         })
         .await?
     else {

@@ -58,7 +58,7 @@ fn which_are_payouts(reading: &Reading<'_>, payments: &[Position]) -> Result<Vec
 /// Returns whether an account with these `limits`, and with these sums `before` a payment, stands for money outside the books.
 ///
 /// An asset account does. Many books give their bank neither a side nor a limit, but it shows what it is by having paid in more than
-/// it has received. The present balance would not do, because a repeated request must get the same answer.
+/// it has received. The present balance would not do, because a repeated request must get the same response.
 fn is_outside(limits: Limits, before: Balance) -> bool {
     limits.has_debit_as_normal_side()
         || !limits.debits_must_not_exceed_credits && before.debits > before.credits

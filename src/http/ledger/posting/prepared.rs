@@ -15,7 +15,7 @@ use super::sent::Action;
 use crate::access::{Access, Scope};
 use crate::core::{ApiError, ClientRequest, Result};
 use crate::input::amount::SentAmount;
-use crate::ledger::facts::Facts;
+use crate::ledger::fixed_data::FixedData;
 
 /// A posting of a command. It keeps the second stage, from which the response explains its result.
 #[derive(Clone, Debug)]
@@ -76,14 +76,14 @@ pub fn command<'p>(postings: &'p [Prepared<'_>]) -> Command<'p> {
 /// Converts the amounts of `all` postings to minor units, and adds their fees and splits. `wrong` creates the error for a field of the
 /// transfer at a place of the request.
 pub(super) async fn complete<'s>(
-    facts: Facts<'_>,
+    fixed: FixedData<'_>,
     call: &ClientRequest,
     all: Vec<Resolved<'s>>,
     wrong: &impl Fn(usize, &str, String) -> ApiError,
 ) -> Result<Vec<Prepared<'s>>> {
     let unscaled = all.iter().filter(|posting| posting.needs_scale());
     let accounts = Vec::from_iter(unscaled.map(|posting| [&*posting.debit, &*posting.credit]));
-    let mut scales = facts.scales(call, accounts).await?.into_iter();
+    let mut scales = fixed.scales(call, accounts).await?.into_iter();
     let mut postings = Vec::with_capacity(all.len());
     for resolved in all {
         if let (SentAmount::Minor(amount), []) = (resolved.amount, resolved.parts) {
@@ -102,7 +102,7 @@ pub(super) async fn complete<'s>(
         };
         let amount = resolved.amount.minor(field, scale);
         let payment = Prepared::new(resolved, amount.map_err(|why| wrong(field, why))?);
-        let parts = parts_of(&payment, call, (scale, facts.cluster_version()), wrong)?;
+        let parts = parts_of(&payment, call, (scale, fixed.cluster_version()), wrong)?;
         postings.push(payment);
         postings.extend(parts);
     }

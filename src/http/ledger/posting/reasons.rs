@@ -3,11 +3,11 @@
 //! no history.
 
 use quorate_machine::kinds::Kind;
-use quorate_machine::notes::{Source, Statement};
+use quorate_machine::notes::{Intent, Source};
 use quorate_machine::postings::Tie;
 use quorate_machine::reply::{Obstacle, fields};
 use quorate_machine::{
-    Balance, Ending, Exceeded, NO_MAXIMUM, Permanence, Position, Rejection, Step, decimal, id,
+    Balance, Ending, Exceeded, NO_MAXIMUM, Permanence, Position, Refusal, Step, decimal, id,
 };
 use quorate_storage::state::{AccountWithCredit, ReadFault, Reading, TransferRow};
 
@@ -53,7 +53,7 @@ enum Question {
 }
 
 /// Returns the reason for each of these refusals.
-pub async fn describe(app: &Shared, refused: &[(&Prepared<'_>, Rejection)]) -> Result<Vec<String>> {
+pub async fn describe(app: &Shared, refused: &[(&Prepared<'_>, Refusal)]) -> Result<Vec<String>> {
     let questions = Vec::from_iter(
         refused
             .iter()
@@ -92,18 +92,18 @@ pub async fn describe(app: &Shared, refused: &[(&Prepared<'_>, Rejection)]) -> R
 }
 
 impl Question {
-    fn new(posting: &Prepared<'_>, rejection: &Rejection) -> Question {
+    fn new(posting: &Prepared<'_>, refusal: &Refusal) -> Question {
         let Resolved { debit, credit, .. } = &posting.resolved;
-        let account = match (rejection, rejection.exceeded()) {
+        let account = match (refusal, refusal.exceeded()) {
             (
                 _,
                 Some(Exceeded {
                     is_debit: false, ..
                 }),
             ) => credit,
-            (_, Some(_)) | (Rejection::ExceedsRemaining { .. }, _) => debit,
+            (_, Some(_)) | (Refusal::ExceedsRemaining { .. }, _) => debit,
             (
-                Rejection::OnlyPartsLeft {
+                Refusal::OnlyPartsLeft {
                     obstacle: Obstacle::Repayment(Some(at)),
                 },
                 _,
@@ -153,13 +153,13 @@ impl Question {
 impl Prepared<'_> {
     /// Explains why this step does not fit the transfer that it refers to.
     fn wrong_kind(&self, earlier: &Earlier<'_>, of: &str) -> String {
-        match (self.resolved.statement(), &earlier.reversible) {
+        match (self.resolved.intent(), &earlier.reversible) {
             _ if earlier.is_refused => misfit(earlier, of),
-            (Some(Statement::Win), _) if earlier.is_chargeback => format!("The chargeback {of} was withdrawn"),
-            (Some(Statement::Win), _) => format!(
+            (Some(Intent::Win), _) if earlier.is_chargeback => format!("The chargeback {of} was withdrawn"),
+            (Some(Intent::Win), _) => format!(
                 "{of} is no chargeback, so no dispute about it can be won: name the chargeback, or take an ordinary refund back with a reversal"
             ),
-            (Some(Statement::Chargeback), _) if earlier.step.moves() => {
+            (Some(Intent::Chargeback), _) if earlier.step.moves() => {
                 format!("{of} is a refund, a fee or a split: a chargeback must name the payment")
             }
             (_, Some(refund)) => format!(
@@ -199,8 +199,8 @@ impl Prepared<'_> {
         is_whole.then(|| (self.id.to_string(), payment.amount))
     }
 
-    /// Returns whether every copy of the request is refused, if this transfer has got `rejection`.
-    pub fn is_refused_for_ever(&self, rejection: &Rejection) -> bool {
+    /// Returns whether every copy of the request is refused, if this transfer has got `refusal`.
+    pub fn is_refused_for_ever(&self, refusal: &Refusal) -> bool {
         // A refund of a whole order is refused for its open hold, but skips that hold once it has ended.
         let is_one_of_several = self
             .resolved
@@ -208,7 +208,7 @@ impl Prepared<'_> {
             .as_ref()
             .is_some_and(|it| it.posting.is_some());
         let is_optional = self.resolved.label().is_some_and(|label| label.is_optional);
-        match rejection.permanence() {
+        match refusal.permanence() {
             Permanence::Passing => false,
             Permanence::OfPosting => {
                 !is_one_of_several && !is_optional && self.resolved.tie() != Tie::Part
@@ -218,7 +218,7 @@ impl Prepared<'_> {
     }
 
     /// Returns a human-readable reason why the ledger refused this transfer.
-    fn reason(&self, rejection: &Rejection, grounds: &Grounds) -> String {
+    fn reason(&self, refusal: &Refusal, grounds: &Grounds) -> String {
         let (
             Resolved {
                 debit,
@@ -256,7 +256,7 @@ impl Prepared<'_> {
             is_debit,
             balance: Balance { debits, credits },
             pending,
-        }) = rejection.exceeded()
+        }) = refusal.exceeded()
         {
             let (has, used) = if is_debit {
                 (credits, debits)
@@ -300,14 +300,14 @@ impl Prepared<'_> {
                 ),
             };
         }
-        match rejection {
-            Rejection::DebitAccountNotFound => format!("Debit account {debit} does not exist"),
-            Rejection::CreditAccountNotFound => format!("Credit account {credit} does not exist"),
-            Rejection::AccountsMustDiffer => format!("Debit and credit account are both {debit}"),
-            Rejection::LedgerMismatch => {
+        match refusal {
+            Refusal::DebitAccountNotFound => format!("Debit account {debit} does not exist"),
+            Refusal::CreditAccountNotFound => format!("Credit account {credit} does not exist"),
+            Refusal::AccountsMustDiffer => format!("Debit and credit account are both {debit}"),
+            Refusal::LedgerMismatch => {
                 format!("Accounts {debit} and {credit} belong to different ledgers")
             }
-            Rejection::ExceedsRemaining { remaining: 0 } => match earlier {
+            Refusal::ExceedsRemaining { remaining: 0 } => match earlier {
                 Some(Earlier {
                     is_reversal: true, ..
                 }) => {
@@ -317,54 +317,54 @@ impl Prepared<'_> {
                 }
                 _ => format!("Nothing is left of {of}{after}"),
             },
-            Rejection::OnlyPartsLeft { obstacle } => {
+            Refusal::OnlyPartsLeft { obstacle } => {
                 self.only_parts_left(*obstacle, of, grounds.repaid_by.as_deref())
             }
-            Rejection::DisputeEnded { how } => {
+            Refusal::DisputeEnded { how } => {
                 format!("The dispute about {of} is already {}", how.name())
             }
-            Rejection::ExceedsRemaining { remaining } => {
+            Refusal::ExceedsRemaining { remaining } => {
                 format!(
                     "Only {} are left of {of}{after}, less than {amount}",
                     shown(*remaining)
                 )
             }
-            Rejection::HoldEnded {
+            Refusal::HoldEnded {
                 how: Ending::Expired,
             } => format!("The hold {of} has expired"),
-            Rejection::LedgerLeftOut { how } => format!(
+            Refusal::LedgerLeftOut { how } => format!(
                 "The hold {of} is {}, so the capture would leave out its ledger. To capture the other holds nevertheless, give each \
                  of them a posting of its own, with its name or its number in \"of\"",
                 how.name()
             ),
-            Rejection::FixedPartRepeated => format!(
+            Refusal::FixedPartRepeated => format!(
                 "Each hold would pay the fixed amount of the fee or the split. Capture each of them in a posting of its own, such as \
                  {of}, and give that amount to one of these"
             ),
-            Rejection::AccountClosed { is_debit } => {
+            Refusal::AccountClosed { is_debit } => {
                 let account = if *is_debit { debit } else { credit };
                 format!("Account {account} is closed")
             }
-            Rejection::AccountFrozen { is_debit: true } => {
+            Refusal::AccountFrozen { is_debit: true } => {
                 format!("Account {debit} is frozen for debits")
             }
-            Rejection::AccountFrozen { is_debit: false } => {
+            Refusal::AccountFrozen { is_debit: false } => {
                 format!("Account {credit} is frozen for credits")
             }
-            Rejection::HoldEnded { how } => {
+            Refusal::HoldEnded { how } => {
                 format!("The hold {of} was already {}{after}", how.name())
             }
-            Rejection::WrongKind => match earlier {
+            Refusal::WrongKind => match earlier {
                 Some(earlier) => self.wrong_kind(earlier, of),
-                None => describe_refusal(rejection),
+                None => describe_refusal(refusal),
             },
-            Rejection::ExistsWithDifferentFields {
+            Refusal::ExistsWithDifferentFields {
                 fields: fields::LINKED,
             } if self.linked => format!(
                 "Transfer {} exists already, but is not linked to the next transfer of this request",
                 self.id
             ),
-            _ => describe_refusal(rejection),
+            _ => describe_refusal(refusal),
         }
     }
 

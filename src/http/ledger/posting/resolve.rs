@@ -12,7 +12,7 @@ use super::resolved::{Requested, Resolved};
 use super::selection::Selector;
 use super::sent::{Action, Sent};
 use crate::core::{ApiError, ClientRequest, Result, too_many};
-use crate::ledger::facts::{Facts, Recorded};
+use crate::ledger::fixed_data::{FixedData, Recorded};
 
 /// The meaning of linked transfers in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,14 +62,14 @@ pub fn resolve_alone(requested: Requested<'_>) -> Result<Resolved<'_>, Selector<
 /// Returns the postings that `sent` stands for, without new fees and splits. `wrong` creates the error for a field of the transfer at
 /// a place.
 pub async fn resolve<'s>(
-    facts: Facts<'_>,
+    fixed: FixedData<'_>,
     call: &ClientRequest,
     (sent, chains): (&'s [Sent<'s>], Chains),
     wrong: &impl Fn(usize, &str, String) -> ApiError,
 ) -> Result<Vec<Resolved<'s>>> {
     let steps = requested(sent, chains).filter(|it| matches!(it.sent.action, Action::Later { .. }));
     let steps = Vec::from_iter(steps.filter_map(|requested| resolve_alone(requested).err()));
-    let (findings, transactions) = look_up(facts, &steps).await?;
+    let (findings, transactions) = look_up(fixed, &steps).await?;
     let mut findings = findings.into_iter();
     let (mut all, mut parts) = (Vec::with_capacity(sent.len()), 0);
     for requested in requested(sent, chains) {
@@ -81,7 +81,7 @@ pub async fn resolve<'s>(
                 Finding::Hold(hold) => all.push(step.step_for_hold(call, hold)?),
                 Finding::Transaction(which) => {
                     step.select(call, &transactions[which], &wrong, &mut all)?;
-                    intent::check(facts, &all[start..], &wrong).await?;
+                    intent::check(fixed, &all[start..], &wrong).await?;
                 }
             },
         }
@@ -95,7 +95,7 @@ pub async fn resolve<'s>(
             .map(|posting| posting.parts.len())
             .sum::<usize>();
         if all.len() + parts > BATCH_LEN_MAX {
-            let max = facts.limits().batch_transfers_max;
+            let max = fixed.limits().batch_transfers_max;
             return Err(too_many(
                 "or more postings, fees and splits",
                 all.len() + parts,
@@ -119,12 +119,12 @@ enum Finding {
 
 /// Returns a finding for each of the `steps`, and the transactions that these name. All steps share two reads.
 async fn look_up(
-    facts: Facts<'_>,
+    fixed: FixedData<'_>,
     steps: &[Selector<'_>],
 ) -> Result<(Vec<Finding>, Vec<Vec<Recorded>>)> {
     let of_holds = steps.iter().filter(|step| step.may_name_simple_hold());
     let ids = Vec::from_iter(of_holds.map(|step| step.of.to_owned()));
-    let mut holds = facts.simple_holds(ids).await?.into_iter();
+    let mut holds = fixed.simple_holds(ids).await?.into_iter();
     // Many steps can name postings of one transaction, which is read only once.
     let (mut ids, mut known, mut findings) = (Vec::new(), HashMap::new(), Vec::new());
     for step in steps {
@@ -140,7 +140,7 @@ async fn look_up(
             }
         });
     }
-    Ok((findings, facts.transactions(ids).await?))
+    Ok((findings, fixed.transactions(ids).await?))
 }
 
 /// Checks that the `group` for one row of a batch of transfers is a single transfer, because that row has one id and one result.

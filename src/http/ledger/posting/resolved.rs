@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use quorate_client::api::transfers::SkippedPosting;
-use quorate_machine::notes::{Label, Source, Statement};
+use quorate_machine::notes::{Intent, Label, Source};
 use quorate_machine::postings::{PostingTerms, Tie};
 use quorate_machine::{AccountRef, Step};
 
@@ -130,8 +130,8 @@ impl Resolved<'_> {
         self.label().is_some_and(|label| label.is_reversal)
     }
 
-    pub fn statement(&self) -> Option<Statement> {
-        self.label()?.statement
+    pub fn intent(&self) -> Option<Intent> {
+        self.label()?.intent
     }
 
     pub fn source(&self) -> Source {

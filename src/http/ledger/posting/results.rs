@@ -45,8 +45,8 @@ pub fn drop_skipped(
     results.iter().filter(is_kept).copied().collect()
 }
 
-/// Prepares `rows` for the answer to the request that created them from `postings`. Holds and metadata may have changed since, but a request
-/// that is repeated with its idempotency key must get the first answer.
+/// Prepares `rows` for the response to the request that created them from `postings`. Holds and metadata may have changed since, but a request
+/// that is repeated with its idempotency key must get the first response.
 pub fn show_as_made(rows: &mut [TransferRow], postings: &[Prepared<'_>]) {
     for (row, posting) in rows.iter_mut().zip(postings) {
         (row.metadata, row.lacks_metadata) =

@@ -7,7 +7,7 @@ use quorate_client::api::transfers::SkippedPosting;
 use quorate_machine::Step;
 use quorate_machine::id::{POSTINGS_MAX, posting, split_name};
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::notes::{Label, Role, Statement};
+use quorate_machine::notes::{Intent, Label, Role};
 use quorate_machine::postings::Tie;
 use quorate_storage::state::SimpleHold;
 
@@ -17,7 +17,7 @@ use super::sent::LaterStep;
 use crate::access::{Caller, Scope};
 use crate::core::{ApiError, ClientRequest, Code, Result};
 use crate::input::amount::SentAmount;
-use crate::ledger::facts::Recorded;
+use crate::ledger::fixed_data::Recorded;
 use crate::ledger::transfer_row::{check_both_accounts, lacks_both_accounts};
 
 /// Follows the number of a posting in a reference that includes its parts.
@@ -88,7 +88,7 @@ impl<'s> Selector<'s> {
         let mut targets = targets_named(found, name);
         let scope = least_scope(step);
         // This check comes before the filters below, which would show what kind a foreign posting is. A wrong guess of a name
-        // and a right one get the same answer, or it would show who has been paid.
+        // and a right one get the same response, or it would show who has been paid.
         let is_foreign = |row: &Recorded| check_scope(call, scope, row).is_err();
         let mut meant = targets.iter().take(name.map_or(usize::MAX, |_| 1));
         if found.iter().any(is_foreign) && meant.all(|target| is_foreign(target.row)) {
@@ -110,7 +110,7 @@ impl<'s> Selector<'s> {
             );
             return Err(ApiError::new(Code::TransferNotFound, detail));
         }
-        if label.statement == Some(Statement::Win) {
+        if label.intent == Some(Intent::Win) {
             keep_chargebacks(&mut targets);
         }
         // The response names what the step leaves out of a whole transaction, so that its success cannot mislead.
@@ -156,7 +156,7 @@ impl<'s> Selector<'s> {
         if targets.len() + count * options.parts.len() > POSTINGS_MAX {
             return Err(too_many_postings(of));
         }
-        let is_refund = |target: &&Target<'_>| matches!(target.row.step, Step::Refund { .. });
+        let is_refund = |target: &&Selected<'_>| matches!(target.row.step, Step::Refund { .. });
         let reversible = payments()
             .find(is_refund)
             .filter(|_| label.is_reversal && count > 1);
@@ -196,7 +196,7 @@ impl<'s> Selector<'s> {
     }
 
     /// Returns the step for `target`, which has this `place` in the group.
-    fn step_for(self, target: &Target<'_>, place: usize, earlier: Earlier<'s>) -> Resolved<'s> {
+    fn step_for(self, target: &Selected<'_>, place: usize, earlier: Earlier<'s>) -> Resolved<'s> {
         let (sent, row) = (self.requested.sent, target.row);
         let (own, recorded) = (&sent.options().label, &row.note.label);
         // The name and the statement of the request are meant for the payment. Its fee and its splits keep their own names.
@@ -208,7 +208,7 @@ impl<'s> Selector<'s> {
             role: recorded.role,
             is_forced: own.is_forced,
             is_reversal: own.is_reversal,
-            statement: for_payment.and_then(|own| own.statement),
+            intent: for_payment.and_then(|own| own.intent),
             ..Label::default()
         };
         let is_refund = self.step == LaterStep::Refund;
@@ -283,7 +283,7 @@ fn as_skipped(row: &Recorded) -> SkippedPosting {
 }
 
 /// A posting that a step is taken for.
-struct Target<'f> {
+struct Selected<'f> {
     row: &'f Recorded,
     /// Its number in its transaction.
     number: usize,
@@ -292,7 +292,7 @@ struct Target<'f> {
 }
 
 /// Keeps only the chargebacks in `targets` and their parts. If there is none, the state machine refuses the win with the reason.
-fn keep_chargebacks(targets: &mut Vec<Target<'_>>) {
+fn keep_chargebacks(targets: &mut Vec<Selected<'_>>) {
     if targets.iter().any(|target| target.row.is_chargeback) {
         let mut is_kept = false;
         targets.retain(|target| {
@@ -303,7 +303,11 @@ fn keep_chargebacks(targets: &mut Vec<Target<'_>>) {
 }
 
 /// Returns the postings in `found` that are not among `targets`, as far as `caller` may see them.
-fn others_than(targets: &[Target<'_>], found: &[Recorded], caller: &Caller) -> Vec<SkippedPosting> {
+fn others_than(
+    targets: &[Selected<'_>],
+    found: &[Recorded],
+    caller: &Caller,
+) -> Vec<SkippedPosting> {
     let is_other = |number: &usize| {
         targets
             .binary_search_by_key(number, |target| target.number)
@@ -319,7 +323,7 @@ fn others_than(targets: &[Target<'_>], found: &[Recorded], caller: &Caller) -> V
 /// Returns the postings in `found` with this `name` and their parts, or all without a name. The name can also be a number
 /// [`WITH_PARTS`]. Voids are left out, because they have nothing for a step. If there is nothing else, the state machine refuses the
 /// step with the reason.
-fn targets_named<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Target<'f>> {
+fn targets_named<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Selected<'f>> {
     let wanted_number = name.and_then(|name| name.strip_suffix(WITH_PARTS)?.parse().ok());
     let (mut targets, mut payment) = (Vec::new(), None);
     for (number, row) in (1..).zip(found) {
@@ -328,14 +332,14 @@ fn targets_named<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Target<'f
         let is_meant = note.label.name.as_deref() == name || Some(number) == wanted_number;
         if is_part || name.is_none() || is_meant {
             payment = if is_part { payment } else { Some(number) };
-            targets.push(Target {
+            targets.push(Selected {
                 row,
                 number,
                 is_part,
             });
         }
     }
-    let is_void = |target: &Target<'_>| matches!(target.row.step, Step::Void { .. });
+    let is_void = |target: &Selected<'_>| matches!(target.row.step, Step::Void { .. });
     if !targets.iter().all(is_void) {
         targets.retain(|target| !is_void(target));
     }

@@ -9,7 +9,7 @@ use quorate_client::api::transfers::KINDS;
 use quorate_interchange::{Dated, metadata_json};
 use quorate_machine::id::posting;
 use quorate_machine::kinds::{Dispute, Kind};
-use quorate_machine::notes::{Label, Source, Statement};
+use quorate_machine::notes::{Intent, Label, Source};
 use quorate_machine::units::nanos;
 use quorate_machine::{NO_MAXIMUM, Position, Step};
 
@@ -609,11 +609,11 @@ fn read_dispute<'a>(fields: &mut Fields<'_, 'a>, kind: Kind, options: &mut Optio
     }
     label.is_forced |= opens || is_win;
     label.is_reversal |= is_win;
-    label.statement = match is_chargeback {
-        Some(true) => Some(Statement::Chargeback),
+    label.intent = match is_chargeback {
+        Some(true) => Some(Intent::Chargeback),
         // Nobody would take any other refund for a step of a dispute.
-        Some(false) => (label.is_forced || label.is_reversal).then_some(Statement::NoChargeback),
-        None => is_win.then_some(Statement::Win),
+        Some(false) => (label.is_forced || label.is_reversal).then_some(Intent::NoChargeback),
+        None => is_win.then_some(Intent::Win),
     };
 }
 

@@ -13,7 +13,7 @@ use crate::core::{
     ApiError, ClientRequest, Code, Cost, EarlierState, JSON, Params, Permitted, Place, Result,
 };
 use crate::ledger::dates::Bounds;
-use crate::ledger::past::{self, Moment, Past, closed_state};
+use crate::ledger::past::{self, Moment, PastState, closed_state};
 use crate::ledger::transfer_list::{self, Asked};
 
 /// Number of transfers that a download by date sorts at once. Each takes 24 bytes.
@@ -67,7 +67,7 @@ enum Start {
 pub struct Frame {
     pub account: AccountRow,
     /// The state that it shows.
-    pub end: Past,
+    pub end: PastState,
     /// The opening balance and the closing one. For a page by date, both are the balance before that page.
     pub balances: [Balance; 2],
     start: Start,
@@ -136,7 +136,7 @@ impl Frame {
     fn read(
         reading: &Reading<'_>,
         account: AccountRow,
-        mut end: Past,
+        mut end: PastState,
         request: Request,
     ) -> Result<Frame> {
         let Request {

@@ -7,13 +7,13 @@ use tokio::time::timeout;
 
 async fn ask(front: &Starting, method: Method, path: &str) -> (u16, String) {
     let request = Request::builder().method(method).uri(path);
-    let answer = front
+    let response = front
         .answer(request.body(Body::empty()).unwrap(), None)
         .await;
-    assert_eq!(answer.headers()[NODE], "7");
-    assert!(answer.headers().contains_key(REQUEST_ID));
-    let status = answer.status().as_u16();
-    let body = answer.into_body().collect().await.unwrap().to_bytes();
+    assert_eq!(response.headers()[NODE], "7");
+    assert!(response.headers().contains_key(REQUEST_ID));
+    let status = response.status().as_u16();
+    let body = response.into_body().collect().await.unwrap().to_bytes();
     (status, String::from_utf8(body.to_vec()).unwrap())
 }
 

@@ -30,7 +30,7 @@ pub(in crate::commands) fn lasting_claim<S: Store>(
         if left == 0 {
             continue;
         }
-        if store.past(at)?.step.of() != Some(payment) {
+        if store.stub(at)?.step.of() != Some(payment) {
             return Ok(Some(Obstacle::Repayment(Some(at))));
         }
         if state_with(store, at, left)? == Some(Dispute::Open) {

@@ -15,7 +15,7 @@ use crate::mutants::{self, Mutant};
 use crate::new_transfer::{AccountRef, NewTransfer};
 use crate::record::accounts::Balance;
 use crate::record::step::{Ending, Step};
-use crate::reply::{Obstacle, Rejection};
+use crate::reply::{Obstacle, Refusal};
 use crate::since;
 use crate::store::Store;
 
@@ -78,15 +78,12 @@ fn refusal<S: Store>(
     cluster_version: u8,
 ) -> Result<Option<RefusedPosting>, Fault> {
     for (place, Posting { transfer, terms }) in group.iter().enumerate() {
-        if let Some(rejection) = disputes::refusal(store, transfer.step, &terms.label)? {
-            return Ok(Some(RefusedPosting { place, rejection }));
+        if let Some(why) = disputes::refusal(store, transfer.step, &terms.label)? {
+            return Ok(Some(RefusedPosting { place, why }));
         }
         if terms.label.is_reversal && reversals::payment_of(store, transfer.step)?.is_none() {
-            let rejection = Rejection::WrongKind;
-            return Ok(Some(RefusedPosting {
-                place: 0,
-                rejection,
-            }));
+            let why = Refusal::WrongKind;
+            return Ok(Some(RefusedPosting { place: 0, why }));
         }
     }
     // Each log must give its first results again, so the rules of the earlier cluster versions stay.
@@ -96,11 +93,10 @@ fn refusal<S: Store>(
     if cluster_version < since::GUARDED_STEPS {
         return Ok(None);
     }
-    let rejection = Rejection::HoldEnded {
+    let why = Refusal::HoldEnded {
         how: Ending::Expired,
     };
-    Ok(old_data::expired_ledger(store, group, time_ns)?
-        .map(|place| RefusedPosting { place, rejection }))
+    Ok(old_data::expired_ledger(store, group, time_ns)?.map(|place| RefusedPosting { place, why }))
 }
 
 /// Plans at least one posting of `group`, or returns the reason to refuse the group.
@@ -122,16 +118,13 @@ pub(super) fn plan<'a, S: Store>(
         let (paid, of_parts) = match amounts(store, unwritten, family, time_ns, cluster_version)? {
             Amounts::Move { paid, of_parts } => (paid, of_parts),
             Amounts::PartsExceed => {
-                let rejection = Rejection::PartsExceedPayment;
-                return Ok(Err(RefusedPosting {
-                    place: 0,
-                    rejection,
-                }));
+                let why = Refusal::PartsExceedPayment;
+                return Ok(Err(RefusedPosting { place: 0, why }));
             }
             Amounts::OnlyParts(obstacle) => {
                 withheld.get_or_insert(RefusedPosting {
                     place: start,
-                    rejection: Rejection::OnlyPartsLeft { obstacle },
+                    why: Refusal::OnlyPartsLeft { obstacle },
                 });
                 continue;
             }
@@ -290,7 +283,7 @@ fn earlier<S: Store>(
         return Ok(Refundable::default());
     };
     Ok(Refundable {
-        whole: store.past(at)?.amount,
+        whole: store.stub(at)?.amount,
         left: left_for(store, unwritten, transfer, time_ns)?,
     })
 }

@@ -7,7 +7,7 @@ use super::terms::Posting;
 use super::unwritten::Unwritten;
 use crate::commands::lookup::account;
 use crate::fault::Fault;
-use crate::record::notes::{Role, Statement};
+use crate::record::notes::{Intent, Role};
 use crate::record::step::{Ending, Step};
 use crate::reply::Obstacle;
 use crate::store::Store;
@@ -27,8 +27,8 @@ pub(super) fn obstacle_to_parts<S: Store>(
         return Ok(None);
     };
     let is_of_dispute = matches!(
-        refund.terms.label.statement,
-        Some(Statement::Chargeback | Statement::Win)
+        refund.terms.label.intent,
+        Some(Intent::Chargeback | Intent::Win)
     );
     if is_of_dispute || moving.any(|(part, _)| part.terms.label.role != Some(Role::Fee)) {
         return Ok(Some(Obstacle::NothingForPayer));

@@ -6,20 +6,20 @@ use crate::fault::Fault;
 use crate::new_transfer::NewTransfer;
 use crate::position::Position;
 use crate::record::notes::Note;
-use crate::reply::{Rejection, TransferResult, fields};
+use crate::reply::{Refusal, TransferResult, fields};
 use crate::store::Store;
 
-const FAILED: TransferResult = TransferResult::Refused(Rejection::ChainFailed);
+const FAILED: TransferResult = TransferResult::Refused(Refusal::ChainFailed);
 
 /// Turns `results` into those of a transaction that the posting at `place` has made fail. Earlier
 /// postings stay skipped, because the id of that posting follows from them.
-pub(super) fn fail(results: &mut [TransferResult], place: usize, rejection: Rejection) {
+pub(super) fn fail(results: &mut [TransferResult], place: usize, refusal: Refusal) {
     for (other, result) in results.iter_mut().enumerate() {
         if other > place || *result != TransferResult::Skipped {
             *result = FAILED;
         }
     }
-    results[place] = TransferResult::Refused(rejection);
+    results[place] = TransferResult::Refused(refusal);
 }
 
 /// Returns the results of a transaction whose id is recorded at `first`.
@@ -45,15 +45,15 @@ pub(super) fn repeat<S: Store>(
             continue;
         };
         let refusal = if is_same {
-            store.past(at)?.refusal
+            store.stub(at)?.refusal
         } else {
             difference(store, &chain[place], id, at)?
         };
         match refusal {
             None => results[place] = TransferResult::Exists(at),
-            Some(Rejection::ChainFailed) => {}
-            Some(rejection) => {
-                fail(&mut results, place, rejection);
+            Some(Refusal::ChainFailed) => {}
+            Some(why) => {
+                fail(&mut results, place, why);
                 return Ok(results);
             }
         }
@@ -71,7 +71,7 @@ fn difference<S: Store>(
     posting: &Posting<'_>,
     id: &str,
     at: Position,
-) -> Result<Option<Rejection>, Fault> {
+) -> Result<Option<Refusal>, Fault> {
     let compared = compare(
         store,
         &NewTransfer {
@@ -80,7 +80,7 @@ fn difference<S: Store>(
         },
         at,
     )?;
-    let TransferResult::Refused(Rejection::ExistsWithDifferentFields { mut fields }) = compared
+    let TransferResult::Refused(Refusal::ExistsWithDifferentFields { mut fields }) = compared
     else {
         return Ok(None);
     };
@@ -88,5 +88,5 @@ fn difference<S: Store>(
     if posting.terms.tie == Tie::Part {
         fields &= !fields::AMOUNT;
     }
-    Ok((fields != 0).then_some(Rejection::ExistsWithDifferentFields { fields }))
+    Ok((fields != 0).then_some(Refusal::ExistsWithDifferentFields { fields }))
 }

@@ -20,7 +20,7 @@ use crate::store::{Store, parse_row};
 /// Returns the payment that `step` restores as a reversal, or `None` if it is no refund of a refund.
 pub(super) fn payment_of<S: Store>(store: &mut S, step: Step) -> Result<Option<Position>, Fault> {
     if let Step::Refund { of: refund } = step
-        && let Step::Refund { of: payment } = store.past(refund)?.step
+        && let Step::Refund { of: payment } = store.stub(refund)?.step
     {
         return Ok(Some(payment));
     }
@@ -42,7 +42,7 @@ pub(super) fn restore<S: Store>(
     at: Position,
     lacking: impl FnOnce(Position, u128) -> u128,
 ) -> Result<(), Fault> {
-    let reversal = store.past(at)?;
+    let reversal = store.stub(at)?;
     let payment =
         payment_of(store, reversal.step)?.ok_or_else(|| Fault::new("a reversal has no payment"))?;
     let left = store.referred(payment)?.left.amount;

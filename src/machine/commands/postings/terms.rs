@@ -9,7 +9,7 @@ use super::shares::Share;
 use crate::bytes::{DecodeError, Reader, from_postcard, push_postcard};
 use crate::commands::batch::{assert_ids, decode_batch, encode_with_valid_ids};
 use crate::new_transfer::NewTransfer;
-use crate::record::notes::{Label, Statement};
+use crate::record::notes::{Intent, Label};
 
 /// The relation of a posting to those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,7 +86,7 @@ pub(in crate::commands) fn decode<'a>(
 pub(super) fn hash(chain: &[Posting<'_>]) -> [u8; 16] {
     // This is room for a payment with a few parts.
     let mut bytes = Vec::with_capacity(1024);
-    let is_win = |posting: &Posting<'_>| posting.terms.label.statement == Some(Statement::Win);
+    let is_win = |posting: &Posting<'_>| posting.terms.label.intent == Some(Intent::Win);
     if chain.iter().any(is_win) {
         let mut chain = chain.to_vec();
         for Posting { terms, .. } in &mut chain {

@@ -66,7 +66,7 @@ impl Unwritten {
             && let Some(payment) = reversals::payment_of(store, transfer.step)?
         {
             let restored = self.restored.entry(payment).or_default();
-            restored.amount = restored.amount.saturating_add(store.past(at)?.amount);
+            restored.amount = restored.amount.saturating_add(store.stub(at)?.amount);
             restored.reversals = restored.reversals.saturating_add(1);
         }
         if let Some(refund) = PostedRefund::read(store, transfer, label, at)? {

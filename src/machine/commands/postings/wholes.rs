@@ -7,14 +7,14 @@ use super::terms::{Posting, Tie};
 use crate::commands::lookup::account;
 use crate::fault::Fault;
 use crate::record::step::{Ending, Step};
-use crate::reply::{Obstacle, Rejection};
+use crate::reply::{Obstacle, Refusal};
 use crate::store::Store;
 
 /// The refusal of a group.
 pub(super) struct RefusedPosting {
     /// The place in the group of the posting that causes it.
     pub place: usize,
-    pub rejection: Rejection,
+    pub why: Refusal,
 }
 
 /// Returns the refusal of a `group` that captures several holds.
@@ -57,15 +57,15 @@ pub(super) fn capture_refusal<S: Store>(
     if let Some((place, how)) = left_out.min_by_key(|(place, _)| *place)
         && !open.is_empty()
     {
-        let rejection = Rejection::LedgerLeftOut { how };
-        return Ok(Some(RefusedPosting { place, rejection }));
+        let why = Refusal::LedgerLeftOut { how };
+        return Ok(Some(RefusedPosting { place, why }));
     }
     let is_fixed_part =
         |posting: &Posting<'_>| posting.terms.tie == Tie::Part && posting.transfer.amount > 0;
     Ok(match open[..] {
         [place, _, ..] if group.iter().any(is_fixed_part) => Some(RefusedPosting {
             place,
-            rejection: Rejection::FixedPartRepeated,
+            why: Refusal::FixedPartRepeated,
         }),
         _ => None,
     })

@@ -177,7 +177,7 @@ impl Op {
     }
 
     /// Returns the cluster version that this operation needs.
-    pub(super) fn level(&self) -> u8 {
+    pub(super) fn cluster_version(&self) -> u8 {
         match self {
             Op::PutBytes { .. } => since::BYTE_KEYS,
             Op::Put { key, .. } if is_long_key(key) => since::BYTE_KEYS,

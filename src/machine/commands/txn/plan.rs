@@ -18,7 +18,7 @@ use crate::commands::work::{self, Allowance, Effort};
 use crate::fault::Fault;
 use crate::key_range::KeyRange;
 use crate::record::keys::{KeyRow, KvMeta, ModIndex};
-use crate::reply::{Done, Rejection};
+use crate::reply::{Done, Refusal};
 use crate::store::Store;
 
 /// Maximum number of keys that a transaction compares, reads and removes. No other entry is applied meanwhile.
@@ -48,8 +48,8 @@ pub(super) struct TxnPlan<'s, S> {
 }
 
 /// Takes `used` from the budget `left`.
-fn spend(left: &mut usize, used: usize) -> Result<(), Rejection> {
-    *left = left.checked_sub(used).ok_or(Rejection::TxnTooLarge)?;
+fn spend(left: &mut usize, used: usize) -> Result<(), Refusal> {
+    *left = left.checked_sub(used).ok_or(Refusal::TxnTooLarge)?;
     Ok(())
 }
 
@@ -105,7 +105,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
             }
         }
         if Op::collide(&Vec::from_iter(path.iter().map(|(op, _)| *op))) {
-            return Err(Rejection::DuplicateKey.into());
+            return Err(Refusal::DuplicateKey.into());
         }
         let each = path.into_iter().map(|(op, holds)| match op {
             Op::If(..) | Op::Skip(_) | Op::Recall(_) => Ok(Done::If(holds)),
@@ -273,11 +273,11 @@ impl<'s, S: Store> TxnPlan<'s, S> {
             .map(|(_, meta)| meta);
         let present = old.map(|meta| meta.revisions.lease);
         let lease = match lease {
-            Attach::Keep => present.ok_or(Rejection::KeyNotFound)?,
+            Attach::Keep => present.ok_or(Refusal::KeyNotFound)?,
             Attach::To(0) => 0,
             Attach::To(id) => match Lease::find(self.store, id, self.sender)? {
                 Some(lease) if !lease.is_own || present == Some(id) => id,
-                _ => return Err(Rejection::LeaseNotFound.into()),
+                _ => return Err(Refusal::LeaseNotFound.into()),
             },
             Attach::Own(ttl) => {
                 let salt = self.granted.len() as u64;
@@ -294,7 +294,7 @@ impl<'s, S: Store> TxnPlan<'s, S> {
                 spend(&mut self.bytes_left, value.len())?;
                 value
             }
-            (None, None) => return Err(Rejection::KeyNotFound.into()),
+            (None, None) => return Err(Refusal::KeyNotFound.into()),
         };
         let previous = old
             .filter(|_| previous)

@@ -61,10 +61,10 @@ impl Keys {
             .replies
     }
 
-    fn run(&mut self, command: KeyCommand) -> Result<(u64, Vec<Done>), Rejection> {
+    fn run(&mut self, command: KeyCommand) -> Result<(u64, Vec<Done>), Refusal> {
         match self.entry(&[Command::Keys(command)]).remove(0) {
             Reply::Keys { revision, results } => Ok((revision, results)),
-            Reply::Rejected(rejection) => Err(rejection),
+            Reply::Refused(refusal) => Err(refusal),
             other => panic!("{other:?}"),
         }
     }
@@ -212,15 +212,15 @@ fn a_refused_transaction_changes_nothing() {
     let large = vec![0; VALUE_LEN_MAX];
     keys.entry(&[put("large/1", &large), put("large/2", &large)]);
     let records = keys.memory.journal().count();
-    for (last, rejection) in [
-        (write("b", Attach::To(7)), Rejection::LeaseNotFound),
-        (write("b", Attach::Keep), Rejection::KeyNotFound),
-        (write("a", PLAIN), Rejection::DuplicateKey),
-        (remove("a"), Rejection::DuplicateKey),
-        (get("large/"), Rejection::TxnTooLarge),
+    for (last, refusal) in [
+        (write("b", Attach::To(7)), Refusal::LeaseNotFound),
+        (write("b", Attach::Keep), Refusal::KeyNotFound),
+        (write("a", PLAIN), Refusal::DuplicateKey),
+        (remove("a"), Refusal::DuplicateKey),
+        (get("large/"), Refusal::TxnTooLarge),
     ] {
         let ops = vec![write("a", Attach::Own(5)), remove("old"), last];
-        assert_eq!(keys.run(KeyCommand::Txn(ops)), Err(rejection));
+        assert_eq!(keys.run(KeyCommand::Txn(ops)), Err(refusal));
     }
     assert_eq!(keys.memory.journal().count(), records);
     assert!(
@@ -236,7 +236,7 @@ fn a_lease_outlives_its_ttl_and_every_outage() {
     keys.run(KeyCommand::Grant { id: 7, ttl: 5 }).unwrap();
     assert_eq!(
         keys.run(KeyCommand::Grant { id: 7, ttl: 9 }),
-        Err(Rejection::LeaseExists)
+        Err(Refusal::LeaseExists)
     );
     let ops = ["a", "b", "freed"].map(|key| write(key, Attach::To(7)));
     keys.run(KeyCommand::Txn(ops.to_vec())).unwrap();
@@ -251,10 +251,7 @@ fn a_lease_outlives_its_ttl_and_every_outage() {
     keys.idle(1500);
     let left = ["a", "b", "freed"].map(|key| keys.revisions(key).is_some());
     assert_eq!((left, keys.lease_rows()), ([false, false, true], 0));
-    assert_eq!(
-        keys.run(KeyCommand::Renew(7)),
-        Err(Rejection::LeaseNotFound)
-    );
+    assert_eq!(keys.run(KeyCommand::Renew(7)), Err(Refusal::LeaseNotFound));
     assert_eq!(keys.run(KeyCommand::Txn(vec![])), Ok((4, vec![])));
     assert_eq!(next_due(&mut keys.memory, 0).unwrap(), None);
 }
@@ -269,7 +266,7 @@ fn the_lease_of_one_key_ends_with_its_value() {
     }
     let id = keys.memory.value("a").unwrap().0.revisions.lease;
     let other = KeyCommand::Txn(vec![write("b", Attach::To(id))]);
-    assert_eq!(keys.run(other), Err(Rejection::LeaseNotFound));
+    assert_eq!(keys.run(other), Err(Refusal::LeaseNotFound));
     keys.entry(&[put("a", b"")]);
     assert_eq!(keys.lease_rows(), 0);
 }
@@ -286,7 +283,7 @@ fn a_lease_with_many_keys_ends_in_steps_without_a_pause() {
     keys.run(KeyCommand::Revoke(7)).unwrap();
     assert_eq!(count(&mut keys), 1500);
     let late = KeyCommand::Txn(vec![write("late", Attach::To(7))]);
-    assert_eq!(keys.run(late), Err(Rejection::LeaseNotFound));
+    assert_eq!(keys.run(late), Err(Refusal::LeaseNotFound));
     keys.idle(1);
     assert_eq!((count(&mut keys), keys.lease_rows()), (0, 0));
 }
@@ -333,7 +330,7 @@ fn a_transaction_removes_a_limited_number_of_keys() {
     let names: Vec<_> = (0..=TXN_KEYS_MAX).map(|key| format!("k/{key}")).collect();
     keys.entry(&Vec::from_iter(names.iter().map(|key| put(key, b""))));
     let all = || KeyCommand::Txn(vec![remove("k/")]);
-    assert_eq!(keys.run(all()), Err(Rejection::TxnTooLarge));
+    assert_eq!(keys.run(all()), Err(Refusal::TxnTooLarge));
     keys.entry(&[delete("k/0")]);
     assert_eq!(keys.run(all()).unwrap().1, [Done::Deleted(100_000, vec![])]);
 }
@@ -347,7 +344,7 @@ fn a_full_entry_refuses_transactions_and_leaves_the_keys_of_leases_to_the_next_o
     let mut commands = vec![put("a", b""); RECORDS_MAX as usize];
     let last = [KeyCommand::Revoke(7), KeyCommand::Txn(vec![remove("old")])];
     commands.extend(last.map(Command::Keys));
-    let refused = Reply::Rejected(Rejection::TxnTooLarge);
+    let refused = Reply::Refused(Refusal::TxnTooLarge);
     assert_eq!(keys.entry(&commands).pop(), Some(refused));
     assert!(
         keys.revisions("old")
@@ -397,9 +394,9 @@ fn from(name: &str, effort: Effort, command: KeyCommand) -> Command<'static> {
     })
 }
 
-fn refusals(replies: Vec<Reply>) -> Vec<Option<Rejection>> {
+fn refusals(replies: Vec<Reply>) -> Vec<Option<Refusal>> {
     let refusal = |reply| match reply {
-        Reply::Rejected(rejection) => Some(rejection),
+        Reply::Refused(why) => Some(why),
         _ => None,
     };
     replies.into_iter().map(refusal).collect()
@@ -413,7 +410,7 @@ fn visits(count: usize) -> KeyCommand {
 
 #[test]
 fn the_work_of_a_transaction_is_limited_only_from_version_4_on() {
-    for (version, refusal) in [(3, None), (4, Some(Rejection::TxnTooLarge))] {
+    for (version, refusal) in [(3, None), (4, Some(Refusal::TxnTooLarge))] {
         let mut keys = Keys::at_version(version);
         keys.entry(&[put("large", &vec![0; VALUE_LEN_MAX])]);
         assert_eq!(keys.run(visits(255)).err(), None);
@@ -434,7 +431,7 @@ fn transactions_share_the_budget_of_their_entry_and_leave_room_for_ordinary_writ
     ));
     let mut wanted = [None; 15];
     for deferred in [1, 12, 13] {
-        wanted[deferred] = Some(Rejection::Deferred);
+        wanted[deferred] = Some(Refusal::Deferred);
     }
     assert_eq!(refusals(keys.entry(&commands)), wanted);
 }
@@ -456,7 +453,7 @@ fn a_deferred_transaction_keeps_its_idempotency_key() {
         })
     }));
     let [
-        Reply::Rejected(Rejection::Deferred),
+        Reply::Refused(Refusal::Deferred),
         Reply::Keys { .. },
         Reply::Replayed(_),
     ] = replies[..]
@@ -494,10 +491,7 @@ fn an_owner_has_a_limited_number_of_leases_and_others_do_not_find_them() {
     let row = Record::Row(&Owner::named("a").count_key(), Some(&count));
     keys.memory.follow_records(3, SECOND_NS, &[row]).unwrap();
     let grant = |id| KeyCommand::Grant { id, ttl: 5 };
-    let (full, absent) = (
-        Some(Rejection::TooManyLeases),
-        Some(Rejection::LeaseNotFound),
-    );
+    let (full, absent) = (Some(Refusal::TooManyLeases), Some(Refusal::LeaseNotFound));
     for (name, command, refusal) in [
         ("a", grant(1), None),
         ("a", grant(2), full),
@@ -561,22 +555,22 @@ fn a_raise_compacts_the_earlier_revisions_and_can_be_repeated() {
     }
     assert_eq!(keys.memory.journal().count(), records);
     let recalled = [499, 500].map(|at| keys.run(KeyCommand::Txn(vec![Op::Recall(at)])).err());
-    assert_eq!(recalled, [Some(Rejection::Compacted), None]);
-    assert_eq!(Command::Keys(raise(500)).level(), 4);
+    assert_eq!(recalled, [Some(Refusal::Compacted), None]);
+    assert_eq!(Command::Keys(raise(500)).cluster_version(), 4);
     assert!(raise(1 << 62).check().is_err());
 }
 
 #[test]
 fn a_value_above_1_mib_needs_version_4() {
     let txn = |len| KeyCommand::Txn(vec![get("a"), write_zeros("a", len, PLAIN)]);
-    let levels = |len| {
+    let versions = |len| {
         [
-            put("a", &vec![0; len]).level(),
-            Command::Keys(txn(len)).level(),
+            put("a", &vec![0; len]).cluster_version(),
+            Command::Keys(txn(len)).cluster_version(),
         ]
     };
-    assert_eq!(levels(VALUE_LEN_MAX), [2, 3]);
-    assert_eq!(levels(VALUE_LEN_MAX + 1), [4, 4]);
+    assert_eq!(versions(VALUE_LEN_MAX), [2, 3]);
+    assert_eq!(versions(VALUE_LEN_MAX + 1), [4, 4]);
     assert!(txn(LARGE_VALUE_LEN_MAX + 1).check().is_err());
 }
 
@@ -633,7 +627,7 @@ fn the_copies_of_an_entry_are_limited_and_only_a_large_transaction_loses_some() 
         put(ACCESS_KEY, b""),
     ]);
     let mut wanted = [None; 23];
-    wanted[18..20].fill(Some(Rejection::Deferred));
+    wanted[18..20].fill(Some(Refusal::Deferred));
     assert_eq!(refusals(keys.entry(&commands)), wanted);
     assert_eq!(keys.copies(), 16 + 16 + 1);
     assert_eq!(refusals(keys.entry(&commands[18..20])), [None; 2]);
@@ -679,7 +673,7 @@ fn small_transactions_are_deferred_after_16_mib_of_copies() {
     let mut commands = Vec::from_iter(names.iter().map(|key| small(remove(key))));
     commands.extend([write("new", PLAIN), get("old")].map(small));
     let mut wanted = vec![None; 1027];
-    wanted[1024] = Some(Rejection::Deferred);
+    wanted[1024] = Some(Refusal::Deferred);
     assert_eq!(refusals(keys.entry(&commands)), wanted);
     assert_eq!(keys.copies(), 1024);
     assert_eq!(refusals(keys.entry(&commands[1024..1025])), [None]);

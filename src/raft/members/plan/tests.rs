@@ -65,7 +65,7 @@ fn with_members(change: impl Fn(u64, &mut Member)) -> Metrics {
 }
 
 /// Plans a change while every member that answers is healthy.
-fn planned(now: &Metrics, change: &MemberChange) -> Result<Plan, MemberError> {
+fn planned(now: &Metrics, change: &MemberChange) -> Result<NextStep, MemberError> {
     plan(now, change, |id| match contact::last_response(now, id) {
         None if id != now.id => Fitness::Silent,
         _ => Fitness::Current,
@@ -74,7 +74,7 @@ fn planned(now: &Metrics, change: &MemberChange) -> Result<Plan, MemberError> {
 
 fn proposed(now: &Metrics, change: &MemberChange) -> (Changes, bool) {
     match planned(now, change).unwrap() {
-        Plan::Propose(proposal) => {
+        NextStep::Propose(proposal) => {
             assert_eq!(proposal.decided_on, *now.membership_config.log_id());
             (proposal.changes, proposal.retain)
         }
@@ -123,7 +123,7 @@ fn a_new_node_joins_without_a_vote_and_under_an_id_above_all() {
         proposed(&healthy(), &add(5)),
         (ChangeMembers::AddNodes(nodes), true)
     );
-    assert!(matches!(planned(&healthy(), &add(4)), Ok(Plan::Done)));
+    assert!(matches!(planned(&healthy(), &add(4)), Ok(NextStep::Done)));
     let slip = refused(&healthy(), &add(6 + ids::LEAP_MAX));
     assert!(slip.to_string().contains("far above"), "{slip}");
     proposed(&healthy(), &add(5 + ids::LEAP_MAX));
@@ -195,7 +195,10 @@ fn a_node_gets_a_vote_once_it_has_nearly_all_of_the_log_and_answers() {
         proposed(&healthy(), &promote(4)),
         (ChangeMembers::AddVoterIds(ids), true)
     );
-    assert!(matches!(planned(&healthy(), &promote(3)), Ok(Plan::Done)));
+    assert!(matches!(
+        planned(&healthy(), &promote(3)),
+        Ok(NextStep::Done)
+    ));
     assert!(matches!(
         refused(&healthy(), &promote(9)),
         MemberError::NoSuchMember(9)
@@ -298,7 +301,7 @@ fn a_voter_is_replaced_in_one_change_and_goes() {
     ]);
     assert_eq!((changes, retain), (expected, false));
     let done = leader(&[&[1, 3, 4]], &[], &[3, 4]);
-    assert!(matches!(planned(&done, &replace(2, 4)), Ok(Plan::Done)));
+    assert!(matches!(planned(&done, &replace(2, 4)), Ok(NextStep::Done)));
     assert!(matches!(
         refused(&healthy(), &replace(4, 4)),
         MemberError::NoVoter(4)
@@ -334,7 +337,10 @@ fn a_replica_gets_no_vote_even_if_that_is_forced() {
 fn a_leader_hands_over_before_it_loses_its_vote() {
     for change in [demote(1, false), remove(1, false), replace(1, 4)] {
         let planned = planned(&healthy(), &change).unwrap();
-        assert!(matches!(planned, Plan::HandOver), "{change:?}: {planned:?}");
+        assert!(
+            matches!(planned, NextStep::HandOver),
+            "{change:?}: {planned:?}"
+        );
     }
 }
 
@@ -361,7 +367,10 @@ fn the_memory_of_the_largest_id_outlives_its_node() {
     let mut now = healthy();
     now.membership_config = Arc::new(stored);
     assert!(matches!(refused(&now, &add(4)), MemberError::IdUsed(_)));
-    assert!(matches!(planned(&now, &remove(4, false)), Ok(Plan::Done)));
+    assert!(matches!(
+        planned(&now, &remove(4, false)),
+        Ok(NextStep::Done)
+    ));
     // Another member takes over the record when the member that keeps it leaves.
     now.id = 2;
     let (changes, _) = proposed(&now, &remove(1, false));

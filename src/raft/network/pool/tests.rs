@@ -56,8 +56,12 @@ fn pool() -> (Arc<Pool<Scripted>>, Peer) {
 }
 
 async fn call(pool: &Arc<Pool<Scripted>>) -> Result<Bytes, CallError> {
-    let answer = pool.call(Call::Level, Bytes::new(), CallLimits::both(PATIENCE));
-    Ok(answer.await?.body)
+    let response = pool.call(
+        Call::ClusterVersion,
+        Bytes::new(),
+        CallLimits::both(PATIENCE),
+    );
+    Ok(response.await?.body)
 }
 
 async fn read_request(connection: &mut DuplexStream) {
@@ -134,7 +138,7 @@ async fn an_attempt_that_hangs_does_not_hinder_a_new_one() {
 #[tokio::test]
 async fn a_call_is_repeated_after_the_end_of_an_old_connection_but_not_of_a_new_one() {
     let (pool, mut peer) = pool();
-    pool.keep_spares(1, (Call::Level, &Bytes::new()));
+    pool.keep_spares(1, (Call::ClusterVersion, &Bytes::new()));
     let old = peer.accept().await;
     wait_for_idle(&pool, 1).await;
     let closing = async {
@@ -164,7 +168,7 @@ async fn a_timeout_closes_the_connection_and_doubles_the_limit() {
         connection: PATIENCE,
         response: pool.limit(),
     };
-    let calling = pool.call(Call::Level, Bytes::new(), limits);
+    let calling = pool.call(Call::ClusterVersion, Bytes::new(), limits);
     let (response, mut silent) = tokio::join!(calling, peer.accept());
     assert_eq!(response.unwrap_err(), CallError::Timeout(lease));
     assert_eq!(pool.limit(), lease * 2);
@@ -175,7 +179,7 @@ async fn a_timeout_closes_the_connection_and_doubles_the_limit() {
 #[tokio::test]
 async fn spares_are_opened_and_tested_and_other_idle_connections_are_closed() {
     let (pool, mut peer) = pool();
-    let keep = |spares| pool.keep_spares(spares, (Call::Level, &Bytes::new()));
+    let keep = |spares| pool.keep_spares(spares, (Call::ClusterVersion, &Bytes::new()));
     keep(2);
     keep(2);
     let mut surplus = peer.accept().await;
@@ -203,7 +207,7 @@ fn hedging_pools() -> (Pools<Scripted>, Peer) {
 
 /// Gives `pool` a spare connection, and returns the end of the peer.
 async fn spare(pool: &Arc<Pool<Scripted>>, peer: &mut Peer) -> DuplexStream {
-    pool.keep_spares(1, (Call::Level, &Bytes::new()));
+    pool.keep_spares(1, (Call::ClusterVersion, &Bytes::new()));
     let connection = peer.accept().await;
     wait_for_idle(pool, 1).await;
     connection

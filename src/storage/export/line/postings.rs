@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_machine::notes::{ByPosition, Note, Source, Statement};
+use quorate_machine::notes::{ByPosition, Intent, Note, Source};
 use quorate_machine::postings::{Posting, PostingTerms, SHARE_PLACES, Share};
 use quorate_machine::store::parse_row;
 use quorate_machine::{Command, Fault, Record, decimal};
@@ -70,11 +70,11 @@ pub(super) fn describe(terms: &PostingTerms, value: &mut Value) {
             value[flag] = json!(true);
         }
     }
-    match terms.label.statement {
+    match terms.label.intent {
         None => {}
-        Some(Statement::Chargeback) => value["chargeback"] = json!(true),
-        Some(Statement::NoChargeback) => value["chargeback"] = json!(false),
-        Some(Statement::Win) => value["dispute"] = json!("won"),
+        Some(Intent::Chargeback) => value["chargeback"] = json!(true),
+        Some(Intent::NoChargeback) => value["chargeback"] = json!(false),
+        Some(Intent::Win) => value["dispute"] = json!("won"),
     }
     match terms.label.source {
         Source::Available => {}

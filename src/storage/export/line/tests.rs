@@ -30,7 +30,7 @@ fn a_conditional_put_that_may_be_deferred_gets_no_reason_from_the_records() {
     };
     let earlier = memory.journal().count();
     let exact = apply(&mut memory, &last).unwrap();
-    assert_eq!(exact[16].code, Some(Rejection::Deferred.code()));
+    assert_eq!(exact[16].code, Some(Refusal::Deferred.code()));
     let records = memory.journal().skip(earlier);
     let records = Vec::from_iter(records.map(|(_, bytes)| Record::decode(bytes).unwrap()));
     let paired = pair(&last, 0, &records, &|number| Ok(number.to_string())).unwrap();

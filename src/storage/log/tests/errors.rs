@@ -89,7 +89,7 @@ fn a_sync_mark_that_cannot_be_synced_fails_the_log_as_a_write_would() {
         Box::new(move |result| send.send(result.is_err()).unwrap()),
     );
     disk.fail_at(disk.operations());
-    assert!(writer.sync_witness().is_err());
+    assert!(writer.sync_mark().is_err());
     assert_eq!(told.try_recv(), Ok(true), "who waits is told");
     assert_eq!(log.poisoned(), Some("injected disk error".to_owned()));
 }

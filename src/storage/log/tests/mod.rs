@@ -38,7 +38,7 @@ fn small() -> LogOptions {
     LogOptions {
         segment_bytes: 5 * 4096,
         cache_bytes: 0,
-        witness_sync: Duration::from_secs(3600),
+        mark_sync: Duration::from_secs(3600),
     }
 }
 

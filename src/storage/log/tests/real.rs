@@ -9,7 +9,7 @@ fn options() -> LogOptions {
     LogOptions {
         segment_bytes: 64 << 10,
         cache_bytes: 20_000,
-        witness_sync: Duration::from_millis(5),
+        mark_sync: Duration::from_millis(5),
     }
 }
 

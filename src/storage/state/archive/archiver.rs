@@ -1,5 +1,5 @@
 //! Keeps the journal within its retention limits. The leader proposes truncations
-//! ([`State::next_cut`](crate::state::State::next_cut)), and the [`Archiver`] of each node then
+//! ([`State::next_truncation`](crate::state::State::next_truncation)), and the [`Archiver`] of each node then
 //! archives the entries up to there. Old values of keys disappear. Ledger records move to a period
 //! file, and leave transfer stubs behind.
 //!
@@ -26,7 +26,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorate_machine::mutants::{self, Mutant};
 use quorate_machine::{
-    Fault, Position, Record, WINDOW_KEY, Window, cuts_after, parse_cut_key, since,
+    Fault, Position, RETENTION_KEY, Record, Retention, parse_truncation_key, since,
+    truncations_after,
 };
 
 use super::periods::{Block, Period, Stored, Writer};
@@ -50,11 +51,11 @@ const NICE: i32 = 10;
 
 /// The retention limits of the journal, and how far a node has archived it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Retention {
+pub struct RetentionStatus {
     /// Log index of the state that these values describe.
     pub index: u64,
     /// Limits of the journal.
-    pub window: Window,
+    pub limits: Retention,
     /// Log index of the last archived entry, or 0.
     pub floor: u64,
     /// Log time of the last archived entry, in nanoseconds since 1970, or 0.
@@ -66,33 +67,33 @@ pub struct Retention {
     pub journal_bytes: u64,
 }
 
-impl Retention {
+impl RetentionStatus {
     /// Returns the number of bytes by which the journal exceeds its size limit.
     pub fn backlog_bytes(&self) -> u64 {
-        match self.window.age_ns {
-            Window::FOREVER => 0,
-            _ => self.journal_bytes.saturating_sub(self.window.bytes),
+        match self.limits.age_ns {
+            Retention::FOREVER => 0,
+            _ => self.journal_bytes.saturating_sub(self.limits.bytes),
         }
     }
 }
 
 impl Core {
     /// Returns the retention limits, and how far this node has archived the journal.
-    pub fn retention(&self) -> Result<Retention, Fault> {
+    pub fn retention(&self) -> Result<RetentionStatus, Fault> {
         let floor = self.catalog.floor();
         let in_table =
             self.journal_bytes(floor.index, u64::MAX) + self.db.unflushed_bytes(Table::Journal)?;
         let live = self.read()?;
         let recent = live.overlay.entries.values();
         let journal_bytes = in_table + recent.map(|rows| rows.bytes() as u64).sum::<u64>();
-        let [from, to] = cuts_after(floor.index);
+        let [from, to] = truncations_after(floor.index);
         let next = self.auxiliary_rows(&live, &from, &to, 1)?;
-        Ok(Retention {
+        Ok(RetentionStatus {
             index: live.index,
-            window: Window::of(self.auxiliary_row(&live, WINDOW_KEY)?.as_deref())?,
+            limits: Retention::of(self.auxiliary_row(&live, RETENTION_KEY)?.as_deref())?,
             floor: floor.index,
             floor_ns: floor.progress.time_ns,
-            pending: next.first().and_then(|(key, _)| parse_cut_key(key)),
+            pending: next.first().and_then(|(key, _)| parse_truncation_key(key)),
             journal_bytes,
         })
     }
@@ -164,7 +165,8 @@ impl Archiver {
         let retention = self.core.retention()?;
         let is_archived = match retention.pending {
             Some(last)
-                if self.flusher.catch_up_to(last)? || mutants::on(Mutant::FloorBeforeSeal) =>
+                if self.flusher.catch_up_to(last)?
+                    || mutants::on(Mutant::FloorBeforeIndexFlush) =>
             {
                 self.archive(last, retention.backlog_bytes(), goes_on)?
             }
@@ -505,7 +507,7 @@ impl<'a> PeriodScan<'a> {
             progress, replies, ..
         } = &mut self.floor;
         match record {
-            Record::Answered(_) => {
+            Record::ReplyStored(_) => {
                 replies.count += 1;
                 // An idempotency key can outlive the retention of its entry, and a repetition must still get the same reply.
                 if self.forgotten < Some(at) {
@@ -513,7 +515,7 @@ impl<'a> PeriodScan<'a> {
                     self.replies.put(&key, &checksummed(&key, &[bytes]))?;
                 }
             }
-            Record::AnswerForgotten(old) => {
+            Record::ReplyForgotten(old) => {
                 (replies.count, replies.forgotten) =
                     (replies.count.saturating_sub(1), Some(old.at));
             }

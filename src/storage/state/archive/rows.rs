@@ -1,6 +1,6 @@
 //! Reads of the archived part of the journal. Two kinds of rows stay of it, in [`Table::History`]:
 //!
-//! - A *stub row* has an item for each record in one block of a period file: the [`Past`] of a
+//! - A *stub row* has an item for each record in one block of a period file: the [`TransferStub`] of a
 //!   transfer, the authors of an entry, and nothing for other records. Before them is the place of
 //!   the block. Stub rows stay for ever.
 //! - A *kept reply* is the record of a reply to a command with an idempotency key. It stays until
@@ -10,7 +10,7 @@
 //! interrupted archiving, and are ignored.
 
 use quorate_machine::mutants::{self, Mutant};
-use quorate_machine::{Fault, Past, Position, Record, Step};
+use quorate_machine::{Fault, Position, Record, Step, TransferStub};
 use serde::{Deserialize, Serialize};
 
 use super::periods::{Block, BlockAt, Item, Period, Stored};
@@ -21,26 +21,26 @@ use crate::state::read_fault::ReadFault;
 
 /// An item of a stub row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Stub {
+pub enum PackedStub {
     /// The record is not a transfer.
     Nothing,
     /// Accounts, amount and code of a posted transfer that has nothing else.
     Plain([u64; 2], u128, u32),
     /// Any other transfer.
-    Other(Box<Past>),
+    Other(Box<TransferStub>),
     /// A hold with its id, which the list of open holds needs.
-    Hold(Box<Past>, String),
+    Hold(Box<TransferStub>, String),
     /// The whole record with the authors of an entry.
     Authors(Vec<u8>),
 }
 
-/// A [`Stub`] that is only written. It has the same encoding, and needs no memory of its own.
+/// A [`PackedStub`] that is only written. It has the same encoding, and needs no memory of its own.
 #[derive(Debug, Serialize)]
 pub enum NewStub<'a> {
     Nothing,
     Plain([u64; 2], u128, u32),
-    Other(Past),
-    Hold(Past, &'a str),
+    Other(TransferStub),
+    Hold(TransferStub, &'a str),
     Authors(&'a [u8]),
 }
 
@@ -58,61 +58,61 @@ impl<'a> NewStub<'a> {
         if let Record::LedgerAuthors(_) = record {
             return NewStub::Authors(bytes);
         }
-        let Some(mut past) = Past::of_record(record) else {
+        let Some(mut stub) = TransferStub::of_record(record) else {
             return NewStub::Nothing;
         };
         if mutants::on(Mutant::RefusalNotKept) {
-            past.refusal = None;
+            stub.refusal = None;
         }
         match record.transfer() {
-            Some(hold) if keeps_ids && matches!(past.step, Step::Hold { .. }) => {
-                NewStub::Hold(past, hold.id)
+            Some(hold) if keeps_ids && matches!(stub.step, Step::Hold { .. }) => {
+                NewStub::Hold(stub, hold.id)
             }
-            _ => NewStub::Other(past),
+            _ => NewStub::Other(stub),
         }
     }
 }
 
-impl Stub {
+impl PackedStub {
     /// Returns what stays of `record` if holds do not keep their ids.
-    pub fn of(record: &Record<'_>) -> Stub {
-        Stub::new(record, false)
+    pub fn of(record: &Record<'_>) -> PackedStub {
+        PackedStub::new(record, false)
     }
 
-    fn new(record: &Record<'_>, keeps_ids: bool) -> Stub {
+    fn new(record: &Record<'_>, keeps_ids: bool) -> PackedStub {
         match NewStub::of(record, &[], keeps_ids) {
-            NewStub::Nothing => Stub::Nothing,
-            NewStub::Plain(accounts, amount, code) => Stub::Plain(accounts, amount, code),
-            NewStub::Other(past) => Stub::Other(Box::new(past)),
-            NewStub::Hold(past, id) => Stub::Hold(Box::new(past), id.to_owned()),
+            NewStub::Nothing => PackedStub::Nothing,
+            NewStub::Plain(accounts, amount, code) => PackedStub::Plain(accounts, amount, code),
+            NewStub::Other(stub) => PackedStub::Other(Box::new(stub)),
+            NewStub::Hold(stub, id) => PackedStub::Hold(Box::new(stub), id.to_owned()),
             NewStub::Authors(_) => {
                 let mut bytes = Vec::new();
                 record.encode(&mut bytes);
-                Stub::Authors(bytes)
+                PackedStub::Authors(bytes)
             }
         }
     }
 
     /// Returns whether this is what stays of `record`.
     pub fn fits(&self, record: &Record<'_>) -> bool {
-        *self == Stub::new(record, true) || *self == Stub::of(record)
+        *self == PackedStub::new(record, true) || *self == PackedStub::of(record)
     }
 
     /// Returns the transfer, if the record is one.
-    pub fn past(&self) -> Option<Past> {
+    pub fn unpack(&self) -> Option<TransferStub> {
         match *self {
-            Stub::Nothing | Stub::Authors(_) => None,
-            Stub::Hold(ref past, ref id) => Some(Past {
+            PackedStub::Nothing | PackedStub::Authors(_) => None,
+            PackedStub::Hold(ref stub, ref id) => Some(TransferStub {
                 id: Some(id.clone()),
-                ..Past::clone(past)
+                ..TransferStub::clone(stub)
             }),
-            Stub::Plain(accounts, amount, code) => Some(Past {
+            PackedStub::Plain(accounts, amount, code) => Some(TransferStub {
                 accounts,
                 amount,
                 code,
-                ..Past::default()
+                ..TransferStub::default()
             }),
-            Stub::Other(ref past) => Some(Past::clone(past)),
+            PackedStub::Other(ref stub) => Some(TransferStub::clone(stub)),
         }
     }
 }
@@ -122,7 +122,7 @@ impl Stub {
 pub struct StubRow {
     /// Place of the whole records in the period file.
     pub place: BlockAt,
-    pub items: Vec<Item<Stub>>,
+    pub items: Vec<Item<PackedStub>>,
 }
 
 impl StubRow {
@@ -225,7 +225,7 @@ pub enum Found<'a> {
     /// The record is in the journal or in a period file.
     Whole(Record<'a>),
     /// The record is a transfer in the file of this period, which the node cannot reach.
-    Archived(Past, &'a Period),
+    Archived(TransferStub, &'a Period),
 }
 
 impl Found<'_> {
@@ -233,7 +233,7 @@ impl Found<'_> {
     pub fn record(&self) -> Record<'_> {
         match self {
             Found::Whole(record) => *record,
-            Found::Archived(past, _) => past.as_record(),
+            Found::Archived(stub, _) => stub.as_record(),
         }
     }
 }
@@ -281,8 +281,10 @@ impl Core {
             let (at, time_ns, stub) = &row.items[place];
             let found = match &stored {
                 Some(stored) => stored[place].2.record().map(Found::Whole),
-                None if *stub == Stub::Nothing => return Err(period.archived().into()),
-                None => stub.past().map(|past| Found::Archived(past, &period)),
+                None if *stub == PackedStub::Nothing => return Err(period.archived().into()),
+                None => stub
+                    .unpack()
+                    .map(|unpacked| Found::Archived(unpacked, &period)),
             };
             each(*at, *time_ns, self.db.intact(Table::History, what, found)?)?;
             count += 1;
@@ -297,20 +299,26 @@ mod tests {
 
     #[test]
     fn a_new_stub_has_the_bytes_of_a_stub() {
-        let past = || Past {
+        let past = || TransferStub {
             amount: 300,
-            ..Past::default()
+            ..TransferStub::default()
         };
         let (boxed, id) = (|| Box::new(past()), "hold");
         for (new, stub) in [
-            (NewStub::Nothing, Stub::Nothing),
+            (NewStub::Nothing, PackedStub::Nothing),
             (
                 NewStub::Plain([1, 200], 70_000, 1 << 30),
-                Stub::Plain([1, 200], 70_000, 1 << 30),
+                PackedStub::Plain([1, 200], 70_000, 1 << 30),
             ),
-            (NewStub::Other(past()), Stub::Other(boxed())),
-            (NewStub::Hold(past(), id), Stub::Hold(boxed(), id.into())),
-            (NewStub::Authors(&[1, 200]), Stub::Authors(vec![1, 200])),
+            (NewStub::Other(past()), PackedStub::Other(boxed())),
+            (
+                NewStub::Hold(past(), id),
+                PackedStub::Hold(boxed(), id.into()),
+            ),
+            (
+                NewStub::Authors(&[1, 200]),
+                PackedStub::Authors(vec![1, 200]),
+            ),
         ] {
             let mut block = Block::default();
             block.push(after(0), 5, &new);

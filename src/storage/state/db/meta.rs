@@ -84,7 +84,7 @@ pub struct AppliedRow {
 ///
 /// `quorate verify` prints the name of this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AnswersRow {
+pub struct RepliesRow {
     /// Number of stored replies.
     pub count: u64,
     /// Journal position of the reply that was removed last. All earlier replies were removed before
@@ -233,7 +233,7 @@ pub struct Floor {
     /// Progress after this entry.
     pub progress: Progress,
     /// Summary of the stored replies after this entry.
-    pub replies: AnswersRow,
+    pub replies: RepliesRow,
 }
 
 impl MetaRow for Floor {
@@ -248,7 +248,7 @@ impl MetaRow for AppliedRow {
     const KEY: &'static str = "applied";
 }
 
-impl MetaRow for AnswersRow {
+impl MetaRow for RepliesRow {
     const KEY: &'static str = "answers";
 }
 

@@ -20,7 +20,7 @@ const UNSEEN: [Mutant; 5] = [
     Mutant::DamageBelieved,
     Mutant::FilterBitLost,
     Mutant::KeysNotInSnapshot,
-    Mutant::SealedForgotten,
+    Mutant::FlushedForgotten,
     Mutant::TransferPostedAgain,
 ];
 

@@ -18,7 +18,7 @@ use super::live::{LedgerState, Live};
 use super::overlay::RepliesOverlay;
 use crate::state::db::anchors::{Anchor, ChangeSummary};
 use crate::state::db::layout::{AccountFixed, KvCell, LedgerFixed};
-use crate::state::db::meta::AnswersRow;
+use crate::state::db::meta::RepliesRow;
 use crate::state::db::{Db, table_checksum};
 
 /// Selects the parts of the state that [`Live::derive`] updates.
@@ -82,8 +82,8 @@ impl Live {
                 self.derive_key(change);
                 self.derive_anchor(record, at);
             }
-            Record::Answered(reply) if reach.rows => self.add_reply(reply, at),
-            Record::AnswerForgotten(old) if reach.rows => self.forget_reply(old),
+            Record::ReplyStored(reply) if reach.rows => self.add_reply(reply, at),
+            Record::ReplyForgotten(old) if reach.rows => self.forget_reply(old),
             Record::Changed(change) => {
                 if let Changed::Transfer { at: posted, .. } = change.of {
                     let days = self.own_days.get_mut();
@@ -358,7 +358,7 @@ impl Live {
     fn forget_reply(&mut self, &ForgottenRecord { key, at }: &ForgottenRecord<'_>) {
         let (replies, overlay) = (&mut self.replies, &mut self.overlay);
         let left = replies.row.count.checked_sub(1);
-        replies.row = AnswersRow {
+        replies.row = RepliesRow {
             count: left.expect("only stored answers are deleted"),
             forgotten: Some(at),
         };

@@ -206,7 +206,7 @@ impl Filter {
             let has_digest = |key: IdKey<'_>| bloom.has(bloom.seed.hash(key.as_bytes()));
             bloom.has(hash) || self.digest_key(id).is_some_and(has_digest)
         });
-        passes && !mutants::on(Mutant::SealedForgotten)
+        passes && !mutants::on(Mutant::FlushedForgotten)
     }
 
     /// Returns the keys under which the table can have `id`.

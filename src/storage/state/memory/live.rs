@@ -49,7 +49,7 @@ use crate::state::db::layout::{
     LedgerFixed, account_id_key, as_index, ledger_account_key, old_reply_row, reply_key,
     reply_order_key, reply_row,
 };
-use crate::state::db::meta::{AnswersRow, Progress, StepLists};
+use crate::state::db::meta::{Progress, RepliesRow, StepLists};
 use crate::state::db::old_data::partial_indexes::Searchable;
 use crate::state::db::own_days::OwnDays;
 use crate::state::db::table_checksum::Seed;
@@ -79,7 +79,7 @@ impl LedgerState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoredReplies {
     /// Part of the summary that is stored in the table `meta`.
-    pub row: AnswersRow,
+    pub row: RepliesRow,
     /// Log time of the oldest reply. `None` if there is no reply, or if a reply was removed and the
     /// oldest remaining reply has not been looked up since then.
     pub oldest_ns: Option<u64>,

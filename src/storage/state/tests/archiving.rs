@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use quorate_machine::testing::{delete, put};
-use quorate_machine::{Command, Fault, Memory, Record, Store as _, Window, entry};
+use quorate_machine::{Command, Fault, Memory, Record, Retention, Store as _, entry};
 
 use super::present;
 use super::workload::Workload;
@@ -40,7 +40,7 @@ pub(super) fn with_truncations(seed: u64, count: u64) -> Vec<LogEntry> {
 
 /// Archives the entries up to the last truncation.
 pub(super) fn archive_all(state: &State) -> Result<(), Fault> {
-    while state.view().history()?.pending.is_some() {
+    while state.view().retention()?.pending.is_some() {
         if !state.archive_next(&|| true)? {
             state.engine().flusher.join()?;
         }
@@ -400,7 +400,7 @@ fn a_truncation_is_due_by_age_and_by_size_and_ends_with_a_month() {
             .unwrap();
     }
     state.flush().unwrap();
-    let next = |now_ns, is_disk_low| state.next_cut(now_ns, HOUR_NS, is_disk_low).unwrap();
+    let next = |now_ns, is_disk_low| state.next_truncation(now_ns, HOUR_NS, is_disk_low).unwrap();
     assert_eq!(
         next(hour(48), false),
         None,
@@ -408,28 +408,28 @@ fn a_truncation_is_due_by_age_and_by_size_and_ends_with_a_month() {
     );
     assert_eq!(next(hour(49), false), Some(24));
     assert_eq!(next(hour(100), false), Some(48), "January ends there");
-    let set = |index, window| {
+    let set = |index, limits| {
         state
-            .apply(&[at(index, hour(60), &[Command::Window(window)])])
+            .apply(&[at(index, hour(60), &[Command::Retention(limits)])])
             .unwrap()
     };
-    let mut window = Window {
+    let mut limits = Retention {
         age_ns: 1000 * HOUR_NS,
         bytes: 205_000,
-        ..Window::default()
+        ..Retention::default()
     };
-    set(61, window);
+    set(61, limits);
     assert!(
         matches!(next(hour(60), false), Some(39..=41)),
         "twenty entries fit"
     );
     assert_eq!(next(hour(60), true), Some(48), "a disk is nearly full");
-    window.age_ns = Window::FOREVER;
-    set(62, window);
+    limits.age_ns = Retention::FOREVER;
+    set(62, limits);
     assert_eq!(next(hour(5000), true), None);
-    set(63, Window::default());
+    set(63, Retention::default());
     state
-        .apply(&[at(64, hour(61), &[Command::Cut { last: 63 }])])
+        .apply(&[at(64, hour(61), &[Command::Truncation { last: 63 }])])
         .unwrap();
     assert_eq!(
         next(hour(5000), false),
@@ -445,7 +445,7 @@ fn entries_without_a_time_are_as_old_as_the_next_one() {
     let dir = unsynced_dir();
     let state = open(&dir.path().join("state"), small(true), None);
     let day = |number: u64| (1000 + number) * 24 * HOUR_NS;
-    let next = |now_ns| state.next_cut(now_ns, HOUR_NS, false).unwrap();
+    let next = |now_ns| state.next_truncation(now_ns, HOUR_NS, false).unwrap();
     state
         .apply(&[at(1, 0, &[]), at(2, 0, &[put("k", b"v")])])
         .unwrap();
@@ -458,16 +458,20 @@ fn entries_without_a_time_are_as_old_as_the_next_one() {
 fn the_last_minute_stays_unless_the_log_time_is_ahead() {
     let dir = unsynced_dir();
     let state = open(&dir.path().join("state"), small(true), None);
-    let window = Command::Window(Window {
+    let limits = Command::Retention(Retention {
         entries: 100,
-        ..Window::default()
+        ..Retention::default()
     });
     let entries = [
-        at(1, 9 * HOUR_NS, &[window]),
+        at(1, 9 * HOUR_NS, &[limits]),
         at(20_000, HOUR_NS, &[put("k", b"v")]),
     ];
     state.apply(&entries).unwrap();
-    let next = |seconds: u64| state.next_cut(seconds * 1_000_000_000, 0, false).unwrap();
+    let next = |seconds: u64| {
+        state
+            .next_truncation(seconds * 1_000_000_000, 0, false)
+            .unwrap()
+    };
     assert_eq!(
         [9 * 3600 + 59, 9 * 3600 + 61, 3600].map(next),
         [None, Some(19_900), Some(19_900)]
@@ -482,11 +486,11 @@ fn only_a_limited_part_of_the_last_minute_stays() {
         ..small(true)
     };
     let state = open(&dir.path().join("state"), tuning, None);
-    let window = Command::Window(Window {
+    let limits = Command::Retention(Retention {
         bytes: 1,
-        ..Window::default()
+        ..Retention::default()
     });
-    state.apply(&[at(1, HOUR_NS, &[window])]).unwrap();
+    state.apply(&[at(1, HOUR_NS, &[limits])]).unwrap();
     let value = vec![7; 10_000];
     for index in 2..=60 {
         let entry = at(index, HOUR_NS, &[put("k", &value)]);
@@ -494,7 +498,9 @@ fn only_a_limited_part_of_the_last_minute_stays() {
     }
     state.flush().unwrap();
     for is_disk_low in [false, true] {
-        let next = state.next_cut(HOUR_NS, HOUR_NS, is_disk_low).unwrap();
+        let next = state
+            .next_truncation(HOUR_NS, HOUR_NS, is_disk_low)
+            .unwrap();
         assert!(
             matches!(next, Some(39..=41)),
             "twenty entries fit: {next:?}"
@@ -515,13 +521,13 @@ fn a_journal_that_lacks_an_entry_is_not_archived() {
         let mut state = open(&root, tuning, None);
         for index in 1..=50 {
             let command = match index {
-                48 => Command::Cut { last: 5 },
-                49 => Command::Cut { last: 20 },
+                48 => Command::Truncation { last: 5 },
+                49 => Command::Truncation { last: 20 },
                 _ => put("k", &value),
             };
             state.apply(&[at(index, index, &[command])]).unwrap();
         }
-        state.seal().unwrap();
+        state.flush_index().unwrap();
         if restarts {
             state.close().unwrap();
             drop(state);
@@ -587,13 +593,13 @@ fn archiving_waits_for_the_index_flush() {
     let (dir, gate) = (unsynced_dir(), Arc::new(Mutex::new(())));
     let (waits, held) = (Arc::clone(&gate), gate.lock());
     let hook: Hook = Arc::new(move |name| {
-        drop((name == "seal:history").then(|| waits.lock()));
+        drop((name == "index-flush:history").then(|| waits.lock()));
         None
     });
     let state = open(&dir.path().join("state"), small(true), Some(hook));
     let entries = [
         at(1, 1, &[put("k", b"v")]),
-        at(2, 2, &[Command::Cut { last: 1 }]),
+        at(2, 2, &[Command::Truncation { last: 1 }]),
     ];
     state.apply(&entries).unwrap();
     let is_archived = state.archive_next(&|| true).unwrap();
@@ -614,7 +620,7 @@ fn with_old_values(dir: &Path) -> State {
     }
     let last = [
         at(41, 41, &[delete("k")]),
-        at(42, 42, &[Command::Cut { last: 41 }]),
+        at(42, 42, &[Command::Truncation { last: 41 }]),
     ];
     state.apply(&last).unwrap();
     state
@@ -695,7 +701,7 @@ fn a_rewrite_of_the_journal_waits_for_its_pause_and_is_not_forgotten() {
     for last in [1, 3] {
         let entries = [
             at(last, last, &[put("k", b"v")]),
-            at(last + 1, last + 1, &[Command::Cut { last }]),
+            at(last + 1, last + 1, &[Command::Truncation { last }]),
         ];
         state.apply(&entries).unwrap();
         archive_all(&state).unwrap();
@@ -773,7 +779,7 @@ fn another_thread_continues_a_scan_with_low_priority_when_the_journal_has_grown_
     let state = open(&dir.path().join("state"), tuning, None);
     let entries = with_truncations(1, 90);
     let mut entries = entries.chunks(1);
-    let pending = || state.view().history().unwrap().pending;
+    let pending = || state.view().retention().unwrap().pending;
     while pending().is_none() {
         state.apply(entries.next().unwrap()).unwrap();
     }

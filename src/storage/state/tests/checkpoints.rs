@@ -67,7 +67,7 @@ fn a_view_goes_on_reading_the_state_it_was_taken_from() {
     let entries = Workload::new(6).entries(40);
     let state = open(&dir.path().join("state"), tuning(true), None);
     state.apply(&entries[..20]).unwrap();
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     let other = open(&dir.path().join("other"), tuning(true), None);
     other.apply(&entries).unwrap();
     other.checkpoint(&dir.path().join("checkpoint")).unwrap();
@@ -119,14 +119,14 @@ fn an_index_flush_of_the_replaced_state_ends_with_it() {
     let other = open(&dir.path().join("other"), tuning(true), None);
     other.apply(&entries).unwrap();
     // The new state would repeat an unfinished index flush, whose hook would keep the old one alive.
-    other.seal().unwrap();
+    other.flush_index().unwrap();
     other.checkpoint(&dir.path().join("checkpoint")).unwrap();
     let (reached, begun) = std::sync::mpsc::sync_channel(1);
     let replaced = Arc::new(OnceLock::<Weak<Core>>::new());
     let hook: Hook = {
         let replaced = Arc::clone(&replaced);
         Arc::new(move |name| {
-            if name == "seal:ids" {
+            if name == "index-flush:ids" {
                 reached.send(()).unwrap();
                 // The index flush stands here until it is told to end.
                 let core = replaced.get().and_then(Weak::upgrade).unwrap();

@@ -27,7 +27,7 @@ fn drive(state: &State, entries: &[LogEntry]) {
             return;
         }
     }
-    let _ = state.seal();
+    let _ = state.flush_index();
 }
 
 /// A hook that crashes at the `at`-th point whose name begins with `prefix`, and notes the names of these points up to there.
@@ -104,7 +104,7 @@ pub(super) fn check_restart(
         true => entry::CLUSTER_VERSION,
         false => since::FIRST,
     };
-    assert_eq!(state.level(), cluster_version, "{what}");
+    assert_eq!(state.cluster_version(), cluster_version, "{what}");
     let expected = memory(applied.map_or(&[], |applied| upto(entries, applied)));
     assert_eq!(
         state.dump().unwrap(),
@@ -128,16 +128,16 @@ pub(super) fn check_restart(
 
 const APPLY: [&str; 3] = ["apply:decided", "apply:written", "flush"];
 const INDEX_FLUSH: [&str; 10] = [
-    "seal:begin",
-    "seal:noted",
-    "seal:ids",
-    "seal:history",
-    "seal:holds",
+    "index-flush:begin",
+    "index-flush:noted",
+    "index-flush:ids",
+    "index-flush:history",
+    "index-flush:holds",
     "balances:copied",
     "balances:written",
-    "seal:filters",
-    "seal:stamped",
-    "seal:published",
+    "index-flush:filters",
+    "index-flush:stamped",
+    "index-flush:published",
 ];
 
 #[test]
@@ -146,7 +146,7 @@ fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
         &APPLY[..],
         &INDEX_FLUSH,
         &[
-            "seal:rows",
+            "index-flush:rows",
             "filter:begun",
             "filter:built",
             "filter:storing",
@@ -167,7 +167,7 @@ fn a_crash_at_any_point_leaves_a_state_to_go_on_from() {
 
 #[test]
 fn a_crash_amid_ingested_index_flushes_leaves_a_state_to_go_on_from() {
-    let points = [&APPLY[..], &INDEX_FLUSH, &["seal:flushed"]].concat();
+    let points = [&APPLY[..], &INDEX_FLUSH, &["index-flush:flushed"]].concat();
     for crash in [Crash::Lose, Crash::Keep] {
         crash_everywhere(
             &Workload::new(11).entries(42),
@@ -183,11 +183,11 @@ fn a_crash_amid_ingested_index_flushes_leaves_a_state_to_go_on_from() {
 fn a_crash_amid_the_flush_of_holds_leaves_a_state_to_go_on_from() {
     let entries = Workload::for_holds(5).entries(30);
     for (ingest, crash, point) in [
-        (true, Crash::Lose, "seal:holds"),
-        (false, Crash::Keep, "seal:holds"),
+        (true, Crash::Lose, "index-flush:holds"),
+        (false, Crash::Keep, "index-flush:holds"),
         (true, Crash::Keep, "holds:built"),
         (true, Crash::Keep, "pending:copied"),
-        (true, Crash::Keep, "seal:filters"),
+        (true, Crash::Keep, "index-flush:filters"),
     ] {
         crash_everywhere(&entries, tuning(ingest), crash, point, &[point]);
     }
@@ -219,8 +219,9 @@ fn a_file_to_ingest_that_a_crash_left_is_not_written_to() {
     let index_flushes = AtomicU64::new(0);
     // The second index flush has ingested what it had to, and is done again.
     let hook: Hook = Arc::new(move |name| {
-        let passes = index_flushes.fetch_add(u64::from(name == "seal:history"), Ordering::SeqCst);
-        (name == "seal:history" && passes == 1).then_some(Crash::Keep)
+        let passes =
+            index_flushes.fetch_add(u64::from(name == "index-flush:history"), Ordering::SeqCst);
+        (name == "index-flush:history" && passes == 1).then_some(Crash::Keep)
     });
     let state = open(&root, tuning(true), Some(hook));
     drive(&state, &entries);
@@ -362,9 +363,9 @@ fn a_page_of_balances_is_never_on_the_disk_before_the_journal_it_reflects() {
             meeting.reach(name);
             match name {
                 // The index flush waits until more was applied in memory, and copies that.
-                "seal:history" => meeting.wait(&["late apply:decided"]),
+                "index-flush:history" => meeting.wait(&["late apply:decided"]),
                 // That is written once the copy waits for it; or never, if the copy was written and got to the disk without.
-                "apply:decided" if meeting.is_reached("seal:begin") => {
+                "apply:decided" if meeting.is_reached("index-flush:begin") => {
                     meeting.reach("late apply:decided");
                     meeting.wait(&["wait", "balances:written"]);
                     while !meeting.is_reached("wait") && core.point("probe").is_ok() {
@@ -379,14 +380,14 @@ fn a_page_of_balances_is_never_on_the_disk_before_the_journal_it_reflects() {
     };
     let state = open(&root, tuning, Some(hook));
     state.apply(indexed).unwrap();
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     crashing.set(Arc::downgrade(&state.core())).unwrap();
     state.apply(before).unwrap();
     let indexing = {
         let state = state.clone();
-        std::thread::spawn(move || state.seal())
+        std::thread::spawn(move || state.flush_index())
     };
-    meeting.wait(&["seal:history"]);
+    meeting.wait(&["index-flush:history"]);
     let _ = state.apply(after);
     let crashed = indexing.join().unwrap().expect_err("it crashed");
     assert!(crashed.to_string().contains("stopped at"), "{crashed:?}");
@@ -446,7 +447,7 @@ fn index_flushes_of_several_callers_take_turns() {
     state.apply(&entries).unwrap();
     std::thread::scope(|scope| {
         for _ in 0..4 {
-            scope.spawn(|| (0..200).for_each(|_| state.seal().unwrap()));
+            scope.spawn(|| (0..200).for_each(|_| state.flush_index().unwrap()));
         }
     });
     assert_eq!(state.dump().unwrap(), memory(&entries).dump());

@@ -26,7 +26,7 @@ pub(crate) fn make(root: &Path, indexed: usize) {
     let state = open(root, tuning, None);
     for some in [&entries[..20], &entries[20..indexed]] {
         state.apply(some).unwrap();
-        state.seal().unwrap();
+        state.flush_index().unwrap();
     }
     state.apply(&entries[indexed..]).unwrap();
     state.close().unwrap();

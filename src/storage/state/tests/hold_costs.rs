@@ -137,7 +137,7 @@ fn holds_and_captures_need_no_more_single_look_ups_than_transfers() {
 fn rows_that_are_read_ahead_do_not_replace_changes_of_the_same_entry() {
     for mut twins in [Twins::new(), Twins::with_pages()] {
         let holds = twins.post("hold", 9, |_| HOLD);
-        twins.state.seal().unwrap();
+        twins.state.flush_index().unwrap();
         let ids = ["first", "second", "excess"].map(ids);
         let part = |place: usize| capture(holds[place * 67 % COUNT], true);
         twins.apply(&ids.each_ref().map(|ids| batch(ids, 4, part)));
@@ -158,7 +158,7 @@ fn holds_in_pages_need_no_auxiliary_row_and_their_captures_no_journal() {
     let start = written(&twins);
     let holds = twins.post("hold", 9, |_| HOLD);
     assert_eq!(written(&twins), start);
-    twins.state.seal().unwrap();
+    twins.state.flush_index().unwrap();
     let work = |twins: &Twins| (written(twins), twins.journal_reads());
     let start = (work(&twins), twins.row_reads());
     twins.post("plain", 9, |_| Step::Transfer);
@@ -174,7 +174,7 @@ fn holds_in_pages_need_no_auxiliary_row_and_their_captures_no_journal() {
 fn the_timers_of_captured_holds_are_passed_only_once() {
     let mut twins = Twins::with_pages();
     let stored = twins.post("stored", 9, |_| HOLD);
-    twins.state.seal().unwrap();
+    twins.state.flush_index().unwrap();
     let recent = twins.post("recent", 9, |_| HOLD);
     twins.post("first", 0, |place| capture(stored[place], false));
     twins.post("second", 0, |place| capture(recent[place], false));
@@ -294,7 +294,7 @@ fn the_code_of_a_hold_needs_its_record_only_in_a_page_of_version_5() {
             ..transfer(id, a, b, 9)
         };
         twins.apply(&[Command::Transfers(vec![hold("x", 7), hold("y", 8)])]);
-        twins.state.seal().unwrap();
+        twins.state.flush_index().unwrap();
         let start = twins.journal_reads();
         let found = twins.state.view().simple_holds(&["y", "x"]).unwrap();
         assert_eq!(

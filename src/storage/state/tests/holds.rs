@@ -114,9 +114,9 @@ fn holds_equal_the_model_while_an_index_flush_stands_still() {
     let entries = Workload::for_holds(5).entries(60);
     for point in [
         "holds:built",
-        "seal:holds",
+        "index-flush:holds",
         "pending:copied",
-        "seal:stamped",
+        "index-flush:stamped",
     ] {
         let gate = Arc::new(Mutex::new(()));
         let (arrive, arrived) = std::sync::mpsc::channel();
@@ -138,13 +138,13 @@ fn holds_equal_the_model_while_an_index_flush_stands_still() {
         for entry in &entries[..40] {
             apply(&state, &mut memory, entry);
             if entry.id.index == 25 {
-                state.seal().unwrap();
+                state.flush_index().unwrap();
                 arrived.try_iter().for_each(drop);
             }
         }
         std::thread::scope(|scope| {
             let closed = gate.lock().unwrap();
-            scope.spawn(|| state.seal().unwrap());
+            scope.spawn(|| state.flush_index().unwrap());
             arrived.recv().unwrap();
             for entry in &entries[40..] {
                 compare(&state, &mut memory, &mut seen);
@@ -181,11 +181,11 @@ fn pending_sums_reach_the_disk_only_with_the_records_that_they_include() {
     let meeting = Arc::new(Barrier::new(2));
     let other = Arc::clone(&meeting);
     let hook: Hook = Arc::new(move |name| {
-        if name == "seal:holds" {
+        if name == "index-flush:holds" {
             other.wait();
             other.wait();
         }
-        (name == "seal:filters").then_some(Crash::Keep)
+        (name == "index-flush:filters").then_some(Crash::Keep)
     });
     // Writing the balances would also write the records.
     let tuning = Tuning {
@@ -195,7 +195,7 @@ fn pending_sums_reach_the_disk_only_with_the_records_that_they_include() {
     let state = open(&root, tuning, Some(hook));
     state.apply(&entries[..3]).unwrap();
     std::thread::scope(|scope| {
-        scope.spawn(|| state.seal().unwrap_err());
+        scope.spawn(|| state.flush_index().unwrap_err());
         meeting.wait();
         state.apply(&entries[3..]).unwrap();
         meeting.wait();
@@ -217,7 +217,7 @@ fn with_stored_holds(root: &std::path::Path, kind: &[u8]) -> (State, Vec<u8>, Ve
     let entries = Workload::for_holds(5).entries(30);
     let state = open(root, tuning(true), None);
     state.apply(&entries).unwrap();
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     assert_eq!(state.dump().unwrap(), memory(&entries).dump());
     let core = state.core();
     let mut rows = core.db.rows(Table::History, Range::from(kind), None);

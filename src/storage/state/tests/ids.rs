@@ -116,7 +116,7 @@ fn the_ids_of_clients_that_count_go_to_the_last_level_at_once() {
             let later = round * 200 + 100..(round + 1) * 200;
             model.post(&state, &counted(client, later));
         }
-        state.seal().unwrap();
+        state.flush_index().unwrap();
     }
     let core = state.core();
     let files = core.db.live().unwrap().into_iter();
@@ -148,7 +148,7 @@ fn no_id_is_posted_again_with_a_crowded_filter() {
             // The only old id in the range of a batch is its first, a middle or its last one.
             for (start, old) in [(0, 0), (1000, 1), (2000, count - 1)] {
                 model.post(&state, &ids(start + old..start + old + 1));
-                state.seal().unwrap();
+                state.flush_index().unwrap();
                 model.post(&state, &ids(start..start + count));
             }
             // These ids are in an unused range of the table, but come twice and are then recent.
@@ -183,7 +183,7 @@ fn flush_scattered(model: &mut Model, state: &State, prefix: &str, count: u64) -
     };
     let ids = Vec::from_iter((first..first + count).map(id));
     model.post(state, &ids);
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     ids
 }
 
@@ -324,14 +324,18 @@ fn no_id_is_posted_again_while_a_filter_is_built() {
 
 #[test]
 fn a_filter_that_is_built_within_an_index_flush_gets_its_ids() {
-    for point in ["seal:noted", "seal:ids", "seal:filters"] {
+    for point in [
+        "index-flush:noted",
+        "index-flush:ids",
+        "index-flush:filters",
+    ] {
         let stops = Stops::default();
         let (mut model, state) = Model::with_hook(by_hand(), stops.hook());
         let ids = counted("a", 0..100);
         model.post(&state, &ids);
         let arrivals = ["filter:allocated", point].map(|point| stops.at(point));
         std::thread::scope(|scope| {
-            scope.spawn(|| state.seal().unwrap());
+            scope.spawn(|| state.flush_index().unwrap());
             let [builder, _flush] = arrivals.map(|arrival| arrival());
             drop(builder);
             assert_eq!(filter_bytes(&state), Some(256));
@@ -348,9 +352,9 @@ fn an_index_flush_that_ends_between_a_look_up_and_its_entry_hides_no_id() {
     let old = flush_scattered(&mut model, &state, "a", 1000);
     let recent = counted("b", 0..50);
     model.post(&state, &recent);
-    let [flush, apply] = ["seal:noted", "apply:looked-up"].map(|point| stops.at(point));
+    let [flush, apply] = ["index-flush:noted", "apply:looked-up"].map(|point| stops.at(point));
     std::thread::scope(|scope| {
-        let seal = scope.spawn(|| state.seal().unwrap());
+        let seal = scope.spawn(|| state.flush_index().unwrap());
         let flush = flush();
         scope.spawn(|| model.post(&state, &[&recent, &old[..1]].concat()));
         let _apply = apply();
@@ -376,7 +380,7 @@ fn repeated_archived_ids_are_read_before_the_state_is_locked() {
     model.upgrade(&state);
     let ids = flush_scattered(&mut model, &state, "a", 2000);
     let last = state.view().index();
-    model.apply(&state, &[Command::Cut { last }]);
+    model.apply(&state, &[Command::Truncation { last }]);
     archive_all(&state).unwrap();
     assert_eq!(state.core().floor(), last);
     model.post(&state, &ids);
@@ -405,12 +409,12 @@ fn long_ids_keep_their_order_from_cluster_version_6_on_and_hashed_ones_stay_know
     let (mut model, state) = Model::new(by_hand());
     let ids = counted(&"long-".repeat(24), 0..200);
     model.post(&state, &ids[..50]);
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     // One index flush has both forms of keys.
     model.post(&state, &ids[50..100]);
     model.upgrade(&state);
     model.post(&state, &ids);
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     let whole =
         |(key, _): Row<'_>| (!is_digest(key)).then(|| String::from_utf8(key.to_vec()).unwrap());
     let keys = state

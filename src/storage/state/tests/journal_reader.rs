@@ -14,7 +14,7 @@ type Told = (Option<bool>, Option<bool>, Option<&'static str>);
 
 fn told(reply: &Reply, keyed: bool) -> Vec<Told> {
     match reply {
-        Reply::Rejected(rejection) => vec![(Some(false), Some(false), Some(rejection.code()))],
+        Reply::Refused(refusal) => vec![(Some(false), Some(false), Some(refusal.code()))],
         Reply::KvPut(_)
         | Reply::KvDeleted { .. }
         | Reply::Keys { .. }

@@ -116,7 +116,7 @@ fn check_past(view: &View, memory: &Memory, random: &mut Workload) {
 }
 
 fn check_changes(view: &View, random: &mut Workload) {
-    let floor = view.history().unwrap().floor;
+    let floor = view.retention().unwrap().floor;
     let all = all_changes(view, floor, |after| view.all_key_changes(after).unwrap());
     for _ in 0..8 {
         let (range, after) = (range(random), floor + random.below(view.index() - floor));
@@ -184,7 +184,7 @@ fn the_past_equals_a_replay_through_truncations_snapshots_and_entries_without_an
             };
             let mut commands: Vec<_> = (0..count).map(|_| command(&mut random)).collect();
             if index > 100 && index % 45 == 0 {
-                commands.push(Command::Cut { last: index - 80 });
+                commands.push(Command::Truncation { last: index - 80 });
             }
             apply(
                 &state,
@@ -232,7 +232,12 @@ fn a_copy_in_the_chunk_before_its_change_is_found() {
     // The further put shifts the pairs of copy and removal by one record.
     let mut removals: Vec<_> = keys.iter().map(|key| delete(key)).collect();
     removals.insert(50, put("new", b""));
-    let steps = [puts, vec![], removals, vec![Command::Cut { last: 2 }]];
+    let steps = [
+        puts,
+        vec![],
+        removals,
+        vec![Command::Truncation { last: 2 }],
+    ];
     for (commands, minute) in steps.iter().zip(1..) {
         apply(
             &state,

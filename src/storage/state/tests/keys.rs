@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::testing::{delete, put};
 use quorate_machine::{
     Attach, COPIED_LEN_MAX, Command, Compare, KeyCommand, KeyRange, KeyRecord, KeyRow, Memory, Op,
-    Record, Rejection, Relation, Target, entry,
+    Record, Refusal, Relation, Target, entry,
 };
 
 use super::archiving::{archive_all, open_part, small};
@@ -66,7 +66,7 @@ fn command(random: &mut Workload, index: u64) -> Command<'static> {
         0..6 => return put(key(random), value(random).leak()),
         6 | 7 => return delete(key(random)),
         8 if index > 30 => {
-            return Command::Cut {
+            return Command::Truncation {
                 last: index - 1 - random.below(30),
             };
         }
@@ -125,7 +125,7 @@ pub(super) fn replayed(memory: &Memory, when: When) -> Vec<KeyRow> {
     keys.into_values().flatten().collect()
 }
 
-fn read(state: &State, range: &KeyRange, when: When) -> Result<Vec<KeyRow>, Rejection> {
+fn read(state: &State, range: &KeyRange, when: When) -> Result<Vec<KeyRow>, Refusal> {
     present::keys(&state.view(), range, when, 99)
 }
 
@@ -216,14 +216,14 @@ fn every_state_since_the_oldest_mark_can_be_read_through_truncations_and_restart
             if let Ok(rows) = read(&state, &KeyRange::prefix(""), when) {
                 assert_eq!(rows, replayed(&memory, when));
             }
-            for (when, rejection) in [
-                (When::Index(counter.oldest_index - 1), Rejection::Compacted),
+            for (when, refusal) in [
+                (When::Index(counter.oldest_index - 1), Refusal::Compacted),
                 (
                     When::Revision(counter.revision + 1),
-                    Rejection::FutureRevision,
+                    Refusal::FutureRevision,
                 ),
             ] {
-                assert_eq!(read(&state, &KeyRange::key("a"), when), Err(rejection));
+                assert_eq!(read(&state, &KeyRange::key("a"), when), Err(refusal));
             }
         }
         assert!(state.view().counter().unwrap().value.unwrap().compacted > 100);
@@ -250,7 +250,7 @@ fn few_rows_of_leases_are_written_at_a_time() {
 
 #[test]
 fn a_large_value_that_has_left_the_journal_gives_an_error_and_no_other_value() {
-    read_replaced_values(3, &Err(Rejection::Compacted));
+    read_replaced_values(3, &Err(Refusal::Compacted));
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn a_large_value_survives_a_truncation_from_cluster_version_4_on() {
 }
 
 /// Reads two replaced values whose writes were truncated. `large` is the result for the larger one.
-fn read_replaced_values(cluster_version: u8, large: &Result<Vec<u8>, Rejection>) {
+fn read_replaced_values(cluster_version: u8, large: &Result<Vec<u8>, Refusal>) {
     let dir = unsynced_dir();
     let (state, mut memory) = (
         open(&dir.path().join("state"), small(false), None),
@@ -271,7 +271,7 @@ fn read_replaced_values(cluster_version: u8, large: &Result<Vec<u8>, Rejection>)
         &[put("copied", &values[0]), put("large", &values[1])],
         &[],
         &[put("copied", b""), delete("large")],
-        &[Command::Cut { last: 2 }],
+        &[Command::Truncation { last: 2 }],
     ];
     for (commands, minute) in steps.into_iter().zip(1..) {
         if minute == 4 {

@@ -443,7 +443,7 @@ fn exceptions(filters: &[Filter], lists: &[List]) -> BTreeSet<String> {
         let [small, large] = [ROUNDS, 10 * ROUNDS].map(|rounds| {
             let mut books = Books::new();
             (0..rounds).for_each(|_| books.add_round(without));
-            books.state.seal().unwrap();
+            books.state.flush_index().unwrap();
             books
         });
         for case in cases {
@@ -512,7 +512,7 @@ fn the_indexes_change_no_list() {
     for round in 0..ROUNDS {
         books.add_round(&[]);
         if round == ROUNDS / 2 {
-            books.state.seal().unwrap();
+            books.state.flush_index().unwrap();
         }
     }
     let filters = filters_of_transfers();
@@ -574,7 +574,7 @@ fn the_last_change_of_the_ledger_is_found_without_reading_the_key_writes_after_i
         let books = Books::new();
         let changed = books.state.view().index();
         (0..puts).for_each(|_| books.apply("app", &[put("key", &[0; 50])]));
-        books.state.seal().unwrap();
+        books.state.flush_index().unwrap();
         let find = |deadline| {
             let view = books.state.view().until(deadline);
             view.read(None, |reading| {

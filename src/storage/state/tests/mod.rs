@@ -137,7 +137,7 @@ fn the_same_entries_give_the_same_replies_and_the_same_dump_as_in_memory() {
             assert_eq!(state.applied().log_id, some.last().map(|entry| entry.id));
         }
         assert_eq!(state.dump().unwrap(), memory.dump());
-        state.seal().unwrap();
+        state.flush_index().unwrap();
         assert_eq!(
             state.dump().unwrap(),
             memory.dump(),
@@ -232,7 +232,7 @@ fn results_stay_only_in_memory_until_they_fill_a_batch_or_are_needed() {
         assert!(bytes < core.tuning.overlay_bytes_max, "{bytes}");
     }
     // Three random entries rarely fit, so a small one follows while no index flush is due.
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     let small = commands(state.view().index() + 1, &[testing::put("k", b"v")]);
     state.apply(&[small]).unwrap();
     let held = core.read().unwrap().overlay.bytes;

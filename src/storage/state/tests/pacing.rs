@@ -17,7 +17,7 @@ fn the_state_pauses_and_goes_on_while_an_index_flush_hangs() {
     let hook: Hook = {
         let gate = Arc::clone(&gate);
         Arc::new(move |name| {
-            if name == "seal:ids" {
+            if name == "index-flush:ids" {
                 drop(gate.lock());
             }
             None
@@ -56,7 +56,7 @@ fn an_early_index_flush_needs_enough_journal_and_a_rest_after_a_slow_one() {
     let hook: Hook = {
         let gate = Arc::clone(&gate);
         Arc::new(move |name| {
-            if name == "seal:ids" {
+            if name == "index-flush:ids" {
                 drop(gate.lock());
                 // The rest then lasts for 19 s.
                 std::thread::sleep(Duration::from_secs(1));
@@ -93,7 +93,7 @@ fn an_early_index_flush_needs_enough_journal_and_a_rest_after_a_slow_one() {
 
     let flusher = &state.engine().flusher;
     flusher.join().unwrap();
-    assert_eq!(state.stats().seals, 1);
+    assert_eq!(state.stats().index_flushes, 1);
     assert!(!state.is_index_flush_cheap());
     flusher.end_rest();
     assert!(state.is_index_flush_cheap());

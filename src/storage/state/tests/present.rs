@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_machine::{KeyRange, KeyRow, Position, Rejection};
+use quorate_machine::{KeyRange, KeyRow, Position, Refusal};
 
 use crate::state::{
     AccountQuery, AccountRow, At, Order, ReadFault, Reading, TransferQuery, TransferRow, View, When,
@@ -85,7 +85,7 @@ pub fn keys(
     range: &KeyRange,
     when: When,
     limit: usize,
-) -> Result<Vec<KeyRow>, Rejection> {
+) -> Result<Vec<KeyRow>, Refusal> {
     let mut rows = Vec::new();
     let scanned = view.scan_keys(range, when, &mut |row| {
         rows.push(row);

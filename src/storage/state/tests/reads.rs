@@ -398,7 +398,7 @@ fn reads_give_what_was_applied_before_and_after_index_flushes_of_both_kinds() {
             state.apply(some).unwrap();
             let last = some.last().unwrap().id.index;
             check(&state, &memory(upto(&entries, last)));
-            state.seal().unwrap();
+            state.flush_index().unwrap();
             check(&state, &memory(upto(&entries, last)));
         }
         state.close().unwrap();
@@ -413,7 +413,7 @@ fn an_id_that_was_indexed_after_the_index_that_is_read_at_is_not_found() {
     let entries = Workload::new(33).entries(40);
     let state = open(&dir.path().join("state"), tuning(false), None);
     state.apply(&entries).unwrap();
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     let expected = expected(&memory(&entries));
     let short = expected.transfers.keys().find(|id| id.len() < 20);
     let id = short.expect("one stands under itself");
@@ -572,14 +572,14 @@ fn the_absence_of_several_idempotency_keys_holds_at_the_index_of_the_read() {
         while !writer.is_finished() {
             let view = state.view();
             let next = view.index() + 1;
-            let found = view.first_answer(&[&next.to_string(), "unused"]).unwrap();
+            let found = view.first_reply(&[&next.to_string(), "unused"]).unwrap();
             assert_eq!(found.value.is_some(), found.index >= next, "key {next}");
         }
     });
     // The first key is in the tables by now, and the last one may be in memory.
     for (one, other) in [(first, last), (last, first)] {
         let keys = ["unused", &one.to_string(), &other.to_string()];
-        let found = state.view().first_answer(&keys).unwrap();
+        let found = state.view().first_reply(&keys).unwrap();
         assert_eq!(found.value.unwrap().index, one);
     }
 }

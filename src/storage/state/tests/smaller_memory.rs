@@ -12,7 +12,7 @@ use crate::state::handle::State;
 use crate::state::options::Tuning;
 
 /// The points at which the large index flush of the writer has ended. It never passes the first one.
-const INTERRUPTIONS: [&str; 3] = ["never", "seal:history", "seal:filters"];
+const INTERRUPTIONS: [&str; 3] = ["never", "index-flush:history", "index-flush:filters"];
 
 /// Returns settings with room for the transfers of a few entries.
 fn few_transfers(ingest: bool) -> Tuning {
@@ -41,7 +41,7 @@ fn write_with_much_memory(root: &Path, entries: &[LogEntry], interruption: &'sta
     let (first, rest) = entries.split_at(12);
     let state = open(root, large, None);
     state.apply(first).unwrap();
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     state.close().unwrap();
     drop(state);
     let hook = crash_at(0, Crash::Keep, interruption, &Arc::default());
@@ -50,7 +50,7 @@ fn write_with_much_memory(root: &Path, entries: &[LogEntry], interruption: &'sta
     state.flush().unwrap();
     let unflushed = state.core().read().unwrap().transfer_index.len();
     if interruption != INTERRUPTIONS[0] {
-        state.seal().unwrap_err();
+        state.flush_index().unwrap_err();
     }
     unflushed
 }
@@ -67,7 +67,7 @@ fn the_replay_keeps_the_limits_of_its_own_node() {
                 let root = dir.path().join("state");
                 let unflushed = write_with_much_memory(&root, &entries, interruption);
                 let state = open(&root, small, None);
-                assert!(state.stats().seals >= 3, "{interruption}");
+                assert!(state.stats().index_flushes >= 3, "{interruption}");
                 let recent = state.core().read().unwrap().transfer_index.len();
                 assert!(
                     recent < unflushed / 2,
@@ -92,8 +92,8 @@ fn a_crash_amid_such_a_replay_leaves_a_state_for_any_memory() {
         for at in (0..40).step_by(step) {
             let dir = unsynced_dir();
             let root = dir.path().join("state");
-            write_with_much_memory(&root, &entries, "seal:filters");
-            let hook = crash_at(at, crash, "seal:", &Arc::default());
+            write_with_much_memory(&root, &entries, "index-flush:filters");
+            let hook = crash_at(at, crash, "index-flush:", &Arc::default());
             State::open_tuned(&root, few_transfers(ingest), Some(hook)).unwrap_err();
             let next = [tuning(ingest), few_transfers(ingest)][usize::from(at % 2 == 1)];
             check_restart(&root, next, &entries, &last, &format!("{crash:?} at {at}"));

@@ -112,9 +112,9 @@ fn steps_without_postings_survive_an_index_flush_and_archiving() {
     prepare(&state, 4);
     let of = post(&state, "hold", HOLD, 9);
     let void = post(&state, "void", Step::Void { of }, 0);
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     assert_eq!(steps(&state.view(), of).positions, [of, void]);
-    apply(&state, &[Command::Cut { last: void.index }]);
+    apply(&state, &[Command::Truncation { last: void.index }]);
     archive_all(&state).unwrap();
     assert_eq!(steps(&state.view(), of).positions, [of, void]);
     state.close().unwrap();
@@ -165,7 +165,7 @@ fn other_transfers_of_the_accounts_add_no_work() {
         let batch = ids.iter().map(|id| new(id, Step::Transfer, 1));
         apply(&state, &[Command::Transfers(batch.collect())]);
         let capture = post(&state, "capture", Step::Capture { of, keep: false }, 0);
-        state.seal().unwrap();
+        state.flush_index().unwrap();
         let view = state.view();
         assert_eq!(
             view.read(None, |reading| reading.steps(&[of], u64::MAX, 1))

@@ -88,7 +88,7 @@ fn tables_hold_what_their_tallies_say_after_every_entry_and_every_start() {
                 let last = some.last().unwrap().id.index;
                 count(&state, &format!("seed {seed}, entry {last}"));
             }
-            state.seal().unwrap();
+            state.flush_index().unwrap();
             count(&state, "after a seal");
             state.close().unwrap();
         }
@@ -181,10 +181,10 @@ fn a_page_of_balances_that_is_an_older_one_is_refused_at_open_though_debits_equa
     };
     state.apply(&Workload::new(19).entries(3)).unwrap();
     state.apply(&[transfer(3, 1, 3)]).unwrap();
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     let older = page(&state);
     state.apply(&[transfer(4, 1, 3)]).unwrap();
-    state.seal().unwrap();
+    state.flush_index().unwrap();
     assert_ne!(page(&state), older);
     let core = state.core();
     let mut batch = core.db.batch();

@@ -154,7 +154,7 @@ impl Workload {
                 let mut commands: Vec<_> = (0..1 + self.below(4)).map(|_| self.command()).collect();
                 if self.has_truncations && index > 9 && self.below(4) == 0 {
                     let last = index - 1 - self.below(3);
-                    commands.insert(0, Command::Cut { last });
+                    commands.insert(0, Command::Truncation { last });
                 }
                 (Kind::Commands, self.encode(&commands, index))
             }

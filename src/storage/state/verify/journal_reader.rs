@@ -11,7 +11,7 @@ use crate::state::db::journal::{Chunk, Trail};
 use crate::state::db::layout::{
     AccountFixed, FIRST, LedgerFixed, as_index, journal_key, parse_journal_key,
 };
-use crate::state::db::meta::{AnswersRow, Floor};
+use crate::state::db::meta::{Floor, RepliesRow};
 use crate::state::db::{Db, Range, Table, meta};
 use crate::state::handle::State;
 use crate::state::load::Stamps;
@@ -305,7 +305,7 @@ impl State {
         let counted = journal.follow(|entry| counting.entry(entry));
         counted.map_err(|error| Fault::damage(error.0))?;
         let mut summary = counting.summary;
-        let replies: AnswersRow = meta::get(&journal.db)?.unwrap_or_default();
+        let replies: RepliesRow = meta::get(&journal.db)?.unwrap_or_default();
         summary.idempotency_keys = replies.count;
         let mut rows = journal.db.all(Table::Kv);
         while rows.next()?.is_some() {
@@ -352,8 +352,8 @@ impl Counting {
         while let Some(row) = rows.next()? {
             for (at, _, stub) in row.items {
                 let counted = stub
-                    .past()
-                    .map_or(Some(()), |past| self.record(&past.as_record()));
+                    .unpack()
+                    .map_or(Some(()), |unpacked| self.record(&unpacked.as_record()));
                 db.intact(Table::History, at, counted)?;
             }
         }

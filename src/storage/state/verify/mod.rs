@@ -44,8 +44,8 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use quorate_machine::{
-    Account, AccountRecord, Fault, LedgerRecord, OldReply, Past, Position, Record, TransferRecord,
-    metadata,
+    Account, AccountRecord, Fault, LedgerRecord, OldReply, Position, Record, TransferRecord,
+    TransferStub, metadata,
 };
 
 use self::holds::{LastSteps, OpenHolds, each_hold, each_keyed_row};
@@ -104,7 +104,7 @@ pub struct VerifyReport {
     pub idempotency_keys: u64,
     /// Number of finished index flushes. If the state came from another node as a snapshot, this
     /// includes the index flushes before the snapshot.
-    pub seals: u64,
+    pub index_flushes: u64,
     /// Log index of the last archived entry, or 0.
     pub floor: u64,
     /// Number of periods with a file.
@@ -331,7 +331,7 @@ impl<'a> Rebuilt<'a> {
             loaded,
             report: VerifyReport {
                 applied: stamps.applied.log_id,
-                seals: stamps.indexed.index_flushes,
+                index_flushes: stamps.indexed.index_flushes,
                 floor: stamps.floor.index,
                 ..VerifyReport::default()
             },
@@ -438,7 +438,9 @@ impl<'a> Rebuilt<'a> {
                         .filter(|record| (same, same_ns) == (*at, *time_ns) && stub.fits(record))
                         .ok_or_else(|| format!("record {at} differs from its short row"))
                         .and_then(|record| self.record(&record, *at)),
-                    None => stub.past().map_or(Ok(()), |past| self.past(&past, *at)),
+                    None => stub
+                        .unpack()
+                        .map_or(Ok(()), |unpacked| self.stub(&unpacked, *at)),
                 };
                 followed.map_err(Fault::new)?;
             }
@@ -486,10 +488,10 @@ impl<'a> Rebuilt<'a> {
     }
 
     /// Derives the changes of balances from a stub row.
-    fn past(&mut self, past: &Past, at: Position) -> Result<(), String> {
-        let record = past.as_record();
+    fn stub(&mut self, stub: &TransferStub, at: Position) -> Result<(), String> {
+        let record = stub.as_record();
         let mut transfer = *record.transfer().expect("it is a transfer");
-        if !past.is_posted() {
+        if !stub.is_posted() {
             self.transfer(&transfer, false, at);
             return Ok(());
         }
@@ -499,12 +501,12 @@ impl<'a> Rebuilt<'a> {
                 .cached(number)
                 .map(|state| state.account.balance)
         };
-        let [mut debit, mut credit] = past
+        let [mut debit, mut credit] = stub
             .accounts
             .map(|number| balance(number).unwrap_or_default());
         // The check of the record finds an overflow.
-        debit.debits = debit.debits.wrapping_add(past.amount);
-        credit.credits = credit.credits.wrapping_add(past.amount);
+        debit.debits = debit.debits.wrapping_add(stub.amount);
+        credit.credits = credit.credits.wrapping_add(stub.amount);
         (transfer.debit_after, transfer.credit_after) = (debit, credit);
         self.record(&Record::Transfer(transfer), at)
     }
@@ -777,7 +779,7 @@ impl<'a> Rebuilt<'a> {
                 continue;
             };
             let kept = kept_reply(self.db, at).ok().flatten().unwrap_or_default();
-            if !matches!(Record::decode(&kept), Ok(Record::Answered(kept)) if kept.key == key) {
+            if !matches!(Record::decode(&kept), Ok(Record::ReplyStored(kept)) if kept.key == key) {
                 self.report
                     .problem(format!("the answer for key {key:?} is lost"));
             }
@@ -898,7 +900,7 @@ fn check(live: &Live, record: &Record<'_>) -> Result<(), String> {
         Record::Step(step) => {
             step.check(|number| live.accounts.cached(number).map(|state| state.account))
         }
-        Record::AnswerForgotten(old) => {
+        Record::ReplyForgotten(old) => {
             (live.replies.row.count > 0).then_some(()).ok_or_else(|| {
                 format!(
                     "deletes the answer for {:?}, but no answer is stored",

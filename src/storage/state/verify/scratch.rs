@@ -21,7 +21,7 @@ impl Scratch {
     /// Creates an empty state in the empty directory `dir`. The caller removes the directory after it has dropped the state.
     pub fn create(dir: &Path) -> Result<Scratch, OpenError> {
         let options = StateOptions {
-            seal_journal_bytes: 4 << 20,
+            index_flush_journal_bytes: 4 << 20,
             cache_bytes: 16 << 20,
             accounts_bytes: 16 << 20,
             ..StateOptions::default()
@@ -122,9 +122,9 @@ fn fits(store: &mut impl Store, record: &Record<'_>) -> Result<bool, Fault> {
                 && store.ledger(new.ledger).is_some()
                 && store.find_account(new.id)?.is_none()
         }
-        Record::Answered(new) => store.find_answer(new.key)?.is_none(),
-        Record::AnswerForgotten(old) => store
-            .find_answer(old.key)?
+        Record::ReplyStored(new) => store.find_reply(new.key)?.is_none(),
+        Record::ReplyForgotten(old) => store
+            .find_reply(old.key)?
             .is_some_and(|reply| reply.at == old.at),
         _ => match record.of_key() {
             Some(KeyRecord::Was(old)) => key_meta(store, old.key)? == Some(old.meta),

@@ -25,8 +25,8 @@ use quorate_machine::store::{KeyVisitor, parse_mark};
 use quorate_machine::timers::{Clock, Upcoming};
 use quorate_machine::{
     Account, AuxiliaryRow, Balance, COUNTER_KEY, DecodedEntry, Fault, KeyRange, KeyRecord, KvMeta,
-    Ledger, Left, NewTransfer, OldReply, Outcome, Past, Position, Record, Reply, Store,
-    StoredReply, is_left_key, left_key,
+    Ledger, Left, NewTransfer, OldReply, Outcome, Position, Record, Reply, Store, StoredReply,
+    TransferStub, is_left_key, left_key,
 };
 use quorate_machine::{Referred, Sequel, next_due};
 
@@ -49,7 +49,7 @@ use crate::state::memory::live::Live;
 use crate::state::memory::old_values::OpenHold;
 use crate::state::memory::overlay::Overlay;
 use crate::state::options::MARK_BYTES;
-use crate::state::pasts::PastReader;
+use crate::state::stubs::StubReader;
 use crate::{Kind, LogEntry};
 
 /// Approximate memory that an entry takes in the overlay in addition to its records, in bytes. Entries without records must count, too.
@@ -219,8 +219,9 @@ impl Core {
                 let start = Instant::now();
                 let (outcome, rows) = self.decide(entry, rows, last_time_ns, &mut writer.pause)?;
                 let decided = self.counters.decide_ns.since(start);
-                if outcome.level > self.cluster_version.load(Ordering::Acquire) {
-                    self.cluster_version.store(outcome.level, Ordering::Release);
+                if outcome.cluster_version > self.cluster_version.load(Ordering::Acquire) {
+                    self.cluster_version
+                        .store(outcome.cluster_version, Ordering::Release);
                     writer.version_raised = true;
                 }
                 replies = outcome.replies;
@@ -283,7 +284,7 @@ impl Core {
                     self.ledger_pauses.lock().add(entries, 0);
                 }
                 live.end_entry(index, outcome.time_ns);
-                live.begin_version(outcome.level, index, outcome.time_ns);
+                live.begin_version(outcome.cluster_version, index, outcome.time_ns);
                 self.index.store(index, Ordering::Release);
                 // A batch of repetitions has no records, but keeps the room that was reserved for them.
                 live.overlay.bytes += ENTRY_BYTES + rows.bytes().max(entry.body.len());
@@ -507,7 +508,7 @@ pub(in crate::state) struct Applier<'a> {
     fetched: FetchedHolds,
     /// Number of the first record in `rows` that belongs to the books.
     first_of_ledger: Option<u32>,
-    pasts: PastReader,
+    stubs: StubReader,
     ahead: Ahead,
     old_ids: OldIds<'a>,
     scanner: KeyScanner,
@@ -528,7 +529,7 @@ impl<'a> Applier<'a> {
             undos: Vec::new(),
             fetched: FetchedHolds::default(),
             first_of_ledger: None,
-            pasts: PastReader::default(),
+            stubs: StubReader::default(),
             ahead: Ahead::default(),
             old_ids: OldIds::default(),
             scanner: KeyScanner::default(),
@@ -787,13 +788,13 @@ impl Store for Applier<'_> {
         self.core.db.intact(Table::History, row, found)
     }
 
-    fn past(&mut self, at: Position) -> Result<Past, Fault> {
+    fn stub(&mut self, at: Position) -> Result<TransferStub, Fault> {
         if let Some(record) = self.recent(at) {
-            return Past::decode(record, at);
+            return TransferStub::decode(record, at);
         }
-        match self.old_ids.past(at) {
-            Some(past) => Ok(past.clone()),
-            None => self.pasts.read(self.core, at),
+        match self.old_ids.stub(at) {
+            Some(stub) => Ok(stub.clone()),
+            None => self.stubs.read(self.core, at),
         }
     }
 
@@ -839,15 +840,15 @@ impl Store for Applier<'_> {
         Ok(())
     }
 
-    fn find_answer(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
+    fn find_reply(&mut self, key: &str) -> Result<Option<StoredReply>, Fault> {
         self.core.find_reply(self.live, key)
     }
 
-    fn answer_count(&self) -> u64 {
+    fn reply_count(&self) -> u64 {
         self.live.replies.row.count
     }
 
-    fn oldest_answer_ns(&mut self) -> Result<Option<u64>, Fault> {
+    fn oldest_reply_ns(&mut self) -> Result<Option<u64>, Fault> {
         let live = &mut *self.live;
         if live.replies.row.count > 0 && live.replies.oldest_ns.is_none() {
             let oldest = wait_for_disk(|| self.core.oldest_replies(live, u64::MAX, 1))?;
@@ -856,7 +857,7 @@ impl Store for Applier<'_> {
         Ok(live.replies.oldest_ns)
     }
 
-    fn oldest_answers(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
+    fn oldest_replies(&mut self, until_ns: u64, max: u32) -> Result<Vec<OldReply>, Fault> {
         wait_for_disk(|| self.core.oldest_replies(self.live, until_ns, max))
     }
 
@@ -870,13 +871,13 @@ impl Store for Applier<'_> {
         if let Some(hold) = self.open_hold(at)? {
             return Ok(hold.into());
         }
-        let past = self.past(at)?;
-        let mut referred = Referred::new(&past, Left::of(None, past.amount));
+        let stub = self.stub(at)?;
+        let mut referred = Referred::new(&stub, Left::of(None, stub.amount));
         referred.left = if referred.sequel == Sequel::CaptureOrVoid && self.live.holds.is_paged(at)
         {
-            self.core.left_of_hold(self.live, at, past.amount)?
+            self.core.left_of_hold(self.live, at, stub.amount)?
         } else {
-            Left::of(self.row(&left_key(at))?.as_deref(), past.amount)
+            Left::of(self.row(&left_key(at))?.as_deref(), stub.amount)
         };
         Ok(referred)
     }

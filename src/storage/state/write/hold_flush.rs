@@ -83,9 +83,9 @@ pub fn write_holds(core: &Core, holds: &RecentHolds, to: u64, large: bool) -> Re
             seed: core.read()?.seed,
             tally: hold_rows::stamp(db, None)?.tally,
             target: if large {
-                Target::Files(Vec::new())
+                Output::Files(Vec::new())
             } else {
-                Target::Batch(db.batch())
+                Output::Batch(db.batch())
             },
         },
         timers: BTreeMap::new(),
@@ -104,7 +104,7 @@ pub fn write_holds(core: &Core, holds: &RecentHolds, to: u64, large: bool) -> Re
     flush.rows.commit(to)
 }
 
-enum Target<'a> {
+enum Output<'a> {
     Batch(DbBatch<'a>),
     Files(Vec<Sst<'a>>),
 }
@@ -114,12 +114,12 @@ struct Rows<'a> {
     db: &'a Db,
     seed: Seed,
     tally: TableChecksum,
-    target: Target<'a>,
+    target: Output<'a>,
 }
 
 impl Rows<'_> {
     fn begin_file(&mut self, name: &str) -> Result<(), Fault> {
-        if let Target::Files(files) = &mut self.target {
+        if let Output::Files(files) = &mut self.target {
             files.push(self.db.sst(Table::History, name)?);
         }
         Ok(())
@@ -142,11 +142,11 @@ impl Rows<'_> {
 
     fn set(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), Fault> {
         match &mut self.target {
-            Target::Batch(batch) => {
+            Output::Batch(batch) => {
                 batch.set(Table::History, key, value);
                 Ok(())
             }
-            Target::Files(files) => {
+            Output::Files(files) => {
                 let file = files.last_mut().expect("a file has begun");
                 match value {
                     Some(value) => file.put(key, value),
@@ -162,8 +162,8 @@ impl Rows<'_> {
         let stamp = postcard::to_allocvec(&HoldsStamp { to, tally }).expect("it is plain data");
         self.set(&hold_rows::STAMP, Some(&stamp))?;
         match self.target {
-            Target::Batch(batch) => self.db.write(batch),
-            Target::Files(files) => self.db.ingest(Table::History, files),
+            Output::Batch(batch) => self.db.write(batch),
+            Output::Files(files) => self.db.ingest(Table::History, files),
         }
     }
 }

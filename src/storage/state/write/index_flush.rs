@@ -296,7 +296,7 @@ impl Flusher {
         let mut flush_state = self.flush_state.lock();
         let flush_state = &mut *flush_state;
         let large = job.size() >= self.core.tuning.ingest_transfers_min;
-        self.core.point("seal:begin")?;
+        self.core.point("index-flush:begin")?;
         self.filter_builder
             .start_if_due(&self.core, job.transfer_index.len())?;
         let mut batch = self.core.db.batch();
@@ -307,10 +307,10 @@ impl Flusher {
             },
         );
         self.core.db.write(batch)?;
-        self.core.point("seal:noted")?;
+        self.core.point("index-flush:noted")?;
         if large {
             self.core.flush()?;
-            self.core.point("seal:flushed")?;
+            self.core.point("index-flush:flushed")?;
         }
         let mut ids = flush_state.ids;
         let space = &mut flush_state.sort_space;
@@ -319,12 +319,12 @@ impl Flusher {
             rule: IdKeyRule::read(&self.core.db)?,
         };
         ids.merge(write_ids(&self.core, keys, large, space)?);
-        self.core.point("seal:ids")?;
+        self.core.point("index-flush:ids")?;
         write_transfer_lists(&self.core, &job.transfer_index, large, space)?;
         space.trim();
-        self.core.point("seal:history")?;
+        self.core.point("index-flush:history")?;
         write_holds(&self.core, &job.holds, job.flush_point.index, large)?;
-        self.core.point("seal:holds")?;
+        self.core.point("index-flush:holds")?;
         write_pending(&self.core, &job.pending)?;
         let mut indexed = Indexed {
             transfers: job.flush_point,
@@ -338,18 +338,18 @@ impl Flusher {
             let dirty = std::mem::take(&mut flush_state.dirty);
             write_balances(&self.core, &dirty, &mut flush_state.pages)?;
             indexed.balances = job.flush_point;
-            self.core.point("seal:balances")?;
+            self.core.point("index-flush:balances")?;
         }
         let mut batch = self.core.db.batch();
         let file = &self.filter_builder.file;
         add_to_filter(&self.core, keys, file, ids)?;
         indexed.filter = indexed.filter.discard(&mut batch);
-        self.core.point("seal:filters")?;
+        self.core.point("index-flush:filters")?;
         meta::put(&mut batch, &indexed);
         meta::put(&mut batch, &IdsTally(ids));
         meta::delete::<Indexing>(&mut batch);
         self.core.db.write(batch)?;
-        self.core.point("seal:stamped")?;
+        self.core.point("index-flush:stamped")?;
         (flush_state.indexed, flush_state.ids) = (indexed, ids);
         {
             // `indexed` and `frozen` change under one lock. A reader in between could find the transfers twice, or not at all.
@@ -369,7 +369,7 @@ impl Flusher {
                 live.accounts.unpin();
             }
         }
-        self.core.point("seal:published")?;
+        self.core.point("index-flush:published")?;
         // Until RocksDB flushes again, a start would replay the journal of this index flush, too.
         if large {
             self.core.flush()?;

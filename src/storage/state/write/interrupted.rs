@@ -39,5 +39,5 @@ fn remove(
         }
     }
     db.write(batch)?;
-    core.point("seal:removed")
+    core.point("index-flush:removed")
 }

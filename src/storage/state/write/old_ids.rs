@@ -3,12 +3,12 @@
 use hashbrown::HashTable;
 use quorate_machine::notes::ByPosition;
 use quorate_machine::row_write::{RowKey, RowValue};
-use quorate_machine::{DecodedEntry, Fault, Past, Position};
+use quorate_machine::{DecodedEntry, Fault, Position, TransferStub};
 
 use crate::state::core::Core;
 use crate::state::id_lookup::IdLookup;
 use crate::state::memory::overlay::Overlay;
-use crate::state::pasts::PastReader;
+use crate::state::stubs::StubReader;
 
 /// The results of the look-ups for one entry.
 #[derive(Debug, Default)]
@@ -16,7 +16,7 @@ pub struct OldIds<'a> {
     /// The ids that have passed the filter, each with the position of the older transfer that has it.
     found: HashTable<(u64, &'a str, Option<Position>)>,
     /// These older transfers, and the archived ones that steps refer to, sorted by position.
-    pasts: Vec<(Position, Past)>,
+    stubs: Vec<(Position, TransferStub)>,
     /// The notes of the transfers with these ids, with which a repetition is compared. A note never changes.
     notes: Vec<(RowKey, Option<RowValue>)>,
 }
@@ -57,9 +57,9 @@ impl<'a> OldIds<'a> {
         // In the order of their positions, each row is read once.
         earlier.sort_unstable();
         earlier.dedup();
-        let (mut reader, mut pasts) = (PastReader::default(), Vec::with_capacity(earlier.len()));
+        let (mut reader, mut stubs) = (StubReader::default(), Vec::with_capacity(earlier.len()));
         for at in earlier {
-            pasts.extend(reader.find(core, at)?.map(|past| (at, past)));
+            stubs.extend(reader.find(core, at)?.map(|stub| (at, stub)));
         }
         let mut notes = Vec::new();
         if !found.is_empty() {
@@ -68,7 +68,7 @@ impl<'a> OldIds<'a> {
         }
         Ok(OldIds {
             found,
-            pasts,
+            stubs,
             notes,
         })
     }
@@ -88,9 +88,9 @@ impl<'a> OldIds<'a> {
     }
 
     /// Returns the transfer at `at`, if it was read.
-    pub fn past(&self, at: Position) -> Option<&Past> {
-        let place = self.pasts.binary_search_by_key(&at, |(own, _)| *own);
-        place.ok().map(|place| &self.pasts[place].1)
+    pub fn stub(&self, at: Position) -> Option<&TransferStub> {
+        let place = self.stubs.binary_search_by_key(&at, |(own, _)| *own);
+        place.ok().map(|place| &self.stubs[place].1)
     }
 }
 

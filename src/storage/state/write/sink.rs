@@ -54,7 +54,7 @@ impl<'a> Sink<'a> {
         if self.batch.bytes() < self.core.tuning.batch_bytes_max {
             return Ok(());
         }
-        self.core.point("seal:rows")?;
+        self.core.point("index-flush:rows")?;
         db.write(std::mem::replace(&mut self.batch, db.batch()))
     }
 

@@ -4,7 +4,7 @@ use quorate_checkers::history::Level;
 use quorate_checkers::history::reports::{Figures, Report};
 use quorate_checkers::market::model::Sums;
 use quorate_checkers::market::{
-    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Source, Statement, Subject, Sweep,
+    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Source, Intent, Subject, Sweep,
 };
 use quorate_test_support::http::{Request, Response};
 use serde::Deserialize as _;
@@ -94,9 +94,9 @@ fn order(order: &Order) -> Value {
     }
     match order.statement {
         None => {}
-        Some(Statement::Chargeback) => body["chargeback"] = json!(true),
-        Some(Statement::NoChargeback) => body["chargeback"] = json!(false),
-        Some(Statement::Win) => body["dispute"] = json!("won"),
+        Some(Intent::Chargeback) => body["chargeback"] = json!(true),
+        Some(Intent::NoChargeback) => body["chargeback"] = json!(false),
+        Some(Intent::Win) => body["dispute"] = json!("won"),
     }
     if let Some(code) = order.code {
         body["code"] = json!(code);

@@ -35,7 +35,7 @@ impl Closed {
         for (number, some) in entries.chunks(15).enumerate() {
             state.apply(some)?;
             if number % 2 == 1 {
-                state.seal()?;
+                state.flush_index()?;
             }
             state.flush()?;
         }
@@ -78,7 +78,7 @@ impl Closed {
 
 fn options() -> StateOptions {
     StateOptions {
-        seal_journal_bytes: 64 << 20,
+        index_flush_journal_bytes: 64 << 20,
         cache_bytes: 1 << 20,
         accounts_bytes: 1 << 20,
         ..StateOptions::default()
@@ -200,7 +200,7 @@ impl Made {
     pub(crate) fn new(dir: &Path) -> anyhow::Result<Made> {
         let state = State::open(&dir.join("sender"), StateOptions::default())?;
         state.apply(&entries())?;
-        state.seal()?;
+        state.flush_index()?;
         let dir = dir.join("snapshot");
         let manifest = snapshot::make(|at| state.checkpoint(at), &dir, None, None)?;
         Ok(Made {

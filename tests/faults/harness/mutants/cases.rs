@@ -170,7 +170,7 @@ pub(super) const CASES: &[Case] = &[
         &["witness", "once", "crash"],
     ),
     case(
-        Mutant::SealedForgotten,
+        Mutant::FlushedForgotten,
         By::Run("ledger", "away", 16),
         &["witness", "once", "crash"],
     ),
@@ -337,7 +337,7 @@ pub(super) const CASES: &[Case] = &[
         &[FAILED],
     ),
     case(
-        Mutant::LevelWithOldMember,
+        Mutant::VersionWithOldMember,
         By::Test("raft::tests::upgrades::new_commands_wait_until_every_node_knows_them"),
         &[FAILED],
     ),
@@ -347,7 +347,7 @@ pub(super) const CASES: &[Case] = &[
         &[FAILED],
     ),
     case(
-        Mutant::FloorBeforeSeal,
+        Mutant::FloorBeforeIndexFlush,
         By::Test("storage::state::tests::archiving::archiving_waits_for_the_index_flush"),
         &[FAILED],
     ),
@@ -369,7 +369,7 @@ pub(super) const CASES: &[Case] = &[
         &[FAILED],
     ),
     case(
-        Mutant::CutWithOldMember,
+        Mutant::TruncationWithOldMember,
         By::Test("raft::tests::upgrades::the_journal_is_not_truncated_while_a_node_is_old"),
         &[FAILED],
     ),

@@ -4,13 +4,13 @@
 use std::time::Instant;
 
 use quorate_machine::disputes::DisputeCommand;
-use quorate_machine::notes::Statement;
+use quorate_machine::notes::Intent;
 use quorate_machine::postings::Tie;
 use quorate_machine::{Command, Position, Step, since};
 
 use crate::app::Shared;
 use crate::core::{Cost, Result};
-use crate::ledger::facts::Facts;
+use crate::ledger::fixed_data::FixedData;
 use crate::ledger::posting::prepared::Prepared;
 
 /// Number of claims in one command. Other writes wait while it is applied.
@@ -21,8 +21,8 @@ const CLAIMS_AT_ONCE: usize = 512;
 pub fn payments_in_question(postings: &[Prepared<'_>], cluster_version: u8) -> Vec<Position> {
     let returns_kept_fees = cluster_version < since::WHOLE_STEPS;
     let payment =
-        |family: &[Prepared<'_>]| match (family[0].resolved.step, family[0].resolved.statement()) {
-            (_, Some(Statement::Win)) => family[0].resolved.earlier.as_ref()?.step.of(),
+        |family: &[Prepared<'_>]| match (family[0].resolved.step, family[0].resolved.intent()) {
+            (_, Some(Intent::Win)) => family[0].resolved.earlier.as_ref()?.step.of(),
             (Step::Refund { of }, _)
                 if returns_kept_fees && family.len() > 1 && family[0].amount == 0 =>
             {
@@ -39,10 +39,10 @@ pub async fn recall(app: &Shared, mut payments: Vec<Position>, deadline: Instant
     if payments.is_empty() {
         return Ok(());
     }
-    let facts = Facts::new(app, deadline);
-    let start = facts
-        .read(Cost::Point, |history| {
-            history.start_of_version(since::DISPUTES)
+    let fixed = FixedData::new(app, deadline);
+    let start = fixed
+        .read(Cost::Point, |recordings| {
+            recordings.start_of_version(since::DISPUTES)
         })
         .await?;
     payments.retain(|payment| start.is_none_or(|start| payment.index < start));
@@ -51,10 +51,10 @@ pub async fn recall(app: &Shared, mut payments: Vec<Position>, deadline: Instant
     if payments.is_empty() {
         return Ok(());
     }
-    let read = facts.read(Cost::Short, move |history| {
+    let read = fixed.read(Cost::Short, move |recordings| {
         let mut claims = Vec::new();
         for payment in &payments {
-            claims.extend(history.unlisted_claims(*payment)?);
+            claims.extend(recordings.unlisted_claims(*payment)?);
         }
         Ok(claims)
     });

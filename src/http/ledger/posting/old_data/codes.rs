@@ -6,7 +6,7 @@ use quorate_machine::{Step, since};
 use quorate_storage::state::ReadFault;
 
 use crate::core::{Cost, Result};
-use crate::ledger::facts::{Facts, History};
+use crate::ledger::fixed_data::{FixedData, Recordings};
 use crate::ledger::posting::prepared::Prepared;
 
 fn inherits(posting: &Prepared<'_>) -> bool {
@@ -15,7 +15,7 @@ fn inherits(posting: &Prepared<'_>) -> bool {
 }
 
 /// Takes the inherited codes from the transactions in `postings` that are recorded without them.
-pub async fn restore(facts: Facts<'_>, postings: &mut [Prepared<'_>]) -> Result<()> {
+pub async fn restore(fixed: FixedData<'_>, postings: &mut [Prepared<'_>]) -> Result<()> {
     if !postings.iter().any(inherits) {
         return Ok(());
     }
@@ -26,8 +26,8 @@ pub async fn restore(facts: Facts<'_>, postings: &mut [Prepared<'_>]) -> Result<
             .iter()
             .filter_map(|chain| Heir::first_in(chain)),
     );
-    let read = facts.read(Cost::of_objects(heirs.len()), move |history| {
-        heirs.iter().map(|heir| heir.is_older(history)).collect()
+    let read = fixed.read(Cost::of_objects(heirs.len()), move |recordings| {
+        heirs.iter().map(|heir| heir.is_older(recordings)).collect()
     });
     let are_older: Vec<bool> = read.await?;
     for (chain, is_older) in transactions.into_iter().zip(are_older) {
@@ -59,18 +59,18 @@ impl Heir {
     }
 
     /// Returns whether its transaction is recorded without inherited codes.
-    fn is_older(&self, history: &History<'_>) -> Result<bool, ReadFault> {
-        let Some(first) = history.transfer(&self.transaction)? else {
+    fn is_older(&self, recordings: &Recordings<'_>) -> Result<bool, ReadFault> {
+        let Some(first) = recordings.transfer(&self.transaction)? else {
             return Ok(false);
         };
-        if history
+        if recordings
             .start_of_version(since::INHERITED_CODES)?
             .is_none_or(|start| first.position.index < start)
         {
             return Ok(true);
         }
         // A leader may have prepared the request before the end of an upgrade, and applied it afterwards.
-        let own = history.transfer(&self.id)?;
+        let own = recordings.transfer(&self.id)?;
         Ok(own.is_some_and(|own| own.code == 0 && own.step == self.step))
     }
 }

@@ -2,20 +2,20 @@
 //! if it says what the refund has meant.
 
 use quorate_machine::Step;
-use quorate_machine::notes::{Label, Statement};
+use quorate_machine::notes::{Intent, Label};
 use quorate_machine::old_data::disputes::denies_dispute;
 use quorate_machine::postings::Tie;
 use quorate_storage::state::ReadFault;
 
 use crate::core::{Cost, Result};
-use crate::ledger::facts::{Facts, History};
+use crate::ledger::fixed_data::{FixedData, Recordings};
 use crate::ledger::posting::prepared::Prepared;
 
 /// Takes the statements from the steps in `postings` that are recorded without them.
-pub async fn restore(facts: Facts<'_>, postings: &mut [Prepared<'_>]) -> Result<()> {
-    let has_statement = |posting: &Prepared<'_>| posting.resolved.statement().is_some();
+pub async fn restore(fixed: FixedData<'_>, postings: &mut [Prepared<'_>]) -> Result<()> {
+    let has_intent = |posting: &Prepared<'_>| posting.resolved.intent().is_some();
     let chains = postings.split_inclusive_mut(|posting| !posting.linked);
-    let chains = Vec::from_iter(chains.filter(|chain| chain.iter().any(has_statement)));
+    let chains = Vec::from_iter(chains.filter(|chain| chain.iter().any(has_intent)));
     if chains.is_empty() {
         return Ok(());
     }
@@ -23,8 +23,8 @@ pub async fn restore(facts: Facts<'_>, postings: &mut [Prepared<'_>]) -> Result<
         |chain: &[Prepared<'_>]| Vec::from_iter(chain.iter().map(|posting| posting.id.to_string()));
     let ids = Vec::from_iter(chains.iter().map(|chain| ids_of(chain)));
     let cost = Cost::of_objects(ids.iter().map(Vec::len).sum()).max(Cost::Short);
-    let read = facts.read(cost, move |history| {
-        ids.iter().map(|ids| labels(history, ids)).collect()
+    let read = fixed.read(cost, move |recordings| {
+        ids.iter().map(|ids| labels(recordings, ids)).collect()
     });
     let recorded: Vec<Vec<Option<Label>>> = read.await?;
     for (chain, labels) in chains.into_iter().zip(recorded) {
@@ -38,15 +38,15 @@ pub async fn restore(facts: Facts<'_>, postings: &mut [Prepared<'_>]) -> Result<
 }
 
 /// Returns for each requested posting the label with which it is recorded. `ids` are those that the postings get if none is skipped.
-fn labels(history: &History<'_>, ids: &[String]) -> Result<Vec<Option<Label>>, ReadFault> {
+fn labels(recordings: &Recordings<'_>, ids: &[String]) -> Result<Vec<Option<Label>>, ReadFault> {
     let mut labels = vec![None; ids.len()];
-    let first = history.transfer(&ids[0])?;
+    let first = recordings.transfer(&ids[0])?;
     let Some(request) = first.and_then(|first| first.note.request) else {
         return Ok(labels);
     };
     let places = (0..ids.len()).filter(|place| request.skipped.binary_search(place).is_err());
     for (place, id) in places.zip(ids) {
-        labels[place] = history.transfer(id)?.map(|row| row.note.label);
+        labels[place] = recordings.transfer(id)?.map(|row| row.note.label);
     }
     Ok(labels)
 }
@@ -55,21 +55,21 @@ fn labels(history: &History<'_>, ids: &[String]) -> Result<Vec<Option<Label>>, R
 fn restore_group(group: &mut [Prepared<'_>], labels: &[Option<Label>]) {
     let stating = || {
         let pairs = group.iter().zip(labels);
-        pairs.filter(|(posting, _)| posting.resolved.statement().is_some())
+        pairs.filter(|(posting, _)| posting.resolved.intent().is_some())
     };
     let Some(recorded) = stating().find_map(|(_, label)| label.as_ref()) else {
         return;
     };
-    if recorded.statement.is_some() || !stating().all(|(posting, _)| was_implied(posting)) {
+    if recorded.intent.is_some() || !stating().all(|(posting, _)| was_implied(posting)) {
         return;
     }
     // A win implies force, but a reversal without force has won a dispute too.
-    let drops_force = group[0].resolved.statement() == Some(Statement::Win) && !recorded.is_forced;
+    let drops_force = group[0].resolved.intent() == Some(Intent::Win) && !recorded.is_forced;
     for terms in group
         .iter_mut()
         .filter_map(|posting| posting.resolved.terms.as_mut())
     {
-        terms.label.statement = None;
+        terms.label.intent = None;
         terms.label.is_forced &= !drops_force;
     }
 }
@@ -81,13 +81,13 @@ fn was_implied(posting: &Prepared<'_>) -> bool {
     };
     let is_of_payment = terms.label.role.is_none() && !matches!(earlier.step, Step::Refund { .. });
     let implied = if denies_dispute(&posting.id, &Label::default()) {
-        Statement::NoChargeback
+        Intent::NoChargeback
     } else if posting.resolved.is_reversal() && earlier.is_chargeback {
-        Statement::Win
+        Intent::Win
     } else if !posting.resolved.is_reversal() && is_of_payment {
-        Statement::Chargeback
+        Intent::Chargeback
     } else {
-        Statement::NoChargeback
+        Intent::NoChargeback
     };
-    posting.resolved.statement() == Some(implied)
+    posting.resolved.intent() == Some(implied)
 }

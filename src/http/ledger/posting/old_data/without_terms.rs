@@ -7,24 +7,24 @@ use std::collections::BTreeSet;
 use quorate_machine::id::named_transfer;
 use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{Tie, divide};
-use quorate_machine::{Fault, Position, Rejection, since};
+use quorate_machine::{Fault, Position, Refusal, since};
 use quorate_storage::state::ReadFault;
 
 use crate::core::{Cost, Problem, Result};
-use crate::ledger::facts::{Facts, History};
+use crate::ledger::fixed_data::{FixedData, Recordings};
 use crate::ledger::posting::prepared::Prepared;
 use crate::ledger::posting::prepared::renumber;
 
 /// Gives this form to the transactions in `postings` whose ids are recorded in it.
-pub async fn restore(facts: Facts<'_>, postings: &mut Vec<Prepared<'_>>) -> Result<()> {
+pub async fn restore(fixed: FixedData<'_>, postings: &mut Vec<Prepared<'_>>) -> Result<()> {
     let chains = || postings.split_inclusive(|posting| !posting.linked);
     let is_batch = chains().nth(1).is_some();
     let possible = chains().filter(|chain| is_possible(chain, is_batch));
     let mut ids = BTreeSet::from_iter(possible.map(|chain| chain[0].id.to_string()));
     if !ids.is_empty() {
-        ids = facts
-            .read(Cost::of_objects(ids.len()), move |history| {
-                recorded_without_terms(history, &ids)
+        ids = fixed
+            .read(Cost::of_objects(ids.len()), move |recordings| {
+                recorded_without_terms(recordings, &ids)
             })
             .await?;
     }
@@ -34,7 +34,7 @@ pub async fn restore(facts: Facts<'_>, postings: &mut Vec<Prepared<'_>>) -> Resu
     let mut converted = Vec::with_capacity(postings.len());
     for chain in Vec::from_iter(chains()) {
         if ids.contains(&*chain[0].id) && is_possible(chain, is_batch) {
-            converted.extend(convert(facts, chain).await?);
+            converted.extend(convert(fixed, chain).await?);
         } else {
             converted.extend_from_slice(chain);
         }
@@ -78,12 +78,12 @@ fn needs_terms(posting: &Prepared<'_>) -> bool {
 }
 
 fn recorded_without_terms(
-    history: &History<'_>,
+    recordings: &Recordings<'_>,
     ids: &BTreeSet<String>,
 ) -> Result<BTreeSet<String>, ReadFault> {
     let mut recorded = BTreeSet::new();
     for id in ids {
-        if history
+        if recordings
             .transfer(id)?
             .is_some_and(|first| first.note.request.is_none())
         {
@@ -93,7 +93,7 @@ fn recorded_without_terms(
     Ok(recorded)
 }
 
-async fn convert<'a>(facts: Facts<'_>, chain: &[Prepared<'a>]) -> Result<Vec<Prepared<'a>>> {
+async fn convert<'a>(fixed: FixedData<'_>, chain: &[Prepared<'a>]) -> Result<Vec<Prepared<'a>>> {
     let mut plain: Vec<Prepared<'a>> = Vec::with_capacity(chain.len());
     for posting in chain {
         let mut next = posting.clone();
@@ -113,14 +113,14 @@ async fn convert<'a>(facts: Facts<'_>, chain: &[Prepared<'a>]) -> Result<Vec<Pre
                     chain[number - 1].id.to_string(),
                     named_transfer(hold).to_owned(),
                 );
-                payment.amount = amount_to_capture(facts, id, hold, at).await?;
+                payment.amount = amount_to_capture(fixed, id, hold, at).await?;
             }
             let fee = divide(
                 payment.amount,
                 [(posting.amount, terms.share)].into_iter(),
                 since::POSTING_TERMS - 1,
             );
-            next.amount = fee.ok_or_else(|| Problem::from(Rejection::PartsExceedPayment))?[0];
+            next.amount = fee.ok_or_else(|| Problem::from(Refusal::PartsExceedPayment))?[0];
             if next.amount == 0 {
                 continue;
             }
@@ -144,19 +144,19 @@ async fn convert<'a>(facts: Facts<'_>, chain: &[Prepared<'a>]) -> Result<Vec<Pre
 /// Returns the amount for the capture `id` of all that is left of `hold`, whose position is `at`.
 /// The command names this amount, so the fee always fits the payment.
 async fn amount_to_capture(
-    facts: Facts<'_>,
+    fixed: FixedData<'_>,
     id: String,
     hold: String,
     at: Position,
 ) -> Result<u128> {
-    let read = facts.read(Cost::Short, move |history| {
+    let read = fixed.read(Cost::Short, move |recordings| {
         // A repeated request must give the same command as the first one.
-        if let Some(first) = history.transfer(&id)?
+        if let Some(first) = recordings.transfer(&id)?
             && first.step.of() == Some(at)
         {
             return Ok(first.amount);
         }
-        let hold = history.transfer(&hold)?;
+        let hold = recordings.transfer(&hold)?;
         let hold = hold.ok_or_else(|| Fault::new("the hold of a capture is missing"))?;
         // The id belongs to another request, so the state machine refuses any amount.
         Ok(hold.amount)

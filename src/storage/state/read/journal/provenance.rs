@@ -2,7 +2,7 @@
 
 use quorate_machine::{Fault, Position, Record};
 
-use crate::state::archive::rows::{Stub, StubRow, StubRows, after};
+use crate::state::archive::rows::{PackedStub, StubRow, StubRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::Chunk;
 use crate::state::db::layout::journal_key;
@@ -139,7 +139,7 @@ impl Core {
     ) -> Result<Option<Vec<u8>>, Fault> {
         let find = |row: &StubRow| {
             row.items.iter().find_map(|(other, _, stub)| match stub {
-                Stub::Authors(record) if other.index == at.index => Some(record.clone()),
+                PackedStub::Authors(record) if other.index == at.index => Some(record.clone()),
                 _ => None,
             })
         };

@@ -11,11 +11,11 @@ use crate::state::read::{At, ReplyRow, View};
 impl View {
     /// Returns the stored reply for an idempotency key.
     pub fn answer(&self, key: &str) -> Result<At<Option<ReplyRow>>, Fault> {
-        self.first_answer(&[key])
+        self.first_reply(&[key])
     }
 
     /// Returns the stored reply for the first of `keys` that has one. All keys are looked up as of the same log index.
-    pub fn first_answer(&self, keys: &[&str]) -> Result<At<Option<ReplyRow>>, Fault> {
+    pub fn first_reply(&self, keys: &[&str]) -> Result<At<Option<ReplyRow>>, Fault> {
         let core = &self.core;
         let (index, in_overlay, snapshot) = {
             let live = core.read()?;
@@ -54,10 +54,10 @@ impl View {
         };
         // The key may have expired since it was looked up, and its reply may be gone.
         if record.is_none() && core.read()?.replies.row.forgotten >= Some(at) {
-            return self.first_answer(keys);
+            return self.first_reply(keys);
         }
         let record = record.unwrap_or_default();
-        let Ok(Record::Answered(ReplyRecord { reply, .. })) = Record::decode(&record) else {
+        let Ok(Record::ReplyStored(ReplyRecord { reply, .. })) = Record::decode(&record) else {
             return Err(damaged(format!("no answer to {key:?} at {at:?}")));
         };
         let value = Some(ReplyRow {

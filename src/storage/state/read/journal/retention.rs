@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_machine::calendar::Month;
-use quorate_machine::{Fault, Position, Record, Window};
+use quorate_machine::{Fault, Position, Record, Retention};
 
 use super::times::partition_point;
-use crate::state::archive::archiver::{Retention, TRUNCATION_BYTES};
+use crate::state::archive::archiver::{RetentionStatus, TRUNCATION_BYTES};
 use crate::state::archive::periods::Period;
 use crate::state::core::Core;
 use crate::state::db::Table;
@@ -36,7 +36,7 @@ const DATED_NS: u64 = 1_000_000_000;
 
 impl View {
     /// Returns the retention limits of the journal, and how far this node has archived it.
-    pub fn history(&self) -> Result<Retention, Fault> {
+    pub fn retention(&self) -> Result<RetentionStatus, Fault> {
         self.core.retention()
     }
 
@@ -87,23 +87,23 @@ impl State {
     ///
     /// # Errors
     /// If the state cannot be read.
-    pub fn next_cut(
+    pub fn next_truncation(
         &self,
         now_ns: u64,
         pause_ns: u64,
         is_disk_low: bool,
     ) -> Result<Option<u64>, Fault> {
         let view = self.view();
-        let Retention {
+        let RetentionStatus {
             index,
-            window,
+            limits,
             floor,
             floor_ns,
             pending,
             ..
-        } = view.history()?;
+        } = view.retention()?;
         let core = &view.core;
-        if window.age_ns == Window::FOREVER || pending.is_some() {
+        if limits.age_ns == Retention::FOREVER || pending.is_some() {
             return Ok(None);
         }
         // The first entries of a cluster can precede any agreement of the clocks. They are as old as the next entry, and not from 1970.
@@ -121,9 +121,9 @@ impl State {
             true => (LOW_DISK_TRUNCATION_BYTES, LOW_DISK_PIECE_BYTES),
             false => (TRUNCATION_BYTES, PIECE_BYTES),
         };
-        let truncation_bytes = window.bytes.clamp(TRUNCATION_MIN.0, truncation_bytes);
-        let truncation_entries = window.entries.max(TRUNCATION_MIN.1);
-        let overdue_ns = window.age_ns.saturating_add(window.age_ns.max(pause_ns));
+        let truncation_bytes = limits.bytes.clamp(TRUNCATION_MIN.0, truncation_bytes);
+        let truncation_entries = limits.entries.max(TRUNCATION_MIN.1);
+        let overdue_ns = limits.age_ns.saturating_add(limits.age_ns.max(pause_ns));
         let is_overdue = now_ns.saturating_sub(first_ns) >= overdue_ns;
         let journal_bytes = core.journal_bytes(floor, u64::MAX);
         // This check spares most calls the searches below.
@@ -144,16 +144,16 @@ impl State {
                 Ok::<_, Fault>(core.journal_bytes(last, u64::MAX) > bytes)
             })
         };
-        last = last.max(before(now_ns.saturating_sub(window.age_ns.min(STAYS_NS)))?);
+        last = last.max(before(now_ns.saturating_sub(limits.age_ns.min(STAYS_NS)))?);
         // A fast disk can write many gigabytes in a minute.
         last = last.max(beyond(core.tuning.stays_bytes)?);
         if !is_disk_low {
-            let by_size = beyond(window.bytes)?;
-            let by_age = before(now_ns.saturating_sub(window.age_ns))?;
+            let by_size = beyond(limits.bytes)?;
+            let by_age = before(now_ns.saturating_sub(limits.age_ns))?;
             last = last.min(
                 by_age
                     .max(by_size)
-                    .max(index.saturating_sub(window.entries)),
+                    .max(index.saturating_sub(limits.entries)),
             );
         }
         let is_due = is_overdue
@@ -199,6 +199,6 @@ impl Core {
 /// Returns true if `records` are a truncation and the auxiliary rows that it changes.
 fn is_only_truncation<'a>(records: impl Iterator<Item = (Position, &'a [u8])>) -> bool {
     let mut records = records.map(|(_, bytes)| Record::decode(bytes));
-    matches!(records.next(), Some(Ok(Record::Cut { .. })))
+    matches!(records.next(), Some(Ok(Record::Truncation { .. })))
         && records.all(|record| matches!(record, Ok(Record::Row(..))))
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_machine::{
-    Counter, Fault, KeyRange, KeyRow, Position, Rejection, parse_revision, revision_key,
+    Counter, Fault, KeyRange, KeyRow, Position, Refusal, parse_revision, revision_key,
 };
 
 use super::links::{
@@ -124,7 +124,7 @@ impl View {
         };
         // The change can come from a database that has replaced the one of this view.
         if !(oldest..=self.index()).contains(&was.index) {
-            return Ok(Err(Rejection::Compacted));
+            return Ok(Err(Refusal::Compacted));
         }
         let range = KeyRange::key(&change.key);
         let write = LinkReader::new(&self.core, &range).write(&change.key, was);

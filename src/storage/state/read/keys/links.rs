@@ -6,7 +6,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use quorate_machine::{
     ACCESS_KEY, Fault, KeyRange, KeyRecord, KeyRow, KvPutRecord, ModIndex, Position, Record,
-    Rejection,
+    Refusal,
 };
 
 use crate::state::core::Core;
@@ -67,13 +67,13 @@ impl From<Fault> for PastError {
 }
 
 /// The result of a read that can concern the past. The error says that this node does not have that state.
-pub type Recalled<T> = Result<Result<T, Rejection>, Fault>;
+pub type Recalled<T> = Result<Result<T, Refusal>, Fault>;
 
 /// Converts the result of a read to its public form.
 pub fn recalled<T>(result: Result<T, PastError>) -> Recalled<T> {
     match result {
         Ok(value) => Ok(Ok(value)),
-        Err(PastError::Truncated) => Ok(Err(Rejection::Compacted)),
+        Err(PastError::Truncated) => Ok(Err(Refusal::Compacted)),
         Err(PastError::Fault(fault)) => Err(fault),
     }
 }

@@ -4,7 +4,7 @@
 //! For a key that has changed since then, it follows the links back from the first later anchor, or
 //! else from the present row. If that becomes expensive, [`FirstChanges`] finds closer anchors.
 
-use quorate_machine::{Fault, KeyRange, KeyRow, Rejection};
+use quorate_machine::{Fault, KeyRange, KeyRow, Refusal};
 
 use super::first_changes::FirstChanges;
 use super::links::{LinkReader, PastError, Recalled, recalled};
@@ -165,9 +165,9 @@ impl<'a> RangeRead<'a> {
             (When::Revision(at), Some(counter)) => match counter.check(at) {
                 Ok(()) if at == counter.revision => (live.index, newest),
                 Ok(()) => (core.before_mark(&live, at + 1)?.0, Some(at)),
-                Err(rejection) => return Ok(Err(rejection)),
+                Err(refusal) => return Ok(Err(refusal)),
             },
-            _ => return Ok(Err(Rejection::Compacted)),
+            _ => return Ok(Err(Refusal::Compacted)),
         };
         let truncated = counter.map_or(0, |counter| counter.oldest_index.saturating_sub(1));
         let mut read = RangeRead {
@@ -369,7 +369,7 @@ impl View {
     ) -> Recalled<At<T>> {
         let read = match RangeRead::begin(&self.core, range, when)? {
             Ok(read) => read,
-            Err(rejection) => return Ok(Err(rejection)),
+            Err(refusal) => return Ok(Err(refusal)),
         };
         let index = read.keys.index;
         recalled(run(&read).map(|value| At { index, value }))

@@ -8,9 +8,9 @@ use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::db::hold_rows::read_holds;
-use crate::state::pasts::PastReader;
 use crate::state::read::View;
 use crate::state::read_fault::ReadFault;
+use crate::state::stubs::StubReader;
 
 /// A hold that is no part of a chain and has no note, so that a step needs nothing but these fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,14 +87,14 @@ impl Core {
     /// Returns the code of each of the sorted `holds`. The pages of cluster version 5 lack it, so the records of those holds are read.
     fn codes_of(&self, holds: &[Hold]) -> Result<Vec<u32>, ReadFault> {
         let (mut codes, mut places, floor) = (vec![0; holds.len()], Vec::new(), self.floor());
-        let mut pasts = PastReader::default();
+        let mut stubs = StubReader::default();
         for (place, hold) in holds.iter().enumerate() {
             match hold.status {
                 HoldStatus::Whole {
                     code: Some(code), ..
                 } => codes[place] = code,
                 // A step must not depend on a period file.
-                _ if hold.at.index <= floor => codes[place] = pasts.read(self, hold.at)?.code,
+                _ if hold.at.index <= floor => codes[place] = stubs.read(self, hold.at)?.code,
                 _ => places.push(place),
             }
         }

@@ -1,7 +1,7 @@
 //! Sorts the transfers of one account by date, for a statement.
 //!
 //! No index has this order. A search therefore reads the dates of the transfers in a few days at a time, and keeps a limited number
-//! of the earliest. Without a [`Window`] for these days, it reads all transfers since the last close.
+//! of the earliest. Without a [`DayWindow`] for these days, it reads all transfers since the last close.
 //! Within one day, the order is that of posting, so a search that finds enough there ends early.
 
 use std::cell::RefCell;
@@ -19,8 +19,8 @@ use quorate_machine::{Balance, Position};
 
 use crate::state::core::Core;
 use crate::state::read::reading::Reading;
-use crate::state::read::sums::movements::{Days, Movement, Movements, Proceed, Unread};
-use crate::state::read::sums::strays::{Window, last_entry_before};
+use crate::state::read::sums::movements::{AccountPosting, Days, Movements, Proceed, Unread};
+use crate::state::read::sums::strays::{DayWindow, last_entry_before};
 use crate::state::read::{Order, TransferRow};
 use crate::state::read_fault::ReadFault;
 
@@ -113,7 +113,7 @@ impl Step<'_> {
         Ok(self.earliest.into_inner())
     }
 
-    fn keep(&self, movement: &Movement) {
+    fn keep(&self, movement: &AccountPosting) {
         let (date, mut earliest) = (movement.date(self.dating), self.earliest.borrow_mut());
         if (date, Some(movement.at)) > (self.days.start, self.after) && date < self.days.end {
             earliest.push((date, movement.at));
@@ -166,7 +166,7 @@ impl ByDate {
         while from < self.to && earliest.len() <= self.at_once {
             proceed()?;
             let mut days = from..self.end_of_step(core, account, &dating, from)?;
-            let narrowed = match Window::of(core, &dating, days.clone(), self.last, is_closed)? {
+            let narrowed = match DayWindow::of(core, &dating, days.clone(), self.last, is_closed)? {
                 Some(mut window) => window.narrow(core, slice::from_ref(&all), proceed)?,
                 None => None,
             };

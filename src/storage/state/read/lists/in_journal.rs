@@ -175,12 +175,12 @@ impl Core {
                 items.reverse();
             }
             for (at, _, stub) in items {
-                if let Some(past) = stub
-                    .past()
-                    .filter(|past| collector.recorded == Recorded::All || past.is_posted())
+                if let Some(unpacked) = stub
+                    .unpack()
+                    .filter(|unpacked| collector.recorded == Recorded::All || unpacked.is_posted())
                     && (from..to).contains(&at)
                     && collector.after != Some(at)
-                    && !collector.add_one(at, past.accounts[0])?
+                    && !collector.add_one(at, unpacked.accounts[0])?
                 {
                     return Ok(false);
                 }

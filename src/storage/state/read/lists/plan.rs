@@ -25,7 +25,7 @@ use crate::state::read_fault::ReadFault;
 
 /// Where the transfers of a list are.
 #[derive(Debug)]
-pub struct Plan {
+pub struct ListPlan {
     /// Log indexes of the entries that can have them.
     pub entries: RangeInclusive<u64>,
     pub sources: Vec<Source>,
@@ -33,12 +33,12 @@ pub struct Plan {
     pub complete_ns: u64,
 }
 
-impl Plan {
+impl ListPlan {
     pub fn new(
         reading: &Reading<'_>,
         query: &TransferQuery,
         entries: RangeInclusive<u64>,
-    ) -> Result<Plan, ReadFault> {
+    ) -> Result<ListPlan, ReadFault> {
         let is_forced = query.is_forced || query.disputes.is_some();
         let mut sources = Vec::from_iter(is_forced.then_some(Source::Forced));
         if query.disputes.is_some() {
@@ -73,7 +73,7 @@ impl Plan {
             let live = reading.core.read()?;
             sources.extend(live.ledger_numbers.get(id).copied().map(Source::Ledger));
         }
-        Ok(Plan {
+        Ok(ListPlan {
             entries,
             sources,
             complete_ns,
@@ -193,7 +193,7 @@ fn add_account(
     Ok(())
 }
 
-/// Adds the sources for the metadata of a list that ends with the entry `last`. Returns [`Plan::complete_ns`].
+/// Adds the sources for the metadata of a list that ends with the entry `last`. Returns [`ListPlan::complete_ns`].
 fn add_pairs(
     sources: &mut Vec<Source>,
     reading: &Reading<'_>,

@@ -10,7 +10,7 @@ use quorate_machine::day::Day;
 use super::by_date::{ByDate, DatePlace};
 use super::calendars::Calendars;
 use super::part::{Part, Recorded};
-use super::plan::Plan;
+use super::plan::ListPlan;
 use super::query::{Listed, TransferQuery};
 use super::sources::Source;
 use crate::state::read::TransferRow;
@@ -30,7 +30,7 @@ pub type Visibility = Arc<dyn Fn(&TransferRow) -> bool + Send + Sync>;
 pub struct TransferScan {
     query: Arc<TransferQuery>,
     is_seen: Visibility,
-    plan: Arc<Plan>,
+    plan: Arc<ListPlan>,
     calendars: Calendars,
     /// Set if the list is sorted by date instead of by position.
     by_date: Option<ByDate>,
@@ -54,7 +54,7 @@ impl Reading<'_> {
             first = first.max(open_from.map_or(0, |at| at.index));
         }
         Ok(TransferScan {
-            plan: Arc::new(Plan::new(self, &query, first..=last)?),
+            plan: Arc::new(ListPlan::new(self, &query, first..=last)?),
             query: Arc::new(query),
             is_seen,
             calendars,
@@ -100,7 +100,7 @@ impl TransferScan {
             zone: self.query.zone,
             ..TransferQuery::default()
         };
-        let plan = Plan {
+        let plan = ListPlan {
             entries: 0..=steps.positions.last().map_or(0, |last| last.index),
             complete_ns: steps.complete_ns.max(self.complete_ns().unwrap_or(0)),
             sources: vec![Source::Listed(steps.positions)],

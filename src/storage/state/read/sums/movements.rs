@@ -49,7 +49,7 @@ impl Unread {
 }
 
 /// A debit or a credit.
-pub struct Movement {
+pub struct AccountPosting {
     pub account: AccountNumber,
     pub at: Position,
     time_ns: u64,
@@ -59,7 +59,7 @@ pub struct Movement {
     pub amount: Balance,
 }
 
-impl Movement {
+impl AccountPosting {
     pub fn date(&self, days: &Dating) -> Day {
         days.date(self.day, self.time_ns)
     }
@@ -118,7 +118,7 @@ impl Movements {
         core: &Core,
         unread: Vec<Unread>,
         proceed: Proceed<'_, E>,
-        mut each: impl FnMut(Movement),
+        mut each: impl FnMut(AccountPosting),
     ) -> Result<(), E> {
         let mut pending = Vec::new();
         for Unread {
@@ -154,7 +154,7 @@ impl Movements {
         core: &Core,
         mut wanted: Vec<(Position, AccountNumber)>,
         proceed: Proceed<'_, E>,
-        each: &mut impl FnMut(Movement),
+        each: &mut impl FnMut(AccountPosting),
     ) -> Result<(), E> {
         wanted.sort_unstable();
         for part in wanted.chunks(self.at_once) {
@@ -181,7 +181,7 @@ impl Movements {
                     .get(&movement.at)
                     .copied()
                     .unwrap_or(movement.day);
-                each(Movement { day, ..movement });
+                each(AccountPosting { day, ..movement });
             }
         }
         Ok(())
@@ -196,7 +196,7 @@ impl Movements {
         time_ns: u64,
         found: &Found<'_>,
         read_at: &mut u64,
-    ) -> Result<Movement, ReadFault> {
+    ) -> Result<AccountPosting, ReadFault> {
         let (record, missing) = match found {
             Found::Whole(record) => (*record, None),
             Found::Archived(past, period) => (past.as_record(), past.metadata.map(|_| period)),
@@ -220,7 +220,7 @@ impl Movements {
         } else {
             (0, transfer.amount)
         };
-        Ok(Movement {
+        Ok(AccountPosting {
             account,
             at,
             time_ns,

@@ -1,5 +1,5 @@
 //! Sums over the transfers of a period. Closed days come from their stored sums, and all others from
-//! the transfers, as far as a [`Window`] cannot spare them.
+//! the transfers, as far as a [`DayWindow`] cannot spare them.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -16,7 +16,7 @@ use quorate_machine::store::parse_row;
 use quorate_machine::zone::Zone;
 
 use super::movements::{Days, Movements, Unread, add};
-use super::strays::Window;
+use super::strays::DayWindow;
 use crate::state::core::Core;
 use crate::state::read::View;
 use crate::state::read_fault::ReadFault;
@@ -65,7 +65,7 @@ pub struct Selection {
     movements: Movements,
     calendars: BTreeMap<LedgerNumber, Calendar>,
     /// The windows so far, by the log times of their bounds. Ledgers with the same days share one.
-    windows: BTreeMap<[u64; 2], Option<Window>>,
+    windows: BTreeMap<[u64; 2], Option<DayWindow>>,
     pub sums: Sums,
 }
 
@@ -195,11 +195,15 @@ impl Selection {
             let window = match self.windows.entry(bounds) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) if is_balance => {
-                    new.insert(Window::before(core, dating, days.end, self.index)?)
+                    new.insert(DayWindow::before(core, dating, days.end, self.index)?)
                 }
-                Entry::Vacant(new) => {
-                    new.insert(Window::of(core, dating, days.clone(), self.index, false)?)
-                }
+                Entry::Vacant(new) => new.insert(DayWindow::of(
+                    core,
+                    dating,
+                    days.clone(),
+                    self.index,
+                    false,
+                )?),
             };
             match window {
                 Some(window) if is_balance => {

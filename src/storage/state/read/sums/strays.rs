@@ -31,7 +31,7 @@ type Entries = [u64; 2];
 
 /// The window of some days, and its strays.
 #[derive(Clone)]
-pub struct Window {
+pub struct DayWindow {
     entries: Entries,
     /// The transfers that may be strays, in order.
     strays: Vec<Position>,
@@ -39,7 +39,7 @@ pub struct Window {
     of_accounts: Option<BTreeMap<AccountNumber, Vec<Position>>>,
 }
 
-impl Window {
+impl DayWindow {
     /// Returns the window for the balances before the day `to`, in the state at the log index `index`. Returns `None` if its strays
     /// are unknown, or too many.
     pub fn before(
@@ -47,13 +47,13 @@ impl Window {
         dating: &Dating,
         to: Day,
         index: u64,
-    ) -> Result<Option<Window>, ReadFault> {
+    ) -> Result<Option<DayWindow>, ReadFault> {
         let end = last_entry_before(core, dating, to, index)?;
         let mut strays = Vec::new();
         let is_known = add_dated(core, ..to, [end, index], &mut strays)?
             && add_dated(core, to.., [0, end], &mut strays)?;
         let is_known = is_known && has_days_of(core, index)?;
-        Ok(is_known.then(|| Window::new([0, end], strays)))
+        Ok(is_known.then(|| DayWindow::new([0, end], strays)))
     }
 
     /// Does the same for the transfers of `days`. If these days are closed, no transfer can have left them since `index`.
@@ -63,27 +63,27 @@ impl Window {
         days: Range<Day>,
         index: u64,
         is_closed: bool,
-    ) -> Result<Option<Window>, ReadFault> {
+    ) -> Result<Option<DayWindow>, ReadFault> {
         let start = last_entry_before(core, dating, days.start, index)?;
         let end = last_entry_before(core, dating, days.end, index)?;
         let mut strays = Vec::new();
         let is_known = add_dated(core, days.clone(), [0, start], &mut strays)?
             && add_dated(core, days, [end, index], &mut strays)?;
         let is_known = is_known && (is_closed || has_days_of(core, index)?);
-        Ok(is_known.then(|| Window::new([start, end], strays)))
+        Ok(is_known.then(|| DayWindow::new([start, end], strays)))
     }
 
-    fn new(entries: Entries, mut strays: Vec<Position>) -> Window {
+    fn new(entries: Entries, mut strays: Vec<Position>) -> DayWindow {
         strays.sort_unstable();
         strays.dedup();
-        Window {
+        DayWindow {
             entries,
             strays,
             of_accounts: None,
         }
     }
 
-    /// Returns the part of `unread` that can count for a window from [`Window::of`], for each account the oldest first. Returns `None`
+    /// Returns the part of `unread` that can count for a window from [`DayWindow::of`], for each account the oldest first. Returns `None`
     /// if the window is of no use.
     pub fn narrow(
         &mut self,
@@ -111,7 +111,7 @@ impl Window {
         Ok(Some(narrowed))
     }
 
-    /// Returns the balances before the day `to` for a window from [`Window::before`], in the order of `unread`. Returns `None` if the
+    /// Returns the balances before the day `to` for a window from [`DayWindow::before`], in the order of `unread`. Returns `None` if the
     /// window is of no use.
     pub fn balances(
         &mut self,

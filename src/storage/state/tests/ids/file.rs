@@ -58,7 +58,7 @@ fn a_start_needs_no_scan_and_the_file_stays_small() {
 fn a_crash_within_an_index_flush_leaves_a_file_that_fits() {
     // The smaller index flush appends to the file, and the larger one replaces it.
     for count in [100, 300] {
-        for point in ["filter:storing", "filter:stored", "seal:stamped"] {
+        for point in ["filter:storing", "filter:stored", "index-flush:stamped"] {
             let is_armed = Arc::new(AtomicBool::new(false));
             let armed = Arc::clone(&is_armed);
             let hook: Hook = Arc::new(move |name| {
@@ -68,13 +68,13 @@ fn a_crash_within_an_index_flush_leaves_a_file_that_fits() {
             ids.extend(counted("b", 0..count));
             model.post(&state, &ids);
             is_armed.store(true, Ordering::SeqCst);
-            state.seal().unwrap_err();
+            state.flush_index().unwrap_err();
             drop(state);
             // The second start reads what the repeated index flush has added to the file.
             for _ in 0..2 {
                 let (state, has_scanned) = start(&model, fixed());
                 assert!(!has_scanned, "{count} ids at {point}");
-                state.seal().unwrap();
+                state.flush_index().unwrap();
                 model.post(&state, &ids);
                 model.close(state);
             }

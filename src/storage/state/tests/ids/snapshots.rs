@@ -62,7 +62,7 @@ fn the_receiver_of_a_snapshot_needs_no_scan() {
     let (receiver, has_scanned) = send(&model, |at| state.checkpoint(at).unwrap()).unwrap();
     assert!(!has_scanned);
     model.post(&receiver, &ids);
-    receiver.seal().unwrap();
+    receiver.flush_index().unwrap();
     model.post(&receiver, &ids);
 }
 

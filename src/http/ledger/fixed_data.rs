@@ -59,14 +59,14 @@ impl From<Referable> for Recorded {
 
 /// Reads the facts for one request.
 #[derive(Clone, Copy)]
-pub struct Facts<'a> {
+pub struct FixedData<'a> {
     app: &'a Shared,
     deadline: Instant,
 }
 
-impl<'a> Facts<'a> {
-    pub fn new(app: &'a Shared, deadline: Instant) -> Facts<'a> {
-        Facts { app, deadline }
+impl<'a> FixedData<'a> {
+    pub fn new(app: &'a Shared, deadline: Instant) -> FixedData<'a> {
+        FixedData { app, deadline }
     }
 
     /// Returns a cluster version that the command will find at least.
@@ -111,7 +111,8 @@ impl<'a> Facts<'a> {
     /// Returns whether the transaction of the posting `id` is recorded.
     pub async fn is_recorded(self, id: &str) -> Result<bool> {
         let transaction = id.split('/').next().unwrap_or(id).to_owned();
-        let read = move |history: &History<'_>| Ok(history.transfer(&transaction)?.is_some());
+        let read =
+            move |recordings: &Recordings<'_>| Ok(recordings.transfer(&transaction)?.is_some());
         self.read(Cost::Short, read).await
     }
 
@@ -119,19 +120,19 @@ impl<'a> Facts<'a> {
     pub async fn read<T: Send + 'static>(
         self,
         cost: Cost,
-        mut read: impl FnMut(&History<'_>) -> Result<T, ReadFault> + Send + 'static,
+        mut read: impl FnMut(&Recordings<'_>) -> Result<T, ReadFault> + Send + 'static,
     ) -> Result<T> {
         let reader = self.app.state.reader();
         reader
-            .ledger(cost, move |reading| Ok(read(&History(reading))?))
+            .ledger(cost, move |reading| Ok(read(&Recordings(reading))?))
             .await
     }
 }
 
 /// What has been recorded so far. Only its absence can change.
-pub struct History<'a>(&'a Reading<'a>);
+pub struct Recordings<'a>(&'a Reading<'a>);
 
-impl History<'_> {
+impl Recordings<'_> {
     pub fn transfer(&self, id: &str) -> Result<Option<Recorded>, ReadFault> {
         let found = referable(self.0, Vec::from_iter(self.0.transfer(id)?))?;
         Ok(found.into_iter().next().map(Recorded::from))
