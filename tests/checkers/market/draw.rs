@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use super::{
-    ACCOUNTS, Deal, Kind, Order, Part, Posting, Role, Rules, Side, Source, Intent, Subject,
-    Sweep, Transaction,
+    ACCOUNTS, Deal, Intent, Kind, Order, Part, Posting, Role, Rules, Side, Source, Subject, Sweep,
+    Transaction,
 };
 
 /// Returns a random number below its argument.
@@ -138,10 +138,7 @@ impl Dealer {
             }
             _ => None,
         };
-        order.force |= matches!(
-            order.statement,
-            Some(Intent::Chargeback | Intent::Win)
-        );
+        order.force |= matches!(order.statement, Some(Intent::Chargeback | Intent::Win));
         order
     }
 

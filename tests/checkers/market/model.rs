@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::disputes::{Dispute, Disputes};
 use super::{
-    ACCOUNTS, Deal, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Source, Intent,
+    ACCOUNTS, Deal, Intent, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Source,
     Subject, Sweep, Transaction, posting_id,
 };
 

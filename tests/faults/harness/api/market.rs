@@ -4,7 +4,7 @@ use quorate_checkers::history::Level;
 use quorate_checkers::history::reports::{Figures, Report};
 use quorate_checkers::market::model::Sums;
 use quorate_checkers::market::{
-    ACCOUNTS, Deal, Kind, LEDGER, Order, Posting, Receipt, Role, Source, Intent, Subject, Sweep,
+    ACCOUNTS, Deal, Intent, Kind, LEDGER, Order, Posting, Receipt, Role, Source, Subject, Sweep,
 };
 use quorate_test_support::http::{Request, Response};
 use serde::Deserialize as _;
