@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
@@ -15,7 +16,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Body as _, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::HeaderValue;
-use hyper::{Request, Response, Uri, header};
+use hyper::{Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use quorate_net::laboratory::{self, Laboratory};
@@ -125,6 +126,10 @@ pub struct Pool {
     laboratory: Option<Laboratory>,
     /// The time that a connection may take, if that is longer than [`CONNECT_TIMEOUT`] allows.
     connect_timeout: Duration,
+    /// Creates the request that comes before a write on a new connection in a burst: see [`Pool::greeting_with`].
+    greeting: Option<fn() -> Request<Full<Bytes>>>,
+    /// Each request in progress has a clone.
+    in_progress: Arc<()>,
     /// The last fault for which the pool has refused the certificate of a server.
     certificate_fault: Mutex<Option<CertificateFault>>,
 }
@@ -168,6 +173,19 @@ impl Pool {
     pub fn connecting_within(self, limit: Duration) -> Pool {
         Pool {
             connect_timeout: limit,
+            ..self
+        }
+    }
+
+    /// Lets each new connection of a burst begin with a harmless `request`, if it is opened for a write.
+    ///
+    /// The kernel of the server completes a connection before the server has accepted it. Under overload, a write could wait there until
+    /// its deadline, and its outcome would be unknown. If the greeting waits instead, the write is certainly not sent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn greeting_with(self, request: fn() -> Request<Full<Bytes>>) -> Pool {
+        Pool {
+            greeting: Some(request),
             ..self
         }
     }
@@ -247,11 +265,21 @@ impl Pool {
             permitted.map_err(SendError::NotSent)?;
         }
         let no_answer = |why: &str| SendError::NoAnswer(broken(address, why));
+        let _counted = self.greeting.map(|_| Arc::clone(&self.in_progress));
         loop {
             let (mut sender, is_fresh) = match self.take(address) {
                 Some(sender) => (sender, false),
                 None => (self.connect(address, deadline).await?, true),
             };
+            // Fewer requests keep their connections, and so spare a calm cluster the round trip. A handshake is a greeting too.
+            if let (Some(greeting), true) = (self.greeting, is_fresh)
+                && Arc::strong_count(&self.in_progress) > IDLE_CONNECTIONS_MAX
+                && !request.method().is_safe()
+                && !address.starts_with(ENCRYPTED)
+                && let Some(refusal) = Box::pin(greet(&mut sender, address, greeting(), deadline)).await?
+            {
+                return Ok(refusal.map(Content::Whole));
+            }
             let began = Instant::now();
             let sending = timeout_at(deadline.into(), sender.try_send_request(request));
             let Ok(sent) = sending.await else {
@@ -390,6 +418,28 @@ impl Pool {
             });
         }
     }
+}
+
+/// Sends `greeting` on a new connection, and waits until that can take the next request. If the server refuses the connection instead,
+/// returns its response. Half of the time until `deadline` is left for the next request.
+async fn greet(
+    sender: &mut SendRequest<Full<Bytes>>,
+    address: &str,
+    mut greeting: Request<Full<Bytes>>,
+    deadline: Instant,
+) -> Result<Option<Response<Bytes>>, SendError> {
+    greeting.headers_mut().insert(header::HOST, host_header(address)?);
+    let exchange = async {
+        let (head, body) = sender.send_request(greeting).await.ok()?.into_parts();
+        let body = Limited::new(body, ANSWER_LEN_MAX).collect().await.ok()?;
+        if head.status == StatusCode::TOO_MANY_REQUESTS {
+            return Some(Some(Response::from_parts(head, body.to_bytes())));
+        }
+        sender.ready().await.ok().map(|()| None)
+    };
+    let limit = deadline.saturating_duration_since(Instant::now()) / 2;
+    let greeted = timeout(limit, exchange).await.ok().flatten();
+    greeted.ok_or_else(|| SendError::NotSent(format!("the node at {} accepts no connection in time", url(address))))
 }
 
 /// Reads a whole body. Returns `None` if its time has passed.

@@ -397,6 +397,11 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         self.node.health.forwarding.note(delivery);
     }
 
+    /// Records that this node has refused a request as overloaded.
+    pub fn note_overload(&self) {
+        self.node.health.forwarding.note_overload();
+    }
+
     /// Returns the summary of the status that is included in every response to a client.
     pub fn standing(&self) -> Standing {
         let node = &self.node;

@@ -271,6 +271,7 @@ fn the_areas_of_the_project_select_their_steps() {
         "half-failures",
         "slow-units",
         "zones",
+        "service",
         "simulation",
     ];
     assert_eq!(listed(&due_after("src/raft/handle.rs")), consensus);

@@ -173,3 +173,19 @@ async fn after_a_timeout_no_connection_is_used_that_has_been_silent_for_as_long(
     assert!(lost.is_err());
     assert!(pool.take(&address).is_none());
 }
+
+#[tokio::test]
+async fn a_burst_sends_no_write_on_a_connection_that_is_not_accepted() {
+    // The kernel completes the connections, but nobody accepts them.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let pool = Pool::default().greeting_with(|| Request::new(Full::default()));
+    let write = async |_| {
+        let request = Request::put("/").body(Full::default()).unwrap();
+        let deadline = Instant::now() + Duration::from_secs(1);
+        pool.send(&address, request, deadline).await.unwrap_err()
+    };
+    let burst = futures_util::future::join_all((0..=IDLE_CONNECTIONS_MAX + 10).map(write)).await;
+    let is_certain = |error: &&SendError| matches!(error, SendError::NotSent(_));
+    assert!(burst.iter().filter(is_certain).count() >= 10, "{burst:?}");
+}

@@ -504,7 +504,7 @@ impl Supervisor {
                         }
                         Verdict::Fine => {}
                         Verdict::Idle => {
-                            self.activity.is_displaced.store(is_pressed, Ordering::Relaxed);
+                            self.activity.is_displaced.store(is_pressed && !self.limits.is_for_peers, Ordering::Relaxed);
                             return Order::Finish;
                         }
                         Verdict::Slow => {

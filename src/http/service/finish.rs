@@ -101,6 +101,7 @@ impl ClientService {
         if problem.code == Code::Overloaded {
             let setting = problem.extra.get("setting").and_then(Value::as_str);
             self.app.meter.overloaded(setting);
+            self.app.raft.note_overload();
         }
         // With the request id from a client, an operator can find the cause of the error in the log.
         if problem.code == Code::Internal {

@@ -4,8 +4,10 @@ use std::sync::Weak;
 use std::time::Instant;
 
 use axum::http::{HeaderName, HeaderValue, Request, Uri};
+use bytes::Bytes;
 use futures_util::FutureExt as _;
 use http_body_util::Full;
+use crate::core::headers::FORWARDED_HEADER;
 use quorate_raft::{ClientProbe, ProbeError, padding};
 
 use crate::app::Served;
@@ -52,6 +54,12 @@ async fn probe(peers: &Peers, to: &Addressee, deadline: Instant) -> Result<(), P
     }
     let why = format!("the node at {} belongs to no cluster", to.client_url);
     Err(ProbeError::NoMember(why))
+}
+
+/// Returns the request that tests a new connection for a write. With the method of a probe, a full listener would close that afterwards.
+pub fn greeting() -> Request<Full<Bytes>> {
+    let request = Request::options(PATH).header(FORWARDED_HEADER, "1");
+    request.body(Full::default()).expect("its parts are valid")
 }
 
 /// Returns whether `call` is the probe of another node.

@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 use quorate_storage::{next_pulse, now};
 use tokio::time::sleep_until;
 
@@ -56,6 +57,8 @@ struct Shared {
     probe: OnceLock<ClientProbe>,
     /// Set if the latest forwarded request has failed since the last probe.
     has_request_failed: AtomicBool,
+    /// When this node last refused a request as overloaded.
+    overloaded_at: Mutex<Option<Instant>>,
 }
 
 impl Forwarding {
@@ -72,6 +75,17 @@ impl Forwarding {
                 .has_request_failed
                 .store(has_failed, Ordering::Relaxed);
         }
+    }
+
+    pub fn note_overload(&self) {
+        *self.0.overloaded_at.lock() = Some(now());
+    }
+
+    /// Returns whether the load of this node can explain the failures that its followers report at present.
+    pub fn was_overloaded(&self, options: &Options) -> bool {
+        // A follower learns of the end only with a later probe.
+        let memory = times::probe(options) + times::stall(options);
+        self.0.overloaded_at.lock().is_some_and(|at| now() - at < memory)
     }
 
     /// Checks that this node reaches the client listener of member `id` within `limit`.

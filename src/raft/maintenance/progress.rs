@@ -265,6 +265,10 @@ impl ProgressWatch {
     /// Returns whether most of the voters that follow this leader cannot forward requests to it.
     fn is_unreachable(&self, seen: &RaftMetrics) -> bool {
         let (condition, options) = (&self.context.health.condition, &self.context.options);
+        // In a flood, probes wait behind the clients. The clients would follow another leader, which would fare no better.
+        if self.context.health.forwarding.was_overloaded(options) {
+            return false;
+        }
         let voters = BTreeSet::from_iter(seen.membership_config.voter_ids());
         let (mut asked, mut failing) = (0, 0);
         for &id in &voters {

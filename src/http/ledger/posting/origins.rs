@@ -9,19 +9,19 @@ use quorate_raft::ReadLevel;
 use quorate_storage::clock;
 use quorate_storage::state::{ReadFault, Reading};
 
-use super::sent::{Action, Origin, Sent};
+use super::sent::{Action, RowOrigin, Sent};
 use crate::access::{Access, Scope};
 use crate::app::Shared;
 use crate::core::{ClientRequest, Cost, Result};
 use crate::ledger::metadata::metadata_pairs;
 
-/// A row with an [`Origin`], as the thread of a read needs it.
+/// A row with an [`RowOrigin`], as the thread of a read needs it.
 struct Row {
     place: usize,
     id: String,
     accounts: [String; 2],
     metadata: String,
-    origin: Origin,
+    origin: RowOrigin,
 }
 
 /// Gives the `sent` transfers the dates of their rows. Returns the place of each one that names another ledger than its accounts have, and

@@ -66,12 +66,12 @@ pub struct Options<'a> {
     pub denies_reversal: bool,
     /// The fee that the bank charges for a chargeback.
     pub bank_fee: Option<Part<'a>>,
-    origin: Option<Origin>,
+    origin: Option<RowOrigin>,
 }
 
 /// The ledger and the date that a printed transfer or a row of a file names: see [`super::origins`].
 #[derive(Debug)]
-pub struct Origin {
+pub struct RowOrigin {
     pub ledger: Option<String>,
     pub dated: Option<Dated>,
 }
@@ -115,7 +115,7 @@ impl<'a> Sent<'a> {
 
     /// Converts a row of a file. `amount` is in minor units.
     pub fn of_row(row: quorate_interchange::Transfer, amount: u128) -> Sent<'a> {
-        let origin = Origin::new(row.ledger, row.dated);
+        let origin = RowOrigin::new(row.ledger, row.dated);
         Sent {
             metadata: metadata_json(&row.metadata).into(),
             id: row.id.into(),
@@ -230,7 +230,7 @@ impl<'a> Sent<'a> {
         self.options.is_none() && matches!(self.action, Action::New { .. })
     }
 
-    pub(super) fn take_origin(&mut self) -> Option<Origin> {
+    pub(super) fn take_origin(&mut self) -> Option<RowOrigin> {
         let origin = self.options.as_mut()?.origin.take();
         self.options.take_if(|options| options.is_default());
         origin
@@ -295,9 +295,9 @@ impl<'a> Options<'a> {
     }
 }
 
-impl Origin {
-    fn new(ledger: Option<String>, dated: Option<Dated>) -> Option<Origin> {
-        (ledger.is_some() || dated.is_some()).then_some(Origin { ledger, dated })
+impl RowOrigin {
+    fn new(ledger: Option<String>, dated: Option<Dated>) -> Option<RowOrigin> {
+        (ledger.is_some() || dated.is_some()).then_some(RowOrigin { ledger, dated })
     }
 }
 
@@ -317,7 +317,7 @@ pub fn link<'a>(chain: &mut [Sent<'a>], id: Cow<'a, str>, metadata: Cow<'a, str>
 
 /// Reads the further fields of a printed transfer, if the object is one. Those of holds and steps stay unknown, because such a
 /// row lacks a part of its request.
-fn read_printed(fields: &mut Fields<'_, '_>, metadata: &str) -> Option<Origin> {
+fn read_printed(fields: &mut Fields<'_, '_>, metadata: &str) -> Option<RowOrigin> {
     if !fields.has("created_index") {
         return None;
     }
@@ -332,7 +332,7 @@ fn read_printed(fields: &mut Fields<'_, '_>, metadata: &str) -> Option<Origin> {
     let [ledger, date, created_at] = ["ledger", "date", "created_at"].map(&mut text);
     let metadata = metadata_pairs(metadata);
     match Dated::read(date.as_deref(), created_at.as_deref(), &metadata) {
-        Ok(dated) => Origin::new(ledger, dated),
+        Ok(dated) => RowOrigin::new(ledger, dated),
         Err(why) => {
             fields.wrong("date", why);
             None
