@@ -276,7 +276,8 @@ impl Pool {
                 && Arc::strong_count(&self.in_progress) > IDLE_CONNECTIONS_MAX
                 && !request.method().is_safe()
                 && !address.starts_with(ENCRYPTED)
-                && let Some(refusal) = Box::pin(greet(&mut sender, address, greeting(), deadline)).await?
+                && let Some(refusal) =
+                    Box::pin(greet(&mut sender, address, greeting(), deadline)).await?
             {
                 return Ok(refusal.map(Content::Whole));
             }
@@ -428,7 +429,9 @@ async fn greet(
     mut greeting: Request<Full<Bytes>>,
     deadline: Instant,
 ) -> Result<Option<Response<Bytes>>, SendError> {
-    greeting.headers_mut().insert(header::HOST, host_header(address)?);
+    greeting
+        .headers_mut()
+        .insert(header::HOST, host_header(address)?);
     let exchange = async {
         let (head, body) = sender.send_request(greeting).await.ok()?.into_parts();
         let body = Limited::new(body, ANSWER_LEN_MAX).collect().await.ok()?;
@@ -439,7 +442,12 @@ async fn greet(
     };
     let limit = deadline.saturating_duration_since(Instant::now()) / 2;
     let greeted = timeout(limit, exchange).await.ok().flatten();
-    greeted.ok_or_else(|| SendError::NotSent(format!("the node at {} accepts no connection in time", url(address))))
+    greeted.ok_or_else(|| {
+        SendError::NotSent(format!(
+            "the node at {} accepts no connection in time",
+            url(address)
+        ))
+    })
 }
 
 /// Reads a whole body. Returns `None` if its time has passed.

@@ -81,7 +81,10 @@ impl ClientService {
         let new_peers = move || {
             let (connector, laboratory) = (connector.clone(), laboratory.clone());
             let pool = Pool::between_nodes(connector, needs_encryption, laboratory);
-            Peers::new(pool.connecting_within(silence_max).greeting_with(probe::greeting))
+            Peers::new(
+                pool.connecting_within(silence_max)
+                    .greeting_with(probe::greeting),
+            )
         };
         let peers = new_peers();
         let budget = Budget::new(app.limits.bodies_bytes_max);

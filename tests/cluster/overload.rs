@@ -183,7 +183,7 @@ async fn flood_client(number: usize, to: SocketAddr) -> Vec<(String, String)> {
 fn a_flood_leaves_no_lost_write_unknown_and_keeps_the_leader() {
     let _alone = ONE_SIEGE.lock();
     quorate::program::raise_open_files(12_000).expect("so many files may be open");
-    let mut cluster = Cluster::formed_with(3, &[]);
+    let cluster = Cluster::formed_with(3, &[]);
     let leader = cluster.wait_leader(&[1, 2, 3]);
     let (term_before, addrs) = (term(&cluster, leader), cluster.addrs());
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();

@@ -3,11 +3,11 @@
 use std::sync::Weak;
 use std::time::Instant;
 
+use crate::core::headers::FORWARDED_HEADER;
 use axum::http::{HeaderName, HeaderValue, Request, Uri};
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use http_body_util::Full;
-use crate::core::headers::FORWARDED_HEADER;
 use quorate_raft::{ClientProbe, ProbeError, padding};
 
 use crate::app::Served;

@@ -85,7 +85,10 @@ impl Forwarding {
     pub fn was_overloaded(&self, options: &Options) -> bool {
         // A follower learns of the end only with a later probe.
         let memory = times::probe(options) + times::stall(options);
-        self.0.overloaded_at.lock().is_some_and(|at| now() - at < memory)
+        self.0
+            .overloaded_at
+            .lock()
+            .is_some_and(|at| now() - at < memory)
     }
 
     /// Checks that this node reaches the client listener of member `id` within `limit`.
