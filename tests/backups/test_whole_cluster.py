@@ -1,6 +1,6 @@
 """All three hosts are lost, and the commands of the manual bring the cluster back.
 
-The nodes are local processes, so the tests do the work of systemctl and kubectl. tests/install/bootstrap-check.sh has hosts behind ssh.
+The nodes are local processes, so the tests do the work of systemctl and kubectl. tests/hosts/bootstrap.py has hosts with systemd.
 """
 
 import json

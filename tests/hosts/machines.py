@@ -19,7 +19,7 @@ import unittest
 from pathlib import Path
 
 import hosts
-from testbed import BINARY, PATIENCE, ROOT, run, wait_for
+from testbed import BINARY, ELECTIONS, PATIENCE, ROOT, run, wait_for
 
 WORK = Path(os.environ["WORK"])
 PACKAGE = Path(os.environ["PACKAGE"])
@@ -35,6 +35,8 @@ UserKnownHostsFile /dev/null
 KexAlgorithms curve25519-sha256
 LogLevel ERROR
 """
+# The load of other tests must not cause elections, nor make a node count as unhealthy.
+BUSY_MACHINE = "[Service]\nEnvironment=QUORATE_LAG_MAX=1m " + " ".join(f"{name}={value}" for name, value in ELECTIONS.items())
 # The signal that makes systemd shut its host down.
 POWER_OFF = signal.SIGRTMIN + 4
 _networks: dict[int, hosts.Host] = {}
@@ -80,8 +82,10 @@ class Machine:
             "etc/resolv.conf": f"nameserver {hosts.ROUTER}",
             "etc/ssh/operator.pub": (WORK / "key.pub").read_text(),
             "etc/ssh/sshd_config.d/operator.conf": "AuthorizedKeysFile /etc/ssh/operator.pub",
+            "usr/lib/systemd/system/quorate.service.d/busy.conf": BUSY_MACHINE,
         }
         for name, text in files.items():
+            (self.root / name).parent.mkdir(exist_ok=True)
             (self.root / name).unlink(missing_ok=True)
             (self.root / name).write_text(f"{text}\n")
         # These would use the processors of the tests for nothing.

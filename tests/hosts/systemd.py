@@ -2,10 +2,10 @@
 
 import machines
 import testbed
-from bootstrap import Lifetime
+from bootstrap import Interruptions, Lifetime, Mistakes, Places
 from service import Service
 
-__all__ = ["Lifetime", "Service"]
+__all__ = ["Interruptions", "Lifetime", "Mistakes", "Places", "Service"]
 
 machines.prepare()
 testbed.main()
