@@ -36,3 +36,9 @@ need_package() {
   PACKAGE=$(realpath "$PACKAGE")
   export PACKAGE
 }
+
+# count_rounds [ROUNDS]: exports the only argument of a script.
+count_rounds() {
+  [[ $# -le 1 && ${1:-3} =~ ^[1-9][0-9]*$ ]] || die "takes only a number of rounds; see --help"
+  export ROUNDS=${1:-3}
+}
