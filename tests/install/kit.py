@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import shlex
 import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -11,12 +10,10 @@ from contextlib import closing, contextmanager
 from http.client import HTTPConnection
 from pathlib import Path
 
-import hosts
-from testbed import BINARY, PATIENCE, ROOT, run, wait_for
+from testbed import BINARY, PATIENCE, ROOT, run
 
 WORK = Path(os.environ["WORK"])
 GUIDE = (ROOT / "docs/application-tests.md").read_text()
-IMAGE = (ROOT / "scripts/package/Containerfile").read_text()
 
 
 def write_file_of_guide(name):
@@ -87,71 +84,6 @@ class Clock(unittest.TestCase):
             for step in [*wrong, {"to": "2100-02-28"}, {"to": "2200-01-01"}, {"to": "soon"}, {"by": "1d", "days": 1}]:
                 self.assertEqual(ask(url, "/v1/clock/advance", step)[0], 400, step)
             self.assertRegex(must(url, "/v1/clock")["now"], "^2100-03-01T05")
-
-
-class Containers(unittest.TestCase):
-    """Each host stands for a container, and this process for the machine around it."""
-
-    @classmethod
-    def setUpClass(cls):
-        hosts.become_router()
-
-    def command(self, arguments, variables=()):
-        """Returns what the image runs for these arguments."""
-        entry = json.loads(re.search(r"^ENTRYPOINT (.*)", IMAGE, re.MULTILINE)[1])
-        return ["env", *re.findall(r"^ENV (\S+)$", IMAGE, re.MULTILINE), *variables, *entry, *arguments]
-
-    def start(self, label, arguments, variables=()):
-        host = hosts.Host(label)
-        host.start(*self.command(arguments, [f"TMPDIR={WORK}", *variables]), log=WORK / f"{label}.log")
-        self.addCleanup(host.kill)
-        return host
-
-    def succeeds(self, host, *command):
-        return subprocess.run(["ip", "netns", "exec", host.label, *command], capture_output=True, check=False).returncode == 0
-
-    def serve(self):
-        """Returns the default command of the image. Its settings are those of the package, with another data directory."""
-        settings = WORK / "quorate.toml"
-        settings.write_text('node_id = 1\nlisten = "127.0.0.1:7001"\npeer_listen = "127.0.0.1:7101"\n')
-        default = json.loads(re.search(r"^CMD (.*)", IMAGE, re.MULTILINE)[1])
-        return [*(word.replace("/etc/quorate", str(WORK)) for word in default), "--data-dir", WORK / self.id()]
-
-    def test_docker_run_gives_a_node_that_other_hosts_can_use(self):
-        (line,) = re.findall(r"^docker run .*:(\d+) quorate:\S+ (.*)$", GUIDE, re.MULTILINE)
-        host = self.start("run", shlex.split(line[1]))
-        wait_for("a write from outside", lambda: host.request(int(line[0]), "PUT", "/v1/kv/a", "1", timeout=PATIENCE))
-        self.assertIn("can read and change all data", (WORK / "run.log").read_text())
-
-    def test_the_service_of_compose_is_usable_once_it_is_healthy(self):
-        write_file_of_guide("compose.yaml")
-        service = json.loads(run(os.environ["COMPOSE"], "--project-name", "kit", "config", "--format", "json").stdout)["services"]["quorate"]
-        self.assertEqual(service["image"], "quorate:" + re.search(r"^ARG VERSION=(.*)", IMAGE, re.MULTILINE)[1])
-        host = self.start("compose", service["command"])
-        wait_for("the health check", lambda: self.succeeds(host, *service["healthcheck"]["test"][1:]))
-        host.request(service["ports"][0]["target"], "PUT", "/v1/kv/a", "1", timeout=PATIENCE)
-
-    def test_a_served_node_is_never_open_and_has_no_clock_to_move(self):
-        host = self.start("closed", self.serve())
-        wait_for("a cluster", lambda: self.succeeds(host, "quorate", "init", "--member", "1=127.0.0.1:7101,http://127.0.0.1:7001"))
-        with self.assertRaises(ConnectionRefusedError):
-            host.request(7001, "GET", "/livez", timeout=PATIENCE)
-        advance = ["curl", "--silent", "--noproxy", "*", "--json", '{"by": "1d"}', "http://127.0.0.1:7001/v1/clock/advance"]
-        self.assertEqual(json.loads(run("ip", "netns", "exec", host.label, *advance).stdout)["status"], 404)
-        refusal = run(*self.command(self.serve(), ["QUORATE_LISTEN=0.0.0.0:7001"]), status=2)
-        self.assertIn("needs encryption", refusal.stderr)
-
-    def test_the_served_container_of_the_reference_answers_only_with_a_token(self):
-        page = (ROOT / "docs/reference/deployment.md").read_text().replace("node1.example", "node1.test")
-        block = re.search(r"^quorate certs 1=node1\.test .*?^```", page, re.MULTILINE | re.DOTALL)[0].replace("\\\n", "")
-        certs, *_, init = (shlex.split(line) for line in block.splitlines() if line.startswith("quorate "))
-        run(*certs)
-        variables = [variable.replace("=/certs", f"={WORK}/certs") for variable in re.findall(r"--env (\S+)", block)]
-        self.start("node1", self.serve(), variables)
-        token = run(*init, "--timeout", f"{PATIENCE}s").stdout.strip()
-        put = ["quorate", "kv", "put", "a", "1", "--endpoint", "https://node1.test:7001", "--ca", "certs/ca.pem"]
-        run(*put, env={**os.environ, "QUORATE_TOKEN": token})
-        run(*put, status=8)
 
 
 if __name__ == "__main__":

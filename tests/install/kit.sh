@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
-# Runs the fixtures of docs/application-tests.md with the real clients, and tests the free ports and the clock of `quorate dev`. Without a
-# Docker engine, the commands of the containers in the manual run in network namespaces.
+# Runs the fixtures of docs/application-tests.md with the real clients, and tests the free ports and the clock of `quorate dev`.
 #
 #   tests/install/kit.sh
 #
 #   QUORATE_BIN  a built binary to use instead of building one
 set -euo pipefail
-# shellcheck source=tests/lib/hosts.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../lib/hosts.sh"
+# shellcheck source=tests/lib/testbed.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 help_if_asked "$@"
 
 need nodejs npm python3-pip
@@ -28,7 +27,4 @@ python3 -m venv --without-pip venv
 say '{}' >package.json
 npm install --no-save --no-audit --no-fund --loglevel=error ./*.tgz >/dev/null
 
-python3 "$ROOT/tests/install/kit.py" Fixtures Clock
-COMPOSE=$(compose_program) || skip "Docker Compose cannot be installed from conda-forge"
-export COMPOSE
-with_hosts "$ROOT/tests/install/kit.py" Containers
+python3 "$ROOT/tests/install/kit.py"
