@@ -6,7 +6,7 @@
 #   scripts/setup.sh          what `cargo build` needs
 #   scripts/setup.sh first    the same. While it compiles RocksDB, it also starts the unoptimized build of Quorate
 #   scripts/setup.sh core     also what `scripts/test.sh` needs. While it compiles RocksDB, it also starts the build of the tests
-#   scripts/setup.sh release  also the tools of all other tests, such as a browser, PostgreSQL, etcd, an S3 server and Kubernetes
+#   scripts/setup.sh release  also the tools of all other tests, such as a browser, PostgreSQL, etcd, Kubernetes and podman
 #
 # Each test outside the core also installs its own tools. A tool that cannot be installed is named, and its tests are skipped. The S3 server
 # and Kubernetes need micromamba. Rust itself is only checked, not installed: see https://rustup.rs.
@@ -46,7 +46,8 @@ missing_packages() {
   absent shellcheck git procps python3-venv jq openssl
   [[ -n $RELEASE && ${1:-} != required ]] || return 0
   absent python3-pip npm chromium faketime libfaketime iproute2 hledger ledger beancount postgresql etcd-server etcd-client prometheus \
-    protobuf-compiler libprotobuf-dev nginx-light haproxy openssh-server
+    protobuf-compiler libprotobuf-dev nginx-light haproxy openssh-client debootstrap systemd-container podman runc iptables e2fsprogs \
+    libeatmydata1 qemu-system-x86
 }
 
 mapfile -t packages < <(missing_packages)
@@ -80,6 +81,7 @@ if [[ -n $RELEASE ]]; then
   reason=$(s3_server) || say "there is no S3 server: $reason"
   compose_program >/dev/null || say "Docker Compose cannot be installed from conda-forge"
   [[ -n ${KUBE_BIN:-} ]] || kubernetes_folder >/dev/null || say "Kubernetes cannot be installed from conda-forge"
+  { server_root && debian_root && guest_root; } >/dev/null || say "the systems of tests/hosts need root, Debian and debootstrap"
 fi
 
 "$ROOT/scripts/lib/rocksdb.sh" "${BESIDE[@]}"

@@ -99,6 +99,8 @@ area_steps() {
     'tests/cluster/zones.sh'
   program_step service 1 '' "a node tells systemd and its log what it does, and the watchdog spares one that is slow or waits" \
     'tests/cluster/service.sh'
+  takes 8 program_step hosts 1 '' "on hosts with systemd, the package and its units work, and bootstrap.sh changes, restores and protects a cluster" \
+    'tests/hosts/systemd.sh Lifetime Mistakes Service'
   takes 6 program_step clients 1 '' "the rules of all clients, the methods for Python and TypeScript, and their recipes" \
     "$RECIPES; tests/clients/client-check.sh"
   takes 8 program_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
@@ -111,6 +113,8 @@ area_steps() {
     'tests/compat/etcd.sh; tests/compat/etcdctl.sh'
   program_step power-cuts 1 '' "nodes lose their power while clients post transfers, and the books must hold every acknowledged one" \
     'scripts/faults.sh cuts --seed 7 --hits 6 --transfers 3000'
+  program_step backup-cuts 1 '' "three nodes and their backups lose their power, and the backups restore every acknowledged transfer" \
+    'tests/hosts/power.sh 3'
   program_step full-disks 1 '' "the same with full disks" \
     'scripts/faults.sh full --seed 7 --hits 4 --transfers 2000'
   program_step disk-errors 1 '' "disks fail and files are damaged under load, and the responses to the clients are checked" \
@@ -139,8 +143,10 @@ area_steps() {
     'tests/compat/migration.sh'
   program_step kubernetes 1 '' "the manifest for Kubernetes" \
     'tests/install/kubernetes-check.sh'
-  program_step kit 1 '' "the fixtures and containers for the tests of applications, and the clock of quorate dev" \
+  program_step kit 1 '' "the fixtures for the tests of applications, and the clock of quorate dev" \
     'tests/install/kit.sh'
+  program_step containers 1 '' "the image is built, and the containers of the manual run in podman" \
+    'tests/hosts/container.sh'
   program_step grpc 1 '' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
     'tests/clients/grpc.sh'
   program_step description 1 '' "the responses to generated requests match the description of the API" \
@@ -222,8 +228,13 @@ release_steps() {
     'tests/compat/kubernetes.sh scale quorate'
   takes 5 optimized_step etcd-checks 2 '' "the checks of etcdctl reach their end without an error" \
     'tests/compat/etcd-checks.sh'
-  takes 5 optimized_step bootstrap 2 '' "new, changed and replaced hosts over ssh" \
-    'tests/install/bootstrap-check.sh'
+  takes 10 optimized_step bootstrap 2 '' "bootstrap.sh continues after each interruption, and works behind NAT and without systemd" \
+    'tests/hosts/systemd.sh Interruptions Places'
+  takes 15 optimized_step long-backup-cuts 2 '' "100 power cuts of three nodes and their backups" \
+    'tests/hosts/power.sh 100'
+  # An emulated processor is too slow to share the machine.
+  takes 10 optimized_step kernel-cuts all '' "power cuts of a real kernel, whose disk loses what was not flushed" \
+    'tests/hosts/kernel.sh 12'
   # Each of these compiles the product once more, and then runs it.
   takes 13 step first-demo all setup "the first command of the README, with nothing built and nothing cached" \
     'tests/install/demo-check.sh'
@@ -246,14 +257,14 @@ tier release release_steps
 
 # The areas of the product. A path that no area claims, such as Cargo.toml or scripts/lib, selects all steps.
 area consensus 'slow-units clusters scenarios half-failures zones service simulation distant-faults' 'src/raft src/net src/node src/node.rs src/config'
-area durability 'slow-units damage disk-errors power-cuts full-disks simulation closed-month' 'src/storage src/machine'
-area backups 'slow-units backups service' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
+area durability 'slow-units damage disk-errors power-cuts backup-cuts full-disks simulation closed-month kernel-cuts' 'src/storage src/machine'
+area backups 'slow-units backups service backup-cuts' 'src/backup src/raft/backup* src/storage/backup* src/cli/backup* src/cli/alerts.yml src/cli/dashboard.json'
 area HTTP 'slow-units description clusters closed-month guides' 'src/http'
 area etcd 'etcd grpc migration' 'src/etcd src/http/etcd src/http/gateway src/http/grpc src/http/watch src/cli/etcd'
 area console 'browser broken-links' 'src/http/console'
 area clients 'slow-units clients clusters broken-links' 'src/client tests/openapi.json'
 area 'command line' 'slow-units clusters journals postgres moving closed-month undo playground guides' 'src/cli src/interchange'
-area packages 'packages kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
+area packages 'packages hosts containers kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
 area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/lint .ruff.toml'
 area shell 'scripts' '*.sh'
 area 'code for tests' 'fault-lints' '*/fuzzing* */sim/* */mutants*'
@@ -281,8 +292,13 @@ area 'generated clients' 'generated-go generated-others' 'tests/openapi.json tes
 area 'tests of etcd' 'etcd migration etcd-checks' 'tests/compat/etcd* tests/compat/migration.sh tests/compat/bump_revision.py benches/compare/peers.sh'
 area 'tests of locks' 'locks patroni' 'tests/compat/locks.* tests/compat/patroni* benches/compare/etcd'
 area 'tests of Kubernetes' 'control-plane many-objects' 'tests/compat/kubernetes* tests/compat/bump_revision.py'
-area 'tests of the installation' 'packages kubernetes playground rust-client dependencies bootstrap first-demo from-source packaged guides site' \
-  'tests/install scripts/demo.sh scripts/playground.sh scripts/bootstrap.sh'
+area 'tests of the installation' 'packages kubernetes playground rust-client dependencies first-demo from-source packaged guides site' \
+  'tests/install scripts/demo.sh scripts/playground.sh'
+area hosts 'hosts bootstrap' 'scripts/bootstrap.sh scripts/lib/host.sh tests/hosts/rig.sh tests/hosts/systemd.* tests/hosts/machines.py
+  tests/hosts/bootstrap.py tests/hosts/service.py docs/deployment.md docs/reference/backups.md src/node src/node.rs src/cli/certs.rs src/cli/serve.rs'
+area 'power cuts' 'backup-cuts long-backup-cuts kernel-cuts' 'tests/hosts/rig.sh tests/hosts/power.* tests/hosts/kernel.* tests/hosts/books.py
+  tests/hosts/cached_disk.py'
+area containers 'containers' 'tests/hosts/rig.sh tests/hosts/container.* docs/application-tests.md docs/reference/deployment.md src/cli/dev*'
 area fuzzer 'fault-lints fuzz-examples fuzzing' 'tests/fuzz'
 area 'load generators' 'generator etcd-clients' 'benches/compare'
 area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md docs/undo.md docs/bookkeeping.md docs/reference/clients.md
@@ -292,7 +308,7 @@ area webhooks 'webhooks' 'docs/webhooks.md tests/clients/webhook.* src/client/py
 area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
   docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md
   docs/bookkeeping.md docs/changes.md docs/console.md docs/journals.md docs/sizing.md'
-area 'kit for tests' 'kit' 'docs/application-tests.md docs/reference/deployment.md tests/install/kit.* scripts/package/Containerfile src/cli/dev*
+area 'kit for tests' 'kit' 'docs/application-tests.md tests/install/kit.* src/cli/dev*
   src/http/admin/clock.rs src/storage/clock* src/raft/write/ticks.rs'
 area site 'site' 'README.md CHANGELOG.md docs benches/README.md src/client/README.md scripts/site scripts/site.sh tests/openapi.json'
 

@@ -45,7 +45,6 @@ is_installed() {
     nginx-light) has nginx ;;
     nodejs) has node ;;
     openssh-client) has ssh ;;
-    openssh-server) has sshd ;;
     postgresql) compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null ;;
     procps) has pgrep ;;
     protobuf-compiler) has protoc ;;
@@ -169,7 +168,7 @@ make_debian_root() {
 
 # The systems of the tests in tests/hosts: a server, and the guest of a virtual machine.
 server_root() { debian_root systemd systemd-sysv dbus openssh-server sudo ca-certificates curl procps; }
-guest_root() { debian_root linux-image-cloud-amd64 iproute2 ca-certificates libeatmydata1; }
+guest_root() { debian_root linux-image-cloud-amd64 iproute2; }
 
 # grpc_python FILE ARGUMENT...: runs Python with grpcio and the helpers of tests/clients/grpc_calls.py.
 grpc_python() {
