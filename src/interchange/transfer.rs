@@ -64,6 +64,7 @@ impl Row for Transfer {
         "index",
         "refunded",
         "refundable",
+        "payout",
         "dispute",
         "author",
         "keep",

@@ -514,6 +514,14 @@ fn staff_undoes_no_payout_even_within_its_prefixes() {
             .await;
         let before = books(&market).await;
         market.act_as("staff", &STAFF).await;
+        for (id, is_payout) in [
+            ("s:plain-paid", true),
+            ("s:side-pending", true),
+            ("order", false),
+        ] {
+            let shown = market.get(&format!("transfers/{id}")).await;
+            assert_eq!(shown["payout"] == true, is_payout, "{shown}");
+        }
         for posting in undoing {
             for route in &POSTING[2..] {
                 let answer = post(&market, route, "x", posting.clone()).await;

@@ -117,6 +117,10 @@ pub struct TransferBody {
     /// True for a refund that has taken back a refund and made its payment refundable again. Absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reversal: bool,
+    /// True for a payout, which the scope `ledger:refund` cannot undo. Only in reads by a token that has this scope for both accounts,
+    /// and lacks `ledger:write` for one of them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub payout: bool,
     /// Whether a forced refund is a chargeback. Present if its request has stated this, and wherever `dispute` can be.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

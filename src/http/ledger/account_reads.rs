@@ -26,6 +26,7 @@ use crate::openapi::Operation;
 use crate::routes::Routes;
 
 const STATUSES: &[&str; 3] = &["negative", "frozen", "closed"];
+const FIRST_OF: &[&str; 1] = &["ledger"];
 
 pub fn routes() -> Routes {
     let about = |id, summary, description| Operation::new(id, "accounts", summary, description);
@@ -64,6 +65,11 @@ pub fn routes() -> Routes {
                 "Only accounts that are now below zero on their normal side, frozen or closed, in the order of their creation.",
                 schema::one_of(STATUSES),
             )
+            .query(
+                "first_of",
+                "Only the first account with the prefix in each ledger. A token with a prefix finds its ledgers in this way.",
+                schema::one_of(FIRST_OF),
+            )
             .query(METADATA, "Only accounts with this metadata, such as `metadata.customer=9`.", schema::text())
             .answers_also::<Page<AccountState>>(200, "A page of accounts, or all as a spreadsheet.", &[(CSV, schema::text())]),
         )
@@ -82,7 +88,7 @@ pub fn routes() -> Routes {
 async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     let filters = [
         &[
-            "ledger", "prefix", "ids", "code", "status", METADATA, LAYOUT,
+            "ledger", "prefix", "ids", "code", "status", "first_of", METADATA, LAYOUT,
         ],
         &CUTOFF[..],
     ]
@@ -124,10 +130,15 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     let named = params.get("ids").unwrap_or_default();
     let shown = moment.map_or_else(String::new, |moment| format!("{moment:?}{day}"));
     let ids = ids(&mut params);
+    let first_of = params.choice("first_of", Code::InvalidValue, FIRST_OF, *FIRST_OF);
+    if first_of.is_some() && ids.is_some() {
+        params.wrong("first_of", "\"first_of\" excludes \"ids\"");
+    }
     let metadata = params.metadata();
     // A cursor has the hash of this text. Nodes continue each other's lists during an upgrade, so it must not change.
     let filters = format!(
-        "Wanted {{ ledger: {ledger:?}, prefix: {prefix:?}, code: {code:?} }}{named}{shown}{metadata}{status}"
+        "Wanted {{ ledger: {ledger:?}, prefix: {prefix:?}, code: {code:?} }}{named}{shown}{metadata}{status}{}",
+        first_of.unwrap_or_default()
     );
     let mut range = Range::read(app.positions(), &mut params, "accounts", &[&filters])?;
     // The cursor of a list about the past begins with the log index that all its pages show.
@@ -153,6 +164,11 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
         standing,
     };
     let (permit, mut report) = Report::begin(app, call, terms, query, cutoff, page).await?;
+    if first_of.is_some() {
+        let prefix = report.query.prefix.clone();
+        let find = move |view: &View| first_of_each_ledger(view, &prefix);
+        report.query.ids = Some(permit.reader().read(Cost::Long, find).await?);
+    }
     let mut closed = None;
     if let Some(id) = report.query.ledger.clone() {
         // A ledger that is newer than the moment has an empty list, so it is looked up in the present.
@@ -183,6 +199,25 @@ async fn list_accounts(app: &Shared, call: &ClientRequest) -> Result {
     });
     let (page, shown) = read.await?;
     Ok(Response::page(call, &page).read(&shown))
+}
+
+/// Returns the id of the first account with `prefix` in each ledger that has one.
+fn first_of_each_ledger(view: &View, prefix: &str) -> Result<BTreeSet<String>> {
+    let ledgers = view.ledgers(None, usize::MAX)?.value;
+    let found: Result<_> = view.read(None, |reading| {
+        let mut ids = BTreeSet::new();
+        for ledger in &ledgers {
+            let query = AccountQuery {
+                ledger: Some(ledger.id.clone()),
+                prefix: prefix.to_owned(),
+                ..AccountQuery::default()
+            };
+            let first = reading.with_sums(reading.accounts(&query, None, 1)?.rows)?;
+            ids.extend(first.into_iter().map(|account| account.row.id));
+        }
+        Ok(ids)
+    });
+    Ok(found?.value)
 }
 
 /// Returns the ids in the parameter `ids`, if given.

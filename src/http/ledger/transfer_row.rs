@@ -9,7 +9,7 @@ use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Intent, Note};
 use quorate_machine::zone::Zone;
-use quorate_machine::{Step, decimal, refusal};
+use quorate_machine::{Balance, Limits, Step, decimal, refusal};
 use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan, Visibility};
 
 use crate::access::{Access, Caller, Scope};
@@ -67,7 +67,10 @@ impl Details {
         for (note, row) in reading.notes(&rows)?.into_iter().zip(rows) {
             let is_forced_refund = note.label.is_forced && row.kind() == Kind::Refund;
             if !is_forced_refund {
-                bodies.push(transfer_body(row, note));
+                bodies.push(TransferBody {
+                    payout: is_withheld(reading, &self.reader, &row)?,
+                    ..transfer_body(row, note)
+                });
                 continue;
             }
             let is_chargeback = reading.is_chargeback(&row, &note)?;
@@ -100,6 +103,44 @@ impl Details {
     }
 }
 
+/// Returns whether `row` is a payout that `caller` could refund or void if it were any other payment.
+fn is_withheld(
+    reading: &Reading<'_>,
+    caller: &Caller,
+    row: &TransferRow,
+) -> Result<bool, ReadFault> {
+    let may = |scope| {
+        let accounts = [&row.debit_account, &row.credit_account];
+        accounts
+            .iter()
+            .all(|id| caller.check_start(scope, Access::Write, id).is_ok())
+    };
+    let only_refunds = !caller.is_unlimited() && may(Scope::Refund) && !may(Scope::Ledger);
+    Ok(only_refunds && row.kind() != Kind::Refund && is_payout(reading, row)?)
+}
+
+/// Returns whether `row` pays into an account that stands for money outside the books.
+pub fn is_payout(reading: &Reading<'_>, row: &TransferRow) -> Result<bool, ReadFault> {
+    // The record has the sums after the payment. A hold has not changed them.
+    let has_moved = row.refusal == 0 && row.step.as_ref().is_none_or(|own| own.step.moves());
+    let received = if has_moved { row.amount } else { 0 };
+    let before = Balance {
+        credits: row.credit_after.credits.saturating_sub(received),
+        ..row.credit_after
+    };
+    let payee = reading.account(&row.credit_account)?;
+    Ok(payee.is_some_and(|payee| is_outside(payee.row.limits, before)))
+}
+
+/// Returns whether an account with these `limits`, and with these sums `before` a payment, stands for money outside the books.
+///
+/// An asset account does. Many books give their bank neither a side nor a limit, but it shows what it is by having paid in more than
+/// it has received. The present balance would not do, because a repeated request must get the same response.
+fn is_outside(limits: Limits, before: Balance) -> bool {
+    limits.has_debit_as_normal_side()
+        || !limits.debits_must_not_exceed_credits && before.debits > before.credits
+}
+
 /// Returns a transfer without its [`Details`]. It has the sums of both accounts, which whoever may post it may read.
 pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
     let step = row.step.as_ref();
@@ -129,6 +170,7 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         part_of,
         forced: note.label.is_forced,
         reversal: note.label.is_reversal,
+        payout: false,
         chargeback: note.label.intent.map(|said| said == Intent::Chargeback),
         dispute: None,
         skipped: Vec::new(),

@@ -85,7 +85,7 @@ enum Container {
 }
 
 /// The fields of a printed transfer that describe only its place in the books where it was first posted.
-const OF_ITS_BOOKS: [&str; 8] = [
+const OF_ITS_BOOKS: [&str; 9] = [
     "created_index",
     "seq",
     "index",
@@ -94,6 +94,7 @@ const OF_ITS_BOOKS: [&str; 8] = [
     "balances_after",
     "refunded",
     "refundable",
+    "payout",
 ];
 
 impl<'a> Sent<'a> {
