@@ -7,11 +7,15 @@
 //! |---|---|
 //! | `app.js` | the frame of the console, with the choice of the page and of the node |
 //! | `api.js`, `watch.js` | requests to the nodes; the regular requests for the state of the cluster |
+//! | `loader.js` | the data of a view, which is read again until it is current |
+//! | `form.js` | the forms, which show what they send, and what others have changed meanwhile |
+//! | `writes.js` | all changes, each of which keeps its id until its outcome is known |
 //! | `identity.js` | the name and the scopes of the token, which decide the actions that the pages offer |
 //! | `clients.js`, `faults.js` | the clients of the playground; the faults of the laboratory |
 //! | `signal.js` | lets the pages follow this data |
 //! | `parts.js`, `chart.js` | elements that several pages use |
 //! | `ledger/` | balances, accounts, payments and months; `page.js` chooses among them |
+//! | `editor.js` | the editor of the page Keys, with its unsaved texts |
 //! | `docs.js` | the description of the API |
 //! | `vendor/` | libraries of other authors, unchanged, with their licenses |
 //! | the others | one page each |
@@ -56,7 +60,9 @@ const FILES: &[File] = files! {
     "clients.js" SCRIPT,
     "conflicts.js" SCRIPT,
     "docs.js" SCRIPT,
+    "editor.js" SCRIPT,
     "faults.js" SCRIPT,
+    "form.js" SCRIPT,
     "identity.js" SCRIPT,
     "keys.js" SCRIPT,
     "laboratory.js" SCRIPT,
@@ -76,6 +82,7 @@ const FILES: &[File] = files! {
     "ledger/statement.js" SCRIPT,
     "ledger/steps.js" SCRIPT,
     "ledger/summary.js" SCRIPT,
+    "loader.js" SCRIPT,
     "masters.js" SCRIPT,
     "overview.js" SCRIPT,
     "parts.js" SCRIPT,
@@ -87,6 +94,7 @@ const FILES: &[File] = files! {
     "vendor/uplot.css" STYLE,
     "vendor/uplot.js" SCRIPT,
     "watch.js" SCRIPT,
+    "writes.js" SCRIPT,
 };
 
 pub fn routes() -> Routes {

@@ -7,18 +7,20 @@ const PREFIX = 'quorate-prefix';
 const HOME = new URL('.', location.href).href.replace(/\/$/, '');
 
 /** The time limit for a request, in milliseconds. Nodes answer within 5 s, and only their answer tells the outcome of a late write. */
-const PATIENCE_MS = 7000;
+export const PATIENCE_MS = 7000;
 
 /** An error answer of a node, or a missing answer. */
 export class Failure extends Error {
   constructor(method, status, problem) {
     super(problem.detail);
     this.status = status;
-    this.code = problem.code || 'no_answer';
+    this.code = problem.code;
     // The error page of a proxy does not tell the outcome.
     this.outcome = problem.outcome || (method === 'GET' ? 'not_applied' : 'unknown');
     /** Whether no copy of the request can ever succeed. This also settles earlier attempts. */
     this.isFinal = problem.final === true;
+    /** Whether the same request may succeed later, without any help of the user. */
+    this.isTransient = problem.retryable ?? (status === 0 || status === 429 || status >= 500);
   }
 }
 
@@ -43,9 +45,8 @@ export const token = {
 /**
  * Sends a request to the node at `url`. An empty URL is the node that served this page.
  * Returns the headers, the body as text, and the duration in milliseconds. With `mayMiss`, a missing object is an answer and no failure.
- * After a success, `warn` gets the warning of the node, or null.
  */
-export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false, warn } = {}) {
+export async function ask(url, method, path, { headers = {}, body, patience = PATIENCE_MS, mayMiss = false } = {}) {
   const sent = { ...headers };
   if (method === 'GET' && /\/(transfers|transactions|kv-history)\b/.test(path)) sent.Prefer = 'refunds, authors, dates, disputes, steps';
   // A member can have a URL without encryption. Browsers block it on an encrypted page, except on the user's own machine.
@@ -60,15 +61,14 @@ export async function ask(url, method, path, { headers = {}, body, patience = PA
     });
     bytes = new Uint8Array(await response.arrayBuffer());
   } catch (error) {
-    const broken = response ? 'the answer is incomplete' : 'no connection';
-    const detail = error.name === 'TimeoutError' ? `no answer within ${patience / 1000} s` : broken;
+    const broken = response ? 'the answer is incomplete' : 'there is no connection to the node';
+    const detail = error.name === 'TimeoutError' ? `the node did not answer within ${patience / 1000} s` : broken;
     throw new Failure(method, 0, { detail });
   }
   const took = performance.now() - began;
   const text = new TextDecoder().decode(bytes);
   const isMissing = mayMiss && response.status === 404;
   if (!response.ok && !isMissing) throw new Failure(method, response.status, problemOf(response.status, text));
-  warn?.(response.headers.get('Quorate-Warning'));
   return { headers: response.headers, text, bytes, took, isMissing };
 }
 
@@ -77,6 +77,11 @@ export async function json(url, method, path, value, options = {}) {
   const body = value === undefined ? undefined : JSON.stringify(value);
   const headers = body ? { 'Content-Type': 'application/json', ...options.headers } : options.headers;
   const { text } = await ask(url, method, path, { ...options, headers, body });
+  return parse(method, text);
+}
+
+/** Returns the JSON in the answer to a request with this method. */
+export function parse(method, text) {
   try {
     return JSON.parse(text);
   } catch {
@@ -86,15 +91,16 @@ export async function json(url, method, path, value, options = {}) {
 
 /**
  * Reads a body that does not show its own end, as JSON does. A proxy can end a broken body like a whole one, so the node sends a mark after it.
- * Returns the headers, and the body as bytes and as text.
+ * Returns the headers, the body as bytes and as text, and `isMissing` as `ask` does.
  */
 export async function readWhole(url, path, options = {}) {
-  const { headers, bytes: marked } = await ask(url, 'GET', path, { ...options, headers: { ...options.headers, 'Quorate-End-Mark': '1' } });
+  const sent = { ...options.headers, 'Quorate-End-Mark': '1' };
+  const { headers, bytes: marked, isMissing } = await ask(url, 'GET', path, { ...options, headers: sent });
   // A proxy can drop the request for a mark.
   const mark = headers.get('Quorate-End-Mark') ?? '';
   const bytes = marked.subarray(0, marked.length - mark.length);
   if (new TextDecoder().decode(marked.subarray(bytes.length)) !== mark) throw new Failure('GET', 0, { detail: 'the answer is incomplete' });
-  return { headers, bytes, text: new TextDecoder().decode(bytes) };
+  return { headers, bytes, text: new TextDecoder().decode(bytes), isMissing };
 }
 
 /** Returns the description of an error. Every error answer of a node has one. */

@@ -1,11 +1,15 @@
 // The frame of the console: it shows one page, and the node that supplies the data.
 
 import { html, render, useEffect, useState } from './vendor/preact.js';
-import { needsToken, token } from './api.js';
+import { token } from './api.js';
 import { KEY, areRunning, found, stop, useClients } from './clients.js';
+import { discardDrafts, useUnsaved } from './editor.js';
+import { Dialogs } from './form.js';
 import { identity, may, maySome, prefixesOf } from './identity.js';
-import { Action, Field, Header, Loading, Problem, Tabs, duration } from './parts.js';
+import { Pending, Progress, Unconfirmed } from './loader.js';
+import { Action, Field, Header, Loading, Tabs, duration } from './parts.js';
 import { OLD_MS, reachable, restart, seen, select, start, useSeen } from './watch.js';
+import { Outcomes, forgetLastTransfer, settle } from './writes.js';
 import { Conflicts } from './conflicts.js';
 import * as faults from './faults.js';
 import { Keys } from './keys.js';
@@ -38,6 +42,9 @@ function useClock() {
   }, []);
 }
 
+const OtherNodes = () => reachable().filter(({ id }) => id !== seen.node).map(({ id }) => html`
+  <button type="button" onClick=${() => select(id)}>Ask node ${id}</button>`);
+
 function Source() {
   useSeen();
   useClock();
@@ -45,16 +52,17 @@ function Source() {
   const isOfOther = seen.cluster.node !== seen.node;
   const isOld = age > OLD_MS || (isOfOther && seen.failure !== null);
   document.querySelector('main')?.classList.toggle('old', isOld);
-  const state = !isOld && !isOfOther ? 'live' : !seen.failure ? `Waiting for node ${seen.node}.`
+  const answering = seen.hasMajority ? 'live' : `Node ${seen.node} reaches no majority.`;
+  const isTroubled = isOld || !seen.hasMajority;
+  const state = !isOld && !isOfOther ? answering : !seen.failure ? `Waiting for node ${seen.node}.`
     : seen.failure.status ? `Node ${seen.node} refuses requests: ${seen.failure.message}.` : `Node ${seen.node} does not answer.`;
-  const others = reachable().filter(({ id }) => id !== seen.node);
-  return html`<div class=${`source ${isOld ? 'bad' : ''}`} id="source">
+  return html`<div class=${`source ${isTroubled ? 'bad' : ''}`} id="source">
     <label><span class="extra">Data from </span><select id="node" aria-label="Data from" value=${seen.node} onChange=${(event) => select(+event.target.value)}>
       ${reachable().map(({ id }) => html`<option value=${id}>node ${id}${id === seen.cluster.leader?.id ? ' (leader)' : ''}</option>`)}
     </select></label>
     <span role="status">${state}</span>
     ${isOld && html` <span>The data of node ${seen.cluster.node} is ${duration(age)} old.</span>`}
-    ${isOld && others.map(({ id }) => html`<button type="button" onClick=${() => select(id)}>Ask node ${id}</button>`)}
+    ${isTroubled && html`<${OtherNodes} />`}
   </div>`;
 }
 
@@ -75,15 +83,27 @@ function Token() {
   return html`<main class="card login"><h1>Sign in</h1><p>Enter your token. An administrator creates it with
     ${' '}<code>quorate token create</code>. The browser keeps it until you sign out or close this tab.</p>
     <${Action} class="bar" label="Continue" send=${save}><${Field} label="Token" name="text" type="password" required /><//>
-    ${token.get() && html`<p class="problem" role="alert">${seen.failure.message}</p>
-      <button type="button" onClick=${forget}>Forget this token</button>`}</main>`;
+    ${token.get() && seen.failure && html`<${Pending} of=${{ failure: seen.failure }} />
+      <div class="actions"><button type="button" onClick=${forget}>Forget this token</button>
+        ${seen.failure.isTransient && html`<${OtherNodes} />`}</div>`}</main>`;
 }
 
-/** Removes the token, so that the page asks for another one. */
+/** Removes the token, so that the page asks for another one. This needs no node. */
 function forget() {
   stop();
+  forgetLastTransfer();
   token.set('');
   restart();
+}
+
+function SignOut() {
+  const names = useUnsaved().map(({ name }) => name);
+  const signOut = () => {
+    discardDrafts();
+    forget();
+  };
+  return html`${names.length > 0 && html`<p class="notice">Signing out discards your unsaved text of ${names.join(', ')}.</p>`}
+    <button type="button" onClick=${signOut}>Sign out</button>`;
 }
 
 /** Shows who is signed in, and on request what they may do. A proxy can have added the token, which the page then cannot remove. */
@@ -96,7 +116,7 @@ function User() {
         <ul>${scopes.map((scope) => html`<li><code>${scope}</code>${!may(scope) && html`
           ${' '}for <code>${prefixesOf(scope).join(' ')}</code>`}</li>`)}</ul>
         <p class="quiet">${expiry ? `The token expires on ${expiry.slice(0, 16).replace('T', ' at ')} UTC.` : 'The token does not expire.'}</p>`}
-      ${token.get() && html`<button type="button" onClick=${forget}>Sign out</button>`}</div></details>`;
+      ${token.get() && html`<${SignOut} />`}</div></details>`;
 }
 
 function App() {
@@ -110,8 +130,8 @@ function App() {
     addEventListener('hashchange', show);
     return () => removeEventListener('hashchange', show);
   }, []);
-  if (needsToken(seen.failure)) return html`<${Token} />`;
-  if (!seen.cluster) return html`<main><${seen.failure ? Problem : Loading} failure=${seen.failure} /></main>`;
+  if (seen.asksForToken) return html`<${Token} />`;
+  if (!seen.cluster) return html`<main><${Pending} of=${{ failure: seen.failure }} /></main>`;
   const hasFaults = 'laboratory' in document.documentElement.dataset;
   const pages = PAGES.filter(({ isPermitted }) => isPermitted());
   const experiments = EXPERIMENTS.filter(({ needsFaults, isPermitted }) => (hasFaults || !needsFaults) && isPermitted());
@@ -125,13 +145,15 @@ function App() {
   ];
   const Page = current.needsFaults && !faults.laboratory.faults ? Loading : current.Page;
   document.title = `${current.label} – Quorate`;
-  return html`<${Header} home=${pages[0].href} menu=${menu}><${Source} /><${User} /><//>
+  return html`<${Header} home=${pages[0].href} menu=${menu}><${Source} /><${User} /><${Progress} /><//>
     <${Banner} />${Page !== Playground && html`<${Running} />`}
-    <main>${isExperiment && html`<h1>Laboratory</h1><${Tabs} label="Parts of the laboratory" tabs=${marked(experiments)} />`}
-      <${Page} key=${current.href} /></main>
+    <main><${Outcomes} /><${Unconfirmed} />
+      ${isExperiment && html`<h1>Laboratory</h1><${Tabs} label="Parts of the laboratory" tabs=${marked(experiments)} />`}
+      <${Page} key=${current.href} /><${Dialogs} /></main>
     <footer><a href="console/vendor/licenses.txt">Licenses</a></footer>`;
 }
 
 document.body.replaceChildren();
 render(html`<${App} />`, document.body);
 start(faults.look);
+settle();

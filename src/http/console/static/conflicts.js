@@ -6,7 +6,7 @@ import { Act, Empty, decimal, money } from './parts.js';
 import { simulate } from './masters.js';
 import { members, urlOf, useSeen } from './watch.js';
 
-const LEDGER = 'conflicts';
+export const LEDGER = 'conflicts';
 const SCALE = 2;
 /** The money in the wallet, in minor units. */
 const START = 10000;
@@ -16,7 +16,7 @@ const ATTEMPTS = 8;
 const PRICES = [1000, 1500, 2500, 4000];
 
 const pick = (list) => list[Math.floor(Math.random() * list.length)];
-const inAsset = (units) => decimal(money(units, SCALE), SCALE);
+const inAsset = (units) => decimal(units, SCALE);
 
 async function prepare(run) {
   const post = (path, value) => json('', 'POST', path, value);

@@ -12,6 +12,13 @@ const DELAYS = [0, 5, 10, 20, 30, 50, 100, 1000];
 const leader = () => seen.replication?.leader ?? seen.cluster.leader?.id ?? seen.node;
 const follower = () => members().find(({ id }) => id !== leader())?.id ?? seen.node;
 
+/** Returns the follower that this page needs least: if possible, neither the one that supplies its data nor the one that served it. */
+function spareFollower() {
+  const followers = members().map(({ id }) => id).filter((id) => id !== leader());
+  const unread = followers.filter((id) => id !== seen.node);
+  return unread.find((id) => id !== seen.home) ?? unread[0] ?? follower();
+}
+
 /**
  * Each experiment causes its faults and opens the page that shows the effect. `begin` can return settings for the clients of the playground.
  * They start before the faults if `clients` is set.
@@ -86,7 +93,7 @@ export const EXPERIMENTS = [
     about: 'One node stops. Two of three are still a majority.',
     watch: 'Everything works, but no more node can fail. Stop a second one in the laboratory, and writes stop.',
     page: 'overview',
-    begin: () => change({ node: follower(), state: 'stopped' }),
+    begin: () => change({ node: spareFollower(), state: 'stopped' }),
   },
 ];
 

@@ -25,7 +25,9 @@ const replica = (id) => seen.replication?.members.find((member) => member.id ===
 
 /** Returns a word for the state of a member, as the leader reports it. */
 function stateOf(id) {
-  return replica(id)?.state ?? 'unknown';
+  // Every token may ask a leader for the states.
+  const own = seen.cluster.role === 'leader' ? seen.cluster.states?.find(({ node }) => node === id) : undefined;
+  return (replica(id) ?? own)?.state ?? 'unknown';
 }
 
 const isDown = (id) => stateOf(id) === 'unreachable';
@@ -46,6 +48,7 @@ function leaderOfOthers(id) {
 /** Returns how many voters may fail before writes stop, in words, with the number and its color. */
 function tolerance() {
   const { replication, obstacle, cluster } = seen;
+  if (isForbidden(obstacle) && !seen.hasMajority) return ['0', 'bad', `Node ${cluster.node} accepts no writes, because it reaches no majority`];
   if (isForbidden(obstacle)) return ['–', '', 'nodes can fail: unknown without the scope cluster:read'];
   if (!replication) return ['–', 'bad', `Node ${cluster.node} reaches no leader: ${obstacle.message}${leaderOfOthers(cluster.node)}`];
   const voters = members().filter((member) => member.role === 'voter' && !isDown(member.id));
@@ -82,6 +85,7 @@ function alarms() {
     else if (seen.reports[id]?.failure?.status === 0) list.push(`Node ${id} does not answer this browser.`);
     for (const kind of seen.reports[id]?.kinds ?? []) list.push(`Node ${id} ${ALARMS[kind] ?? kind}.`);
   }
+  if (!seen.hasMajority && !seen.reports[seen.cluster.node]?.kinds) list.push(`Node ${seen.cluster.node} ${ALARMS.no_leader}.`);
   if (seen.cluster.backup?.warning) list.push(`Node ${seen.cluster.node}: ${seen.cluster.backup.warning}`);
   // The leader knows the problems of all members, and the selected node its own even without a leader.
   const reported = [...seen.cluster.problems, ...(seen.replication?.problems ?? [])];

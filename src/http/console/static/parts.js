@@ -1,9 +1,8 @@
 // Elements that several pages use.
 
-import { html, useEffect, useLayoutEffect, useRef, useState } from './vendor/preact.js';
+import { html, useEffect, useRef, useState } from './vendor/preact.js';
 import { curl } from './api.js';
 import { signal } from './signal.js';
-import { useSeen } from './watch.js';
 
 /** A pause in typing of this length, in milliseconds, ends an input. */
 const SETTLE_MS = 250;
@@ -55,20 +54,27 @@ export function money(amount, scale) {
   return sign + whole + (scale ? `.${digits.slice(-scale)}` : '');
 }
 
-/**
- * Returns a typed amount in its shortest form with a point, which the API demands. A form needs none, because it names the asset.
- * `scale` serves only to refuse 12.500 and 12,500 for dollars, whose meaning depends on the country.
- */
-export function decimal(text, scale) {
-  const [, whole, decimals = ''] = text.trim().match(/^(\d+|[1-9]\d{0,2}(?:,\d{3})+)(?:\.(\d*))?$/) ?? [];
-  if (!whole || decimals.length > scale || (whole.includes(',') && decimals.length < scale)) {
-    throw new Error(`the amount must be a number such as ${money('125000', scale)}, with at most ${scale} decimals`);
+/** Formats an amount in minor units as the API takes it, such as 1250.00. */
+export const decimal = (amount, scale) => money(amount, scale).replaceAll(',', '');
+
+/** Returns a typed amount in minor units. Refuses 12.500 and 12,500 for dollars, whose meaning depends on the country. */
+export function minorUnits(typed, scale) {
+  const text = typed.trim();
+  if (!text) throw new Error('Enter an amount.');
+  const [, whole, decimals = ''] = text.match(/^(\d+|[1-9]\d{0,2}(?:,\d{3})+)(?:\.(\d*))?$/) ?? [];
+  const example = decimal(1250n * 10n ** BigInt(scale), scale);
+  if (text.includes(',') && (!whole || decimals.length < scale)) {
+    throw new Error(`The comma in ${text} can be misread. Write the amount without a comma, such as ${example}.`);
   }
-  return `${BigInt(whole.replaceAll(',', ''))}.${decimals.replace(/0+$/, '') || '0'}`;
+  if (!whole || decimals.length > scale) {
+    throw new Error(`The amount must be a number such as ${example}, with ${scale ? `at most ${scale}` : 'no'} decimals.`);
+  }
+  return BigInt(whole.replaceAll(',', '') + decimals.padEnd(scale, '0'));
 }
 
-export const Problem = ({ failure }) => failure && html`<p class="problem" role="alert">
-  ${failure.message} <small>${failure.code}${failure.outcome === 'unknown' ? ', outcome unknown' : ''}</small>
+/** Shows why something has failed. The code of a node helps whoever the user asks about it. */
+export const Problem = ({ failure, advice }) => failure && html`<p class="problem" role="alert">
+  ${failure.message} <small>${failure.status > 0 && failure.code}</small>${advice && html`<span class="advice">${advice}</span>`}
 </p>`;
 
 /** Shows a command with a button that copies it. */
@@ -91,25 +97,13 @@ export const Select = ({ label, options, initial, ...rest }) => html`<label>${la
   ${Object.entries(options).map(([value, text]) => html`<option value=${value} defaultSelected=${value === initial}>${text}</option>`)}
 </select></label>`;
 
-/** A checkbox with its label. `set` is told whether it is checked. */
-export const Check = ({ label, name, set }) => html`<label class="wide">
-  <input type="checkbox" name=${name} onChange=${(event) => set?.(event.target.checked)} />${label}</label>`;
+/** A checkbox with its label. */
+export const Check = ({ label, ...rest }) => html`<label class="wide"><input type="checkbox" ...${rest} />${label}</label>`;
 
 /** Takes the place of an empty list. `children` say what the user can do. */
 export const Empty = ({ title, children }) => html`<div class="empty"><b>${title}</b>${children}</div>`;
 
 export const Loading = () => html`<div class="loading" role="status">Loading…</div>`;
-
-/**
- * Shows that a result of `useData` or `useList` has not arrived yet, or why it has failed. The outer element always stays: if it
- * vanished, Preact would insert the new content above the earlier siblings.
- */
-export const Pending = ({ of: { source, failure } }) => html`
-  <div>${source || failure ? html`<${Problem} failure=${failure} />` : html`<${Loading} />`}</div>`;
-
-export const Refresh = ({ source, refresh }) => html`
-  <button type="button" aria-label="Refresh" title="Refresh" onClick=${refresh}>↻</button>
-  <small class="extra">${source}</small>`;
 
 const links = (entries) => entries.map(({ label, href, isCurrent }) => html`
   <a href=${href} aria-current=${isCurrent ? 'page' : null}>${label}</a>`);
@@ -124,7 +118,7 @@ export function Header({ home, menu, children }) {
     <button type="button" class="menu" aria-label="Menu" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>☰</button>
     <a class="name" href=${home}>Quorate</a>
     <nav aria-label="Pages" class=${isOpen ? 'open' : ''} onClick=${() => setOpen(false)}>${links(menu)}</nav>
-    ${children}<${Progress} /></header>`;
+    ${children}</header>`;
 }
 
 /** Returns `value` once it has stopped changing, so that not every keystroke causes a request. */
@@ -137,97 +131,39 @@ export function useSettled(value) {
   return settled;
 }
 
-/** The requests for which the page waits. */
-const loads = new Set();
-const [loadsChanged, useLoads] = signal();
-
-function Progress() {
-  useLoads();
-  return loads.size > 0 && html`<div class="progress" role="progressbar" aria-label="Loading"></div>`;
+/** Returns `attempt`, which does some work unless the last one `isBusy` still, and the `failure` of that work. */
+export function useAttempt() {
+  const [state, setState] = useState({ isBusy: false, failure: null });
+  // A second event can come before the next rendering.
+  const isRunning = useRef(false);
+  const attempt = async (work) => {
+    if (isRunning.current) return;
+    isRunning.current = true;
+    setState({ isBusy: true, failure: null });
+    const failure = await Promise.resolve().then(work).then(() => null, (why) => why);
+    isRunning.current = false;
+    setState({ isBusy: false, failure });
+  };
+  return { ...state, attempt };
 }
 
-/**
- * Loads data from the selected node, and again after another node was selected or one of the `inputs` has changed. Old data remains until
- * new data arrives. Returns the data, its source in words, and the failure of the last attempt.
- */
-export function useData(load, inputs) {
-  const { node } = useSeen();
-  const [state, setState] = useState({ data: null, source: null, failure: null });
-  useEffect(() => {
-    const request = load();
-    const end = () => {
-      loads.delete(request);
-      loadsChanged();
-    };
-    const set = (change) => loads.has(request) && setState((old) => ({ ...old, ...change }));
-    const source = () => `From node ${node} at ${utcClock(new Date())}`;
-    loads.add(request);
-    loadsChanged();
-    request.then((data) => set({ data, source: source(), failure: null }), (failure) => set({ failure })).then(end);
-    return end;
-  }, [node, ...inputs]);
-  return state;
-}
-
-/** A form that sends one request at a time and shows why it failed. With `cancel`, it has a second button. */
-export function Action({ label, send, cancel, children, ...rest }) {
-  const [state, setState] = useState({ busy: false, failure: null });
-  const submit = async (event) => {
+/** A form that changes no data, such as a search. `Form` is for the others. */
+export function Action({ label, send, children, ...rest }) {
+  const { isBusy, failure, attempt } = useAttempt();
+  const submit = (event) => {
     event.preventDefault();
-    const form = event.target;
-    setState({ busy: true, failure: null });
-    try {
-      await send(Object.fromEntries(new FormData(form)), form);
-      setState({ busy: false, failure: null });
-    } catch (failure) {
-      setState({ busy: false, failure });
-    }
+    const values = Object.fromEntries(new FormData(event.target));
+    attempt(() => send(values));
   };
   return html`<form onSubmit=${submit} ...${rest}>
-    ${children}${cancel && html`<button type="button" disabled=${state.busy} onClick=${cancel}>Cancel</button>`}
-    <button type="submit" disabled=${state.busy} aria-busy=${state.busy}>${label}</button><${Problem} failure=${state.failure} />
+    ${children}<button type="submit" disabled=${isBusy} aria-busy=${isBusy}>${label}</button><${Problem} failure=${failure} />
   </form>`;
-}
-
-/** A button that opens a form above the page. The form closes when `send` has succeeded. */
-export function Dialog({ title, label = title, main, send, children }) {
-  const [isOpen, setOpen] = useState(false);
-  const dialog = useRef(null);
-  useLayoutEffect(() => dialog.current?.showModal(), [isOpen]);
-  const close = () => dialog.current?.close();
-  const submit = async (values) => {
-    await send(values);
-    close();
-  };
-  // The outcome of a request must not vanish with its form.
-  const stayIfBusy = (event) => dialog.current.querySelector('[aria-busy=true]') && event.preventDefault();
-  return html`<button type="button" class=${main ? 'main' : ''} aria-haspopup="dialog" onClick=${() => setOpen(true)}>${title}</button>
-    ${isOpen && html`<dialog ref=${dialog} aria-label=${title} onCancel=${stayIfBusy} onClose=${() => setOpen(false)}>
-      <h2>${title}</h2><${Action} label=${label} send=${submit} cancel=${close}>${children}<//></dialog>`}`;
 }
 
 /** A button that starts something and shows why it failed. */
 export function Act({ act, children, main, ...rest }) {
-  const [state, setState] = useState({ busy: false, failure: null });
-  const start = async () => {
-    setState({ busy: true, failure: null });
-    const failure = await act().then(() => null, (why) => why);
-    setState({ busy: false, failure });
-  };
-  return html`<span class="act"><button type="button" class=${main ? 'main' : ''} disabled=${state.busy}
-    aria-busy=${state.busy} onClick=${start} ...${rest}>${children}</button>
-    <${Problem} failure=${state.failure} /></span>`;
-}
-
-/** The pages of a list. `load` gets a cursor and returns an answer with `data` and `next_cursor`. `first` is the first answer. */
-export function useList(load, inputs) {
-  const { data: first, ...state } = useData(() => load(''), inputs);
-  const [later, setLater] = useState({ first: null });
-  // The later pages end with the first page that they continue.
-  const { rows, cursor } = later.first === first && first ? later : { rows: first?.data, cursor: first?.next_cursor };
-  const next = async () => {
-    const page = await load(cursor);
-    setLater({ first, rows: [...rows, ...page.data], cursor: page.next_cursor });
-  };
-  return { ...state, first, rows, more: cursor && html`<${Action} class="more" label="More" send=${next} />` };
+  const { isBusy, failure, attempt } = useAttempt();
+  return html`<span class="act"><button type="button" class=${main ? 'main' : ''} disabled=${isBusy}
+    aria-busy=${isBusy} onClick=${() => attempt(act)} ...${rest}>${children}</button>
+    <${Problem} failure=${failure} /></span>`;
 }

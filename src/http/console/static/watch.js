@@ -30,6 +30,9 @@ export const seen = {
   reports: {}, // for each node: its version and commit, the kinds of its alarms and the term in which it leads, or the failure of the request for them
   at: 0, // when the last answer came
   failure: null, // why the last request failed
+  asksForToken: false, // whether the user must sign in
+  hasMajority: true, // whether the node of the last answer reached a majority, or its leader
+  period: 0, // grows when this contact ends or returns, and after an outage of the node. The views then read their data again
   points: { time: [], entries: [], transfers: [], age: {} },
   events: [], // changes that this page has observed
 };
@@ -205,6 +208,11 @@ async function askLeader(get) {
   }
 }
 
+/** Applies the rule by which a node calls its leader missing. Every token may read these fields, unlike the alarms. */
+function hasMajority({ leader, role, quorum_ack_ms: sinceMajority, last_contact_ms: sinceLeader, silence_max_ms: longest }) {
+  return Boolean(leader) && (role === 'leader' ? sinceMajority ?? 0 : sinceLeader ?? Infinity) <= longest;
+}
+
 /** Asks the selected node for everything. The answers are ignored if this function has been called again in the meantime. */
 async function look() {
   const mine = ++turn;
@@ -225,11 +233,14 @@ async function look() {
     compare(seen.cluster, cluster);
     compareStates(replication);
     seen.reports[cluster.node] = report;
-    Object.assign(seen, { cluster, replication, obstacle, at: Date.now(), failure: null });
+    const wasAway = seen.failure && Date.now() - seen.at > OLD_MS;
+    if (wasAway || hasMajority(cluster) !== seen.hasMajority) seen.period += 1;
+    Object.assign(seen, { cluster, replication, obstacle, at: Date.now(), failure: null, asksForToken: false, hasMajority: hasMajority(cluster) });
     plot(cluster.node, counts);
   } catch (failure) {
     if (mine !== turn) return;
     seen.failure = failure;
+    seen.asksForToken ||= needsToken(failure);
   }
   changed();
 }
@@ -242,10 +253,11 @@ async function askOthers() {
 /** When the nodes that are not selected were last asked. */
 let asked = 0;
 
-/** Asks for everything again, because another token can have other permissions. */
+/** Asks for everything again, because another token can have other permissions. No page is shown until a node has accepted it. */
 export function restart() {
-  seen.reports = {};
+  Object.assign(seen, { reports: {}, failure: null, asksForToken: true });
   asked = 0;
+  changed();
   return look();
 }
 

@@ -2,9 +2,11 @@
 
 import { html, useState } from '../vendor/preact.js';
 import { maySome } from '../identity.js';
-import { Empty, Pending, Problem, money, useData, useList, useSettled, utcClock } from '../parts.js';
+import { Pending, get, useData, useList } from '../loader.js';
+import { Empty, money, useSettled, utcClock } from '../parts.js';
+import { useLastTransfer } from '../writes.js';
 import { Day, Export, Filter, Marks, Side, Tile, byDate, dayAfter, link } from './elements.js';
-import { LIMIT, get, sumsOf } from './requests.js';
+import { LIMIT, sumsOf } from './requests.js';
 
 /** The number of groups that get a tile. */
 const TILES = 3;
@@ -25,8 +27,9 @@ function Totals({ sums, ledger, shown }) {
     ${highest.map(tile)}</div>`;
 }
 
-function Table({ ledger, filter, groups, shown, turn, last }) {
-  const list = useList((cursor) => get('/v1/accounts', { ...filter, limit: LIMIT, cursor }), [turn]);
+function Table({ ledger, filter, groups, shown }) {
+  const last = useLastTransfer();
+  const list = useList((cursor) => get('/v1/accounts', { ...filter, limit: LIMIT, cursor }));
   const [groupLimit, setGroupLimit] = useState(LIMIT);
   const { rows, first, more } = list;
   if (!rows) return html`<${Pending} of=${list} />`;
@@ -68,7 +71,7 @@ function Table({ ledger, filter, groups, shown, turn, last }) {
 }
 
 /** `root` is the prefix that the token permits. `children` stand beside the accounts. */
-export function Balances({ ledger, root, shown, turn, last, children }) {
+export function Balances({ ledger, root, shown, children }) {
   const prefix = useSettled(shown.prefix) || root;
   const until = useSettled(shown.until);
   const { status } = shown;
@@ -79,13 +82,13 @@ export function Balances({ ledger, root, shown, turn, last, children }) {
   const summed = { prefix: group, ...past };
   const subject = JSON.stringify(summed);
   const load = async () => ({ ...await sumsOf(ledger.id, summed), subject });
-  const { data, failure } = useData(load, [subject, turn]);
+  const { data, failure } = useData(load, [subject]);
   const sums = !failure && data?.subject === subject ? data : null;
   const groups = sums?.groups.filter((group) => group.prefix.startsWith(prefix)) ?? [];
   const filter = { ledger: ledger.id, prefix, status, ...past };
   return html`${sums && html`<${Totals} sums=${sums} ledger=${ledger} shown=${shown} />`}
     ${!sums && !failure && html`<div class="tile waiting" role="status">Adding up the accounts…</div>`}
-    <${Problem} failure=${failure && { ...failure, message: `No sums: ${failure.message}` }} />
+    ${failure && html`<${Pending} of=${{ failure: { ...failure, message: `No sums: ${failure.message}` } }} />`}
     ${sums?.keptAt && html`<p class="quiet">These sums are from ${utcClock(sums.keptAt)}. "Refresh" adds up
       ${' '}the ${count(sums.accounts)} again.</p>`}
     ${sums?.final === false && html`<p class="quiet">Later transfers can still change the balances of ${until}.</p>`}
@@ -98,6 +101,6 @@ export function Balances({ ledger, root, shown, turn, last, children }) {
         <${Filter} label="Id begins with" name="prefix" type="search" placeholder=${root} shown=${shown} />
         <${Filter} label="Status" name="status" options=${STATUSES} shown=${shown} />
         ${!status && html`<${Day} label="At the end of" name="until" shown=${shown} />`}</div>
-      <${Table} key=${JSON.stringify(filter)} groups=${status ? [] : groups} ...${{ ledger, filter, shown, turn, last }} />
+      <${Table} key=${JSON.stringify(filter)} groups=${status ? [] : groups} ...${{ ledger, filter, shown }} />
     </section>${children}</div>`;
 }

@@ -21,6 +21,20 @@ export const total = (rows, field) => totalsOf(principal(rows), field)
 /** The name of a fee only repeats that of its payment. */
 export const nameOf = ({ role, name }) => (role === 'fee' ? role : [role, name].filter(Boolean).join(' '));
 
+const TITLES = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
+
+function stepOf(row) {
+  if (row.reversal) return 'Reversal';
+  if (row.dispute) return 'Chargeback';
+  return isFeeReturn(row) ? 'Return' : TITLES[row.kind];
+}
+
+/** Names the kind of a posting. Only a history gives an ordinary transfer a `kind`. */
+export function titleOf(row) {
+  if (!row.kind || row.kind === 'transfer') return TITLES[row.role] ?? 'Transfer';
+  return row.role ? `${stepOf(row)} of ${row.role}` : stepOf(row);
+}
+
 /** Tells a posting from the others of its payment. */
 export const postingLabel = (row) =>
   `${row.name ?? row.role ?? ''} ${withAsset(row.amount, row.ledger)}, ${row.debit_account} → ${row.credit_account}`.trim();
@@ -65,7 +79,7 @@ export function pairsOf(text = '') {
   const pairs = text.trim().split(/[\s,]+(?=[^\s,=]+\s*=)/)
     .map((pair) => pair.match(/^([^=]+?)\s*=\s*(.+)$/)?.slice(1));
   if (pairs.includes(undefined) || new Map(pairs).size < pairs.length) {
-    throw new Error('metadata must be pairs such as order=77 customer=9 with different names');
+    throw new Error('Metadata must be pairs such as order=77 customer=9, with different names.');
   }
   return pairs;
 }
@@ -106,6 +120,12 @@ export const Finality = ({ of }) => (of.final ? badge('Final', 'good') : badge('
 
 export const Marks = ({ account: { closed, frozen } }) =>
   [closed && badge('closed', 'bad'), frozen && badge(frozen === 'both' ? 'frozen' : `${frozen} frozen`, 'warn')];
+
+/** Returns the word for the state that keeps an account from spending, if there is one. */
+export function obstacleOf({ closed, frozen, normal_side: side }) {
+  if (closed) return 'closed';
+  return ['both', side === 'debit' ? 'credits' : 'debits'].includes(frozen) ? 'frozen' : undefined;
+}
 
 export const Metadata = ({ pairs }) => Object.entries(pairs ?? {})
   .map(([name, value]) => html`<span class="pair">${name}: ${value}</span>`);

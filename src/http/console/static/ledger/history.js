@@ -1,14 +1,13 @@
 // Who has changed what in an account or a payment.
 
 import { html, useState } from '../vendor/preact.js';
-import { Pending, money, useList } from '../parts.js';
-import { moment } from './elements.js';
-import { LIMIT, get } from './requests.js';
+import { Pending, get, useList } from '../loader.js';
+import { money } from '../parts.js';
+import { moment, titleOf } from './elements.js';
+import { LIMIT } from './requests.js';
 
-const EVENTS = {
-  account: 'Created', account_changed: 'Changed', transfer_changed: 'Changed', expired: 'Expired',
-  transfer: 'Transfer', hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund',
-};
+/** All other events are new postings. */
+const EVENTS = { account: 'Created', account_changed: 'Changed', transfer_changed: 'Changed', expired: 'Expired' };
 const LABELS = {
   amount: 'Amount', limits: 'Limit', credit_limit: 'Credit limit', closed: 'Closed', frozen: 'Frozen', status: 'Status', remaining: 'Held',
   dispute: 'Dispute',
@@ -47,13 +46,13 @@ function Event({ fact: { time, kind, author, changes, unknown = [], archived }, 
     ${change.before && html`${old ?? quiet('none')} → `}<b>${now ?? quiet('none')}</b></div>`);
   return html`<tr><td class="time quiet">${moment(time)}</td>
     <td>${author ?? (unknown.includes('author') && quiet('unknown'))}</td>
-    <td>${EVENTS[kind] ?? kind}</td>
+    <td>${EVENTS[kind] ?? titleOf({ ...changes[0]?.after, kind }) ?? kind}</td>
     <td class="values">${changes.map(lines)}${archived && quiet(`The values are in the missing file ${archived.file}.`)}</td></tr>`;
 }
 
 /** `path` is that of the account or the transfer. The newest event comes first. */
-export function History({ path, turn, namesObjects }) {
-  const list = useList((cursor) => get(`${path}/history`, { sort: '-time', limit: LIMIT, cursor }), [path, turn]);
+export function History({ path, namesObjects }) {
+  const list = useList((cursor) => get(`${path}/history`, { sort: '-time', limit: LIMIT, cursor }), [path]);
   if (!list.rows) return html`<${Pending} of=${list} />`;
   const since = list.first.complete_from;
   return html`<${Pending} of=${list} /><table id="changed" class="flow">
@@ -63,8 +62,8 @@ export function History({ path, turn, namesObjects }) {
 }
 
 /** Few visitors of a payment need its history, so it is read only on request. */
-export function PaymentHistory({ path, turn }) {
+export function PaymentHistory({ path }) {
   const [isOpen, setOpen] = useState(false);
   return html`<details class="card" onToggle=${(event) => setOpen(event.target.open)}><summary>Who changed what</summary>
-    ${isOpen && html`<${History} namesObjects ...${{ path, turn }} />`}</details>`;
+    ${isOpen && html`<${History} namesObjects path=${path} />`}</details>`;
 }

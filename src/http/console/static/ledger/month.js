@@ -1,11 +1,15 @@
 // The turnover of a month, and the close of the ledger.
 
 import { html, useState } from '../vendor/preact.js';
+import { json } from '../api.js';
+import { Dialog } from '../form.js';
 import { may } from '../identity.js';
-import { Act, Action, Dialog, Empty, Field, Pending, address, money, useData } from '../parts.js';
+import { Pending, get, reload, useData } from '../loader.js';
+import { Act, Action, Empty, Field, address, money } from '../parts.js';
+import { here } from '../watch.js';
 import { Export, Finality, MONTH, Side, Tile, byDate, dayAfter, dayBefore, endOf, link } from './elements.js';
 import { Zone, Zones, ownZone } from './forms.js';
-import { LIMIT, get, getTree, put } from './requests.js';
+import { LIMIT, getTree } from './requests.js';
 
 const PAUSE_MS = 1000;
 
@@ -31,9 +35,9 @@ function groupsOf(sums) {
   return rows.filter((row) => row.debits_posted !== '0' || row.credits_posted !== '0');
 }
 
-function Turnover({ ledger, month, filter, shown, turn }) {
+function Turnover({ ledger, month, filter, shown }) {
   const path = `/v1/ledgers/${ledger.id}/turnover`;
-  const state = useData(() => getTree(path, filter), [turn]);
+  const state = useData(() => getTree(path, filter));
   const sums = state.data;
   if (!sums) return html`<${Pending} of=${state} />`;
   const tile = (label, units) => html`<${Tile} label=${label} units=${units} ledger=${ledger} />`;
@@ -49,27 +53,33 @@ function Turnover({ ledger, month, filter, shown, turn }) {
     ${!sums.codes.length && html`<${Empty} title="No money has moved">Choose another month, or fewer filters.<//>`}`;
 }
 
-function SetZone({ ledger, done }) {
-  const send = ({ zone }) => put(`/v1/ledgers/${ledger.id}/time-zone`, { time_zone: zone }).then(() => done());
-  return html`<${Dialog} title="Set the time zone" label="Set for ever" send=${send}>
+function SetZone({ ledger }) {
+  const plan = (value) => ({
+    text: `the time zone ${value.time_zone} for ${ledger.id}`,
+    request: { method: 'PUT', path: `/v1/ledgers/${ledger.id}/time-zone`, value },
+  });
+  return html`<${Dialog} title="Set the time zone" label="Set for ever" plan=${plan}>
     <p class="notice"><b>This cannot be undone.</b> Transfers without an own date will count on their day of posting in this zone,
       ${' '}also the earlier ones.</p>
     <div class="wide"><${Zone} defaultValue=${ownZone()} /></div><//>`;
 }
 
-function Close({ ledger, close, month, zone, done }) {
-  const request = (body) => put(`/v1/ledgers/${ledger.id}/close`, body);
-  const send = async ({ until, zone, confirmation }) => {
-    if (confirmation !== ledger.id) throw new Error(`type ${ledger.id} to confirm`);
-    if (close.before && until < close.before) throw new Error(`${until} is closed already`);
-    // The days can be closed although the request fails, so the page always reads the state again.
-    await request({ before: dayAfter(until), time_zone: zone }).finally(done);
+function Close({ ledger, close, month, zone }) {
+  const path = `/v1/ledgers/${ledger.id}/close`;
+  const plan = ({ until, time_zone: zone, confirmation }) => {
+    if (close.before && until < close.before) throw new Error(`${until} is closed already.`);
+    if (confirmation !== ledger.id) throw new Error(`Type ${ledger.id} to confirm.`);
+    return {
+      text: `the close of ${ledger.id} up to ${until}`,
+      request: { method: 'PUT', path, value: { before: dayAfter(until), time_zone: zone } },
+    };
   };
+  // The days are closed already, so these requests change no figure, and their outcome needs no record.
   const complete = async () => {
-    while (!(await request({ before: close.before })).complete) {
+    while (!(await json(here(), 'PUT', path, { before: close.before })).complete) {
       await new Promise((resume) => setTimeout(resume, PAUSE_MS));
     }
-    done();
+    reload();
   };
   const lastDay = dayBefore(month < thisMonth() ? endOf(month) : `${thisMonth()}-01`);
   const hasZone = close.has_time_zone;
@@ -81,8 +91,8 @@ function Close({ ledger, close, month, zone, done }) {
     ${!hasZone && html`<p class="notice">The ledger has no time zone. Its days are in UTC until it gets one, which can move dates.</p>`}
     ${lacksSums && html`<p class="notice">The sums of the closed days are not stored yet.</p>`}
     ${may('ledger:freeze') && html`<div class="actions">${lacksSums && html`<${Act} act=${complete}>Store the sums<//>`}
-      ${!hasZone && html`<${SetZone} ledger=${ledger} done=${done} />`}
-      <${Dialog} title="Close the books" label="Close for ever" send=${send}>
+      ${!hasZone && html`<${SetZone} ledger=${ledger} />`}
+      <${Dialog} title="Close the books" label="Close for ever" plan=${plan}>
         <p class="notice"><b>A close cannot be undone.</b> All accounts of ${ledger.id} will refuse every transfer, capture and
           ${' '}refund that is dated on this day or earlier.${!hasZone && ' This close also fixes the time zone.'}</p>
         <${Field} label="Last day to close" name="until" type="date" defaultValue=${lastDay} required />
@@ -91,8 +101,8 @@ function Close({ ledger, close, month, zone, done }) {
       <//></div>`}</section>`;
 }
 
-export function Month({ ledger, root, shown, turn, done }) {
-  const state = useData(() => get(`/v1/ledgers/${ledger.id}/close`), [turn]);
+export function Month({ ledger, root, shown }) {
+  const state = useData(() => get(`/v1/ledgers/${ledger.id}/close`));
   const close = state.data;
   if (!close) return html`<${Pending} of=${state} />`;
   const month = MONTH.test(shown.month) ? shown.month : thisMonth();
@@ -106,10 +116,10 @@ export function Month({ ledger, root, shown, turn, done }) {
   const key = JSON.stringify(filter);
   return html`<${Pending} of=${state} /><${Action} key=${key} class="bar" label="Show" send=${show}>
       <${Field} label="Month" name="month" type="month" pattern=${MONTH.source} placeholder="2026-01" defaultValue=${month} required />
-      <${Zone} defaultValue=${zone} required=${false} placeholder=${close.time_zone} />
+      <${Zone} name="zone" defaultValue=${zone} required=${false} placeholder=${close.time_zone} />
       <${Field} label="Account begins with" name="prefix" size="12" defaultValue=${prefix} />
       <${Field} label="Code" name="code" size="6" inputmode="numeric" placeholder="all" defaultValue=${code} /><//>
     <${Zones} />
-    <div class="panels"><div><${Turnover} key=${key} ...${{ ledger, month, filter, shown, turn }} /></div>
-      <${Close} ...${{ ledger, close, month, zone, done }} /></div>`;
+    <div class="panels"><div><${Turnover} key=${key} ...${{ ledger, month, filter, shown }} /></div>
+      <${Close} ...${{ ledger, close, month, zone }} /></div>`;
 }

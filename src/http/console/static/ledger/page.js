@@ -1,14 +1,15 @@
 // The page "Ledger". The address says whether it shows a ledger, an account or a payment.
 
-import { html, useEffect, useState } from '../vendor/preact.js';
-import { useAddress, useData } from '../parts.js';
-import { useSeen } from '../watch.js';
+import { html, useEffect } from '../vendor/preact.js';
+import { useData } from '../loader.js';
+import { useAddress } from '../parts.js';
+import { forgetLastTransfer, useLastTransfer } from '../writes.js';
 import { Account } from './account.js';
 import { link, total, withAsset } from './elements.js';
 import { Home } from './home.js';
 import { Payment } from './payment.js';
 import { isFeeReturn } from './postings.js';
-import { forgetSums, isCutOff, retryLeader, setWarning, useIsLocal, useWarning, withLedgers } from './requests.js';
+import { withLedgers } from './requests.js';
 
 /** The number of postings that a confirmation names: enough for a payment and its fee. */
 const NAMED = 2;
@@ -23,17 +24,10 @@ function effectOf(row) {
 
 const sentenceOf = (row) => `${row.role ? `A ${row.role} of ` : ''}${withAsset(row.amount, row.ledger)} ${effectOf(row)}. `;
 
-/** The warning stays on other views, because the user may need them to correct its cause. */
-function Warning() {
-  const warning = useWarning();
-  return warning && html`<p class="notice" id="warning"><b>Saved, with a warning:</b> ${warning}${' '}
-    <button type="button" class="link" onClick=${() => setWarning(null)}>Dismiss</button></p>`;
-}
-
 /** Says what a transfer or a transaction has done. */
 function News({ answer }) {
-  const { data: rows } = useData(() => withLedgers(answer.postings ?? [answer]), []);
-  return rows && html`<p>${answer.result === 'exists' && 'Nothing new was sent. Earlier, '}
+  const { data: rows } = useData(() => withLedgers(answer.postings ?? [answer]));
+  return rows && html`<p>${answer.wasSentEarlier && 'Nothing new was sent. Earlier, '}
     ${rows.length > NAMED ? `${rows.length} postings for ${total(rows)} were recorded. ` : rows.map(sentenceOf)}
     ${answer.skipped && `Nothing was left of ${answer.skipped.map(({ id, name }) => name ?? id).join(', ')}. `}
     ${link({ ledger: rows[0].ledger.id, transfer: answer.id }, 'Show')}</p>`;
@@ -41,28 +35,10 @@ function News({ answer }) {
 
 export function Ledger() {
   const shown = useAddress();
-  const { node } = useSeen();
-  const isLocal = useIsLocal();
-  const [turn, setTurn] = useState(0);
-  const [last, setLast] = useState(null);
-  const done = (answer = null) => {
-    retryLeader();
-    setLast(answer);
-    setTurn((turn) => turn + 1);
-  };
-  const refresh = () => {
-    forgetSums();
-    done();
-  };
+  const last = useLastTransfer();
   const { transfer, account } = shown;
-  useEffect(() => setLast(null), [transfer, account]);
-  useEffect(() => {
-    if (isLocal && !isCutOff()) done();
-  }, [node, isCutOff()]);
+  useEffect(() => forgetLastTransfer, [transfer, account]);
   const View = transfer ? Payment : account ? Account : Home;
-  return html`${isLocal && html`<p class="notice" role="status" id="unconfirmed">
-      <b>These figures can be out of date.</b> They are the copy of node ${node}, which no majority has
-      ${' '}confirmed. Changes and exports need a majority. <a href="#overview">See the cluster</a></p>`}
-    <${View} key=${transfer ?? account} ...${{ shown, turn, done, refresh, last }} />
-    <div role="status" class="news"><${Warning} />${last && html`<${News} key=${last.id} answer=${last} />`}</div>`;
+  return html`<${View} key=${transfer ?? account} shown=${shown} />
+    <div role="status" class="news">${last && html`<${News} key=${last.id} answer=${last} />`}</div>`;
 }

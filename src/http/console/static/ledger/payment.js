@@ -2,32 +2,21 @@
 
 import { html } from '../vendor/preact.js';
 import { mayAll } from '../identity.js';
-import { Empty, Pending, Refresh, useData, useList } from '../parts.js';
+import { Pending, Refresh, useData, useList } from '../loader.js';
+import { Empty } from '../parts.js';
 import {
-  Badges, Export, Forced, Gap, Metadata, Route, State, Trail, accountLink, dated, link, moment, postingLabel, total, transferLink, withAsset,
+  Badges, Export, Forced, Gap, Metadata, Route, State, Trail, accountLink, dated, link, moment, postingLabel, titleOf, total, transferLink,
+  withAsset,
 } from './elements.js';
 import { EditMetadata } from './forms.js';
 import { PaymentHistory } from './history.js';
 import {
-  datesOf, distinct, hasMoved, isFeeReturn, isPaid, isRefund, mergedMetadata, netOf, postingId, principal, transactionId, withoutParts,
+  datesOf, distinct, hasMoved, isPaid, isRefund, mergedMetadata, netOf, postingId, principal, transactionId, withoutParts,
 } from './postings.js';
-import { getSteps, getTransaction, transferPath } from './requests.js';
+import { getSteps, getTransaction, refresh, transferPath } from './requests.js';
 import { Find } from './search.js';
 import { EndDispute, Refund, ReverseRefund, Settle } from './steps.js';
 import { amountsOf, chargesOf, describedBy, paymentsIn } from './summary.js';
-
-const TITLES = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
-
-function stepOf(row) {
-  if (row.reversal) return 'Reversal';
-  if (row.dispute) return 'Chargeback';
-  return isFeeReturn(row) ? 'Return' : TITLES[row.kind];
-}
-
-function titleOf(row) {
-  if (!row.kind) return TITLES[row.role] ?? 'Transfer';
-  return row.role ? `${stepOf(row)} of ${row.role}` : stepOf(row);
-}
 
 /** The title of other steps says all about their state. A posting that a bank has taken back must not read as refunded. */
 function hasState(row, steps) {
@@ -112,8 +101,8 @@ function metadataTargets({ transactions }) {
   return transactions.flatMap((postings) => {
     const id = transactionId(postings[0].id);
     const label = (text) => (transactions.length > 1 ? `${titleOf(postings[0])} ${id}: ${text}` : text);
-    const single = postings.map((row) => ({ label: label(postingLabel(row)), path: transferPath(postingId(row)), rows: [row] }));
-    const whole = { label: label('All postings'), path: `/v1/transactions/${id}`, rows: postings };
+    const single = postings.map((row) => ({ id: row.id, label: label(postingLabel(row)), path: transferPath(postingId(row)), rows: [row] }));
+    const whole = { id, label: label('All postings'), path: `/v1/transactions/${id}`, rows: postings };
     return postings.length > 1 ? [whole, ...single] : single;
   }).filter(({ rows }) => mayAll('ledger:write', rows)).map((target) => ({ ...target, pairs: mergedMetadata(target.rows) }));
 }
@@ -121,19 +110,19 @@ function metadataTargets({ transactions }) {
 const isOf = (postings, id) => transactionId(postings[0].id) === id;
 
 /** The forms begin with the transaction `id`, which the user has opened. Without `knowsParts`, a refund could leave a fee behind. */
-function Actions({ payment: whole, id, knowsParts, done }) {
+function Actions({ payment: whole, id, knowsParts }) {
   const payment = { ...whole, transactions: [...whole.transactions].sort((a, b) => isOf(b, id) - isOf(a, id)) };
   const isWaiting = payment.steps.some((row) => row.status === 'held' || row.dispute === 'open');
-  return html`<div class="actions" id="actions"><${Settle} main payment=${payment} done=${done} />
-    ${knowsParts && html`<${EndDispute} main payment=${payment} done=${done} /><${Refund} main=${!isWaiting} payment=${payment} done=${done} />`}
-    <${EditMetadata} targets=${metadataTargets(payment)} done=${done} /></div>`;
+  return html`<div class="actions" id="actions"><${Settle} main payment=${payment} />
+    ${knowsParts && html`<${EndDispute} main payment=${payment} /><${Refund} main=${!isWaiting} payment=${payment} />`}
+    <${EditMetadata} targets=${metadataTargets(payment)} /></div>`;
 }
 
 /** The id of any step leads to its whole payment. */
-export function Payment({ shown, turn, done, refresh }) {
+export function Payment({ shown }) {
   const id = transactionId(shown.transfer);
-  const state = useData(() => getTransaction(shown.transfer), [turn]);
-  const list = useList((cursor) => getSteps(shown.transfer, cursor), [turn]);
+  const state = useData(() => getTransaction(shown.transfer));
+  const list = useList((cursor) => getSteps(shown.transfer, cursor));
   const opened = state.data;
   const renew = html`<${Refresh} source=${state.source} refresh=${refresh} />`;
   if (!opened || !(list.rows || list.failure)) {
@@ -152,10 +141,10 @@ export function Payment({ shown, turn, done, refresh }) {
   const isRefused = opened.postings.some((row) => row.status === 'refused');
   const knowsParts = !opened.isPartial || hasAllSteps;
   const buttons = (id) => knowsParts && payment.transactions.filter((postings) => isOf(postings, id))
-    .map((postings) => html`<${ReverseRefund} payment=${payment} postings=${postings} done=${done} />`);
+    .map((postings) => html`<${ReverseRefund} payment=${payment} postings=${postings} />`);
   return html`<${Trail} ledger=${opened.postings[0].ledger.id ?? shown.ledger} text=${`Payment ${payment.id}`} />
     <div class="title"><h1>${total(amountsOf(payment))}<${State} payment=${payment} /></h1>${renew}
-      ${!isRefused && html`<${Actions} ...${{ payment, id, knowsParts, done }} />`}</div>
+      ${!isRefused && html`<${Actions} ...${{ payment, id, knowsParts }} />`}</div>
     <${Pending} of=${state} />
     ${opened.isPartial && html`<p class="notice">This is only a part of the payment. The token may not read all its postings.</p>`}
     ${isRefused && opened.postings[0].linked && html`<p class="notice">Nothing was posted. The payment can have had more postings than
@@ -168,5 +157,5 @@ export function Payment({ shown, turn, done, refresh }) {
         ${others.length > 0 && html`<p class="quiet" id="related">Transactions of this payment also belong to
           ${others.map(({ id, steps: [row] }) => html` ${link({ ledger: row.ledger.id, transfer: row.id }, id)}`)}</p>`}</section>
       <div><${Facts} payment=${payment} />${hasAllSteps && html`<${Net} steps=${payment.steps} />`}</div></div>
-    ${hasSteps && html`<${PaymentHistory} path=${transferPath(shown.transfer)} turn=${turn} />`}`;
+    ${hasSteps && html`<${PaymentHistory} path=${transferPath(shown.transfer)} />`}`;
 }

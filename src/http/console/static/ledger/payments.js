@@ -2,7 +2,8 @@
 
 import { html } from '../vendor/preact.js';
 import { maySome } from '../identity.js';
-import { Empty, Pending, useList, useSettled } from '../parts.js';
+import { Pending, useList } from '../loader.js';
+import { Empty, useSettled } from '../parts.js';
 import {
   Export, Filter, Gap, Metadata, Period, Route, State,
   accountLink, byDate, dated, dayAfter, link, moment, nameOf, total, withAsset, withoutDate,
@@ -45,9 +46,9 @@ function rowsOf(transactions = []) {
   return [...rows.values()];
 }
 
-export function Recent({ ledger, root, turn }) {
+export function Recent({ ledger, root }) {
   const filter = { ledger: ledger.id, prefix: root, sort: '-created_at', limit: 2 * TRANSACTIONS * RECENT };
-  const list = useList(() => getPayments(filter), [root, turn]);
+  const list = useList(() => getPayments(filter), [root]);
   return html`<section class="card"><div class="title"><h2>Recent payments</h2>
       <div class="actions">${link({ ledger: ledger.id, tab: 'payments' }, 'View all')}</div></div>
     <${Pending} of=${list} />${list.rows?.length === 0 && !list.more && html`<${NoPayments} />`}
@@ -87,38 +88,44 @@ function captionOf([{ kind, dispute, reversal, author }]) {
   return [step, author && `by ${author}`].filter(Boolean).join(' ');
 }
 
-function Row({ payment, listed, account, done }) {
+function Row({ payment, listed, account, namesLedger }) {
   const amounts = amountsOf(payment);
   const paid = principal(amounts).filter(isPaid);
   const own = mergedMetadata(describedBy(payment));
+  const ledgers = distinct(amounts.map((row) => row.ledger.id)).join(', ');
   const isPartlyBack = paid.some((row) => Number(row.refunded) > 0) && paid.some((row) => row.refundable !== '0');
   return html`<tr>
     <td class="number"><b>${total(amounts)}</b></td>
     <td><${State} payment=${payment} />${isPartlyBack && html`<div class="time quiet">${total(paid, 'refunded')} back</div>`}</td>
-    <td>${paymentLink(payment, payment.id)} <small class="bad"> ${listed.at(-1).refusal} </small>
+    <td>${paymentLink(payment, payment.id)} ${namesLedger && ledgers && html`<small>in ${ledgers}</small>`}
+      <small class="bad"> ${listed.at(-1).refusal} </small>
       <${Metadata} pairs=${withoutDate({ ...own, ...mergedMetadata(listed), ...own })} />
       ${amounts.some((row) => row.status === 'held') && html`<div class="actions">
-        <${Settle} payment=${payment} done=${done} /><small>${heldBy(amounts, account)}</small></div>`}
-      <div class="actions"><${EndDispute} payment=${payment} done=${done} /></div></td>
+        <${Settle} payment=${payment} /><small>${heldBy(amounts, account)}</small></div>`}
+      <div class="actions"><${EndDispute} payment=${payment} /></div></td>
     <td>${amounts.slice(0, LINES).map((row) => html`<${Line} row=${row} postings=${amounts} />`)}
       ${amounts.length > LINES && html`<small>and ${amounts.length - LINES} more</small>`}</td>
     <td class="number time quiet">${moment(listed[0].created_at)}<div class="date">${dated(listed)}</div>
       <div class="author">${captionOf(listed)}</div></td></tr>`;
 }
 
-/** The payments that `load` returns for `filter`. `children` take the place of an empty list. */
-export function PaymentList({ filter, load = getPayments, turn, done, children }) {
-  const list = useList((cursor) => load({ ...filter, cursor }), [turn]);
+/**
+ * The payments that `load` returns for `filter`, which is called again if `inputs` change. `children` take the place of an empty list.
+ * `note` returns a remark about the first page.
+ */
+export function PaymentList({ filter, load = getPayments, inputs, note, namesLedgers, children }) {
+  const list = useList((cursor) => load({ ...filter, cursor }), inputs);
   return html`<${Pending} of=${list} /><table id="payment-list" class="flow">
       <thead><tr><th class="number">Amount</th><th>Status</th><th>Payment</th><th>From and to</th>
         <th class="number">Time (UTC)</th></tr></thead>
-      <tbody>${rowsOf(list.rows).map((row) => html`<${Row} key=${row.payment.id} ...${row} account=${filter.account} done=${done} />`)}
+      <tbody>${rowsOf(list.rows).map((row) => html`<${Row} key=${row.payment.id} ...${row} account=${filter.account}
+        namesLedger=${namesLedgers} />`)}
       </tbody></table>
-    ${list.rows?.length === 0 && !list.more && children}${list.more}<${Gap} page=${list.first} />`;
+    ${list.rows?.length === 0 && !list.more && children}${list.more}<${Gap} page=${list.first} />${list.first && note?.(list.first)}`;
 }
 
-/** `metadata` has the parameters of a search. */
-export function Payments({ ledger, root, metadata, shown, turn, done }) {
+/** `metadata` has the parameters of a search, which covers all that the token may read. */
+export function Payments({ ledger, root, metadata, shown }) {
   const from = useSettled(shown.from);
   const until = useSettled(shown.until);
   const prefix = useSettled(shown.prefix);
@@ -126,19 +133,20 @@ export function Payments({ ledger, root, metadata, shown, turn, done }) {
   const status = shown.status === 'forced' ? { forced: true } : { status: shown.status };
   const { kind, dispute } = shown;
   const chosen = { kind, dispute, ...status, prefix, author, ...byDate({ from, to: dayAfter(until) }), ...metadata };
-  const filter = { ...chosen, ledger: ledger.id, prefix: prefix || root };
+  const filter = metadata ? chosen : { ...chosen, ledger: ledger.id, prefix: prefix || root };
   return html`<section class="card">
-    <div class="title"><h2>${metadata ? `Payments with ${shown.find}` : 'Payments'}</h2><div class="actions">
-      <${Export} name=${`${ledger.id}-payments`} path="/v1/transfers" values=${{ ...filter, inherit: Boolean(metadata) }} /></div></div>
+    <div class="title"><h2>${metadata ? `Payments with ${shown.find} in all ledgers` : 'Payments'}</h2><div class="actions">
+      <${Export} name=${metadata ? 'payments' : `${ledger.id}-payments`}
+        path="/v1/transfers" values=${{ ...filter, inherit: Boolean(metadata) }} /></div></div>
     <div class="bar"><${Filter} label="Kind" name="kind" options=${KINDS} shown=${shown} />
       <${Filter} label="Status" name="status" options=${STATUSES} shown=${shown} />
       <${Filter} label="Chargebacks" name="dispute" options=${DISPUTES} shown=${shown} />
-      <${Filter} label="Account begins with" name="prefix" size="12" placeholder=${root} shown=${shown} />
+      <${Filter} label="Account begins with" name="prefix" size="12" placeholder=${metadata ? '' : root} shown=${shown} />
       <${Filter} label="Author" name="author" size="12" placeholder="name of a token" shown=${shown} />
       <${Period} shown=${shown} /></div>
     <${PaymentList} key=${JSON.stringify(filter)} filter=${{ ...filter, sort: '-created_at', limit: TRANSACTIONS * LIMIT }}
-      turn=${turn} done=${done}>
+      namesLedgers=${Boolean(metadata)}>
       ${Object.values(chosen).some(Boolean)
-        ? html`<${Empty} title="No payment matches">Try fewer filters or another ledger. Metadata must match exactly.<//>`
+        ? html`<${Empty} title="No payment matches">${metadata ? 'Metadata must match exactly.' : 'Try fewer filters or another ledger.'}<//>`
         : html`<${NoPayments} />`}<//></section>`;
 }

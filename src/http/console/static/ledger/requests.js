@@ -1,10 +1,10 @@
 // The requests of the ledger pages.
 
-import { useState } from '../vendor/preact.js';
-import { json, readWhole, token } from '../api.js';
+import { readWhole, token } from '../api.js';
+import { may } from '../identity.js';
+import { get, readOnce, reload } from '../loader.js';
 import { query } from '../parts.js';
-import { signal } from '../signal.js';
-import { here, seen } from '../watch.js';
+import { here } from '../watch.js';
 import { distinct, transactionId } from './postings.js';
 import { paymentsIn } from './summary.js';
 
@@ -17,26 +17,7 @@ export const LONG_MS = 600000;
 /** Sums over more accounts are renewed only on request, because the node reads every account. */
 const MANY_ACCOUNTS = 20000;
 
-const [warningChanged, useWarningChanges] = signal();
-let warning = null;
-
-export function setWarning(text) {
-  warning = text;
-  warningChanged();
-}
-
-/** Returns the warning of the node about the last write, or null. */
-export function useWarning() {
-  useWarningChanges();
-  return warning;
-}
-
-const write = (method, path, value) => json(here(), method, path, value, { warn: setWarning });
-
-export const post = (path, value) => write('POST', path, value);
-export const patch = (path, value) => write('PATCH', path, value);
-export const put = (path, value) => write('PUT', path, value);
-
+export const accountPath = (id) => `/v1/accounts/${encodeURIComponent(id)}`;
 export const transferPath = (id) => `/v1/transfers/${encodeURIComponent(id)}`;
 
 /** Returns null if `request` asks for something that is no valid id, is forbidden or does not exist. */
@@ -44,40 +25,6 @@ export const optional = (request) => request.catch((failure) => {
   if (![400, 403, 404].includes(failure.status)) throw failure;
   return null;
 });
-
-export const isCutOff = () =>
-  !seen.cluster.leader || Boolean(seen.reports[seen.node]?.kinds?.includes('no_leader'));
-
-const [levelChanged, useLevel] = signal();
-let isLocal = false;
-
-/** Returns whether the page has data that no majority has confirmed. */
-export function useIsLocal() {
-  useLevel();
-  return isLocal;
-}
-
-/** Lets the next reads ask the leader again. The caller must load all data anew. */
-export function retryLeader() {
-  isLocal = false;
-}
-
-/** Reads at level leader. If that is unavailable, reads the copy of the selected node. */
-export async function get(path, values = {}, options = {}) {
-  const read = (level) =>
-    json(here(), 'GET', `${path}?${query({ ...values, ...level })}`, undefined, options);
-  if (!isLocal && !isCutOff()) {
-    try {
-      return await read({});
-    } catch (failure) {
-      if (![503, 504].includes(failure.status)) throw failure;
-    }
-  }
-  const answer = await read({ consistency: 'follower' });
-  isLocal = true;
-  levelChanged();
-  return answer;
-}
 
 /** Saves a list as a file. A file cannot warn of old data, so it is always read at level leader. */
 export async function download(name, path, values) {
@@ -100,14 +47,18 @@ export function getTree(path, values) {
 
 const keptSums = new Map();
 
-export const forgetSums = () => keptSums.clear();
+/** Reads everything again, also the expensive sums. */
+export function refresh() {
+  keptSums.clear();
+  reload();
+}
 
 /** Returns the sums of a prefix and its groups. Expensive ones are kept, and have `keptAt`. */
 export async function sumsOf(ledger, values) {
   const key = JSON.stringify([token.get(), ledger, values]);
   if (keptSums.has(key)) return keptSums.get(key);
-  const sums = await getTree(`/v1/ledgers/${ledger}/sums`, values);
-  if (Number(sums.accounts) > MANY_ACCOUNTS && !isLocal) {
+  const { data: sums, isCopy } = await readOnce(() => getTree(`/v1/ledgers/${ledger}/sums`, values));
+  if (Number(sums.accounts) > MANY_ACCOUNTS && !isCopy) {
     sums.keptAt = new Date();
     keptSums.set(key, sums);
   }
@@ -122,11 +73,7 @@ async function ledgerOfTransfer({ ledger, debit_account: debit, credit_account: 
   // A transfer that was refused for lack of an account belongs to no ledger.
   if (!ledger) return { asset: 'minor units', scale: 0 };
   // The token may permit only one of the two accounts.
-  const account = await get(`/v1/accounts/${debit}`).catch((failure) => {
-    if (failure.code !== 'forbidden') throw failure;
-    return get(`/v1/accounts/${credit}`);
-  });
-  return ledgerOfAccount(account);
+  return ledgerOfAccount(await get(accountPath(may('ledger:read', debit) ? debit : credit)));
 }
 
 /** The asset and the scale of a ledger never change. */
@@ -135,7 +82,10 @@ const ledgers = new Map();
 /** Returns the transfers with their ledgers in place of the ids of these. */
 export async function withLedgers(rows) {
   for (const row of rows) {
-    if (!ledgers.has(row.ledger)) ledgers.set(row.ledger, await ledgerOfTransfer(row));
+    if (ledgers.has(row.ledger)) continue;
+    const ledger = await ledgerOfTransfer(row);
+    // Rows are compared by the identity of their ledger, which another list can have found in the meantime.
+    if (!ledgers.has(row.ledger)) ledgers.set(row.ledger, ledger);
   }
   return rows.map((row) => ({ ...row, ledger: ledgers.get(row.ledger) }));
 }
@@ -176,30 +126,7 @@ export async function getTransaction(name) {
   return { id, named: named.id, postings: await withLedgers(postings), isPartial };
 }
 
-/** Returns a new transfer id. Browsers have `randomUUID` only on encrypted and local pages. */
-const newId = () => crypto.randomUUID?.() ?? `${Date.now()}-${Math.random()}`;
-
-/**
- * Returns a function that sends postings. The next attempt has the same id until the cluster has
- * posted the transfer or refused it for ever, so that nothing moves twice.
- */
-export function useTransfer(done) {
-  const [id, setId] = useState(newId);
-  return async (postings, metadata) => {
-    let answer;
-    try {
-      answer = await (postings.length > 1 || postings[0].fee
-        ? post('/v1/transactions', { id, metadata, postings })
-        : post('/v1/transfers', { id, metadata, ...postings[0] }));
-    } catch (failure) {
-      if (failure.code === 'exists_with_different_fields') {
-        failure.message = `An earlier attempt was processed as transfer ${id}. `
-          + `Look at it before you send again. ${failure.message}`;
-      }
-      if (failure.isFinal) setId(newId());
-      throw failure;
-    }
-    setId(newId());
-    done(answer);
-  };
-}
+/** Returns the request that sends postings, for `write`. */
+export const posting = (postings, metadata) => (postings.length > 1 || postings[0].fee
+  ? { method: 'POST', path: '/v1/transactions', isTransfer: true, value: { metadata, postings } }
+  : { method: 'POST', path: '/v1/transfers', isTransfer: true, value: { metadata, ...postings[0] } });

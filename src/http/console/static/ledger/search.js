@@ -1,43 +1,55 @@
-// The search for accounts and payments.
+// The search for accounts and payments, in all ledgers and with all prefixes of the token.
 
 import { html } from '../vendor/preact.js';
-import { Action, Empty, Pending, Problem, address, decimal, money, useData } from '../parts.js';
+import { may, prefixesOf } from '../identity.js';
+import { Pending, get, useData } from '../loader.js';
+import { Action, Empty, Problem, address, minorUnits } from '../parts.js';
 import { Marks, accountLink, pairsOf, withAsset } from './elements.js';
 import { PaymentList, Payments } from './payments.js';
-import { principal, totalsOf } from './postings.js';
-import { LIMIT, get, getPayments, getSteps, getTransaction, ledgerOfAccount, optional, transferPath } from './requests.js';
+import { distinct, principal, totalsOf } from './postings.js';
+import { LIMIT, accountPath, getPayments, getSteps, getTransaction, ledgerOfAccount, optional, transferPath } from './requests.js';
 import { paymentsIn } from './summary.js';
 
 /** Nodes have no index of amounts or of parts of words, so the page looks through this many rows. */
 const SCANNED = 1000;
+/** Nodes find a value of metadata only with its name. A search without one tries these, and those of the newest payments. */
+const USUAL_NAMES = ['order', 'order_id', 'invoice'];
+const NAMES_MAX = 12;
+/** The number of the newest transfers, and of the newest holds, that supply these names. */
+const SAMPLED = 200;
 
 /** Opens the payment or the account with this id, or else the results. */
 export function Find({ ledger, text }) {
   const find = async (values) => {
     const text = values.text.trim();
-    const paths = /^\w[^=\s]*$/.test(text) ? [transferPath(text), `/v1/accounts/${encodeURIComponent(text)}`] : [];
-    const [transfer, account] = await Promise.all(paths.map((path) => optional(get(path))));
+    // A number can also be that of an order, or an amount.
+    const isId = /^\w[^=\s]*$/.test(text) && !/^[\d.]+$/.test(text);
+    // The results say why a request fails, and try again.
+    const lookUp = (path) => get(path).catch(() => null);
+    const [transfer, account] = await Promise.all(isId ? [lookUp(transferPath(text)), may('ledger:read', text) && lookUp(accountPath(text))] : []);
     const isUnique = Boolean(transfer) !== Boolean(account);
     const view = isUnique ? { transfer: transfer?.id, account: account?.id } : { tab: 'payments', find: text };
     location.hash = address('ledger', { ledger, ...view });
   };
   return html`<${Action} class="search" label="Search" send=${find}>
-    <input type="search" aria-label="Find payments and accounts" placeholder="Id, name, amount, or order=77" name="text"
+    <input type="search" aria-label="Find payments and accounts" placeholder="Order, id, name or amount" name="text"
       defaultValue=${text} autocomplete="off" /><//>`;
 }
 
-/** Returns accounts of all ledgers, because a customer can have several currencies. */
-async function findAccounts(root, text, metadata) {
-  const list = async (values) =>
-    (await optional(get('/v1/accounts', { prefix: root, limit: LIMIT + 1, ...values })))?.data ?? [];
-  if (metadata) return list(metadata);
-  const [byId, byName, first] = await Promise.all([{ prefix: text }, { 'metadata.name': text }, { limit: SCANNED }].map(list));
-  const similar = first.filter((row) => `${row.id} ${row.metadata?.name ?? ''}`.toLowerCase().includes(text.toLowerCase()));
-  return [...new Map([...byId, ...byName, ...similar].map((row) => [row.id, row])).values()];
+async function findAccounts(text, metadata) {
+  const list = async (values) => (await optional(get('/v1/accounts', { limit: LIMIT + 1, ...values })))?.data ?? [];
+  const listAll = async (values) => (await Promise.all(prefixesOf('ledger:read').map((prefix) => list({ prefix, ...values })))).flat();
+  const isSimilar = (row) => `${row.id} ${row.metadata?.name ?? ''}`.toLowerCase().includes(text.toLowerCase());
+  const found = await Promise.all(metadata ? [listAll(metadata)] : [
+    may('ledger:read', text) ? list({ prefix: text }) : [],
+    listAll({ 'metadata.name': text }),
+    listAll({ limit: SCANNED }).then((rows) => rows.filter(isSimilar)),
+  ]);
+  return [...new Map(found.flat().map((row) => [row.id, row])).values()];
 }
 
-function Accounts({ root, text, metadata, turn }) {
-  const state = useData(() => findAccounts(root, text, metadata), [root, turn]);
+function Accounts({ text, metadata }) {
+  const state = useData(() => findAccounts(text, metadata));
   const rows = state.data;
   // Most searches by metadata are meant for payments.
   if (metadata && !rows?.length) return html`<${Problem} failure=${state.failure} />`;
@@ -50,35 +62,55 @@ function Accounts({ root, text, metadata, turn }) {
       ${' '}always found, other parts only among the first ${SCANNED} accounts.</small>`}</section>`;
 }
 
-function amountIn(text, ledger) {
+function unitsIn(text, ledger) {
   try {
-    return decimal(text, ledger.scale);
+    return minorUnits(text, ledger.scale);
   } catch {
     return null;
   }
 }
 
-/** Returns a row as `getPayments` does. */
+/** Returns rows as `getPayments` does. */
 async function findById(name) {
-  const [transaction, steps] = await Promise.all([getTransaction(name), getSteps(name)]);
+  const found = /^\w/.test(name) && await optional(Promise.all([getTransaction(name), getSteps(name)]));
+  if (!found) return [];
+  const [transaction, steps] = found;
   const payments = paymentsIn(steps.data.length && !steps.has_more ? steps.data : transaction.postings);
-  return { ...transaction, payments: payments.filter((payment) => payment.steps.some((row) => row.id === transaction.named)) };
+  return [{ ...transaction, payments: payments.filter((payment) => payment.steps.some((row) => row.id === transaction.named)) }];
 }
 
-function ByIdOrAmount({ ledger, root, text, turn, done }) {
-  const wanted = amountIn(text, ledger);
-  const isWanted = (sum) => sum.ledger.id === ledger.id && amountIn(money(sum.units, ledger.scale), ledger) === wanted;
+/** Returns the `names` of metadata that were tried, the `rows` of the payments with this value, and whether it `hasMore`. */
+async function findByValue(text) {
+  // The usual names must work without a sample, which a missing period file can prevent.
+  const sample = (kind) => get('/v1/transfers', { kind, sort: '-created_at', limit: SAMPLED })
+    .catch((failure) => (failure.isTransient ? Promise.reject(failure) : { data: [] }));
+  const samples = await Promise.all(['hold', 'transfer'].map(sample));
+  const pairs = samples.flatMap(({ data }) => data).flatMap((row) => Object.entries(row.metadata ?? {}));
+  const matching = pairs.filter(([, value]) => value === text);
+  const names = distinct([...matching.map(([name]) => name), ...USUAL_NAMES, ...pairs.map(([name]) => name)]).slice(0, NAMES_MAX);
+  const pages = await Promise.all(names.map((name) => optional(getPayments({ [`metadata.${name}`]: text, sort: '-created_at' }))));
+  return { names, rows: pages.flatMap((page) => page?.data ?? []), hasMore: pages.some((page) => page?.has_more) };
+}
+
+/** An amount has its meaning only with a currency, so it is looked for in the chosen ledger. */
+function ByText({ ledger, text }) {
+  const wanted = unitsIn(text, ledger);
   const hasAmount = ({ postings }) => [principal(postings), ...postings.map((row) => [row])]
-    .flatMap((rows) => totalsOf(rows)).some(isWanted);
+    .flatMap((rows) => totalsOf(rows)).some((sum) => sum.ledger.id === ledger.id && sum.units === wanted);
   const load = async (filter) => {
-    const named = !filter.cursor && /^\w/.test(text) && await optional(findById(text));
-    const page = wanted === null ? { data: [] } : await getPayments(filter);
-    return { ...page, data: [...(named ? [named] : []), ...page.data.filter((row) => row.id !== text && hasAmount(row))] };
+    const [page, byId = [], byValue] = await Promise.all([
+      wanted === null ? { data: [] } : getPayments(filter),
+      ...(filter.cursor ? [] : [findById(text), findByValue(text)]),
+    ]);
+    return { ...page, byValue, data: [...byId, ...byValue?.rows ?? [], ...page.data.filter(hasAmount)] };
   };
-  const filter = { ledger: ledger.id, prefix: root, sort: '-created_at', limit: SCANNED };
+  const note = ({ byValue: { names, hasMore } }) => html`<small>${hasMore && html`<b>More payments match. </b>`}The text was compared with
+    ${' '}the ids and the metadata ${names.join(', ')} in all ledgers. A search such as <code>${names[0]}=${text}</code> takes any name,
+    ${' '}and lists all matches.
+    ${wanted !== null && ` Amounts are compared in the ledger ${ledger.id}, for ${SCANNED} postings at a time, the newest first.`}</small>`;
   return html`<section class="card"><h2>Payments</h2>
-    <${PaymentList} ...${{ filter, load, turn, done }}><${Empty} title="No payment has this id or amount" /><//>
-    ${wanted !== null && html`<small>Amounts are compared for ${SCANNED} postings at a time, the newest first.</small>`}</section>`;
+    <${PaymentList} filter=${{ ledger: ledger.id, sort: '-created_at', limit: SCANNED }} load=${load} note=${note} namesLedgers>
+      <${Empty} title="No payment matches" /><//></section>`;
 }
 
 export function Results(common) {
@@ -90,5 +122,5 @@ export function Results(common) {
     return html`<${Problem} failure=${failure} />`;
   }
   const search = { ...common, text, metadata };
-  return html`<${Accounts} ...${search} /><${metadata ? Payments : ByIdOrAmount} ...${search} />`;
+  return html`<${Accounts} ...${search} /><${metadata ? Payments : ByText} ...${search} />`;
 }

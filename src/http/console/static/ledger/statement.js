@@ -1,21 +1,23 @@
 // The statement of an account, as a whole by time of posting, and for a period by date.
 
 import { html, useState } from '../vendor/preact.js';
-import { Empty, Field, Loading, Pending, address, grouped, money, rewrite, useList, useSettled } from '../parts.js';
+import { may } from '../identity.js';
+import { Pending, get, useList } from '../loader.js';
+import { Empty, Field, Loading, address, grouped, money, rewrite, useSettled } from '../parts.js';
 import {
   Badges, Finality, MONTH, Metadata, Period,
   accountLink, byDate, dated, dayAfter, dayBefore, endOf, moment, nameOf, transferLink, withoutDate,
 } from './elements.js';
-import { LIMIT, LONG_MS, get } from './requests.js';
+import { LIMIT, LONG_MS } from './requests.js';
 
 /** Returns the parameters of the statement that the address names. */
 export const periodOf = ({ from, until }) => byDate({ from, to: dayAfter(until) });
 
-const Table = ({ when, list, isEmpty, children }) => html`<${Pending} of=${list} /><table id="transfers" class="flow">
+const Table = ({ when, list, isEmpty, advice, children }) => html`<${Pending} of=${list} /><table id="transfers" class="flow">
     <thead><tr><th>${when}</th><th>Payment</th><th>Other account</th><th class="number">Amount</th>
       <th class="number">Balance</th></tr></thead>
     <tbody>${children}</tbody></table>${list.more}
-  ${isEmpty && !list.more && html`<${Empty} title="No transfers">Send one with "New transfer", or choose other days.<//>`}`;
+  ${isEmpty && !list.more && html`<${Empty} title="No transfers">${advice}<//>`}`;
 
 const Total = ({ balance, children }) => html`<tr class="quiet">
   <td></td><td>${children}</td><td></td><td></td><td class="number">${balance}</td></tr>`;
@@ -28,9 +30,9 @@ const Line = ({ ledger, row, when, other, isGain, amount, balance, children }) =
   <td class="number">${balance}</td></tr>`;
 
 /** The newest transfer comes first. The statement of the node lacks this order and the states, so the page reads the transfers. */
-function ByTime({ account, ledger, turn }) {
+function ByTime({ account, ledger }) {
   const path = `/v1/accounts/${account.id}/transfers`;
-  const list = useList((cursor) => get(path, { sort: '-created_at', limit: LIMIT, cursor }), [turn]);
+  const list = useList((cursor) => get(path, { sort: '-created_at', limit: LIMIT, cursor }));
   if (!list.rows) return html`<${Pending} of=${list} />`;
   const sign = (isDebit) => (isDebit === (account.normal_side === 'debit') ? 1n : -1n);
   const lines = list.rows.map((row) => {
@@ -46,7 +48,8 @@ function ByTime({ account, ledger, turn }) {
   const amount = (units) => money(units, ledger.scale);
   const total = (text, units) => html`<${Total} balance=${amount(units)}>${text}<//>`;
   const oldest = lines.at(-1);
-  return html`<${Table} when="Time (UTC)" list=${list} isEmpty=${!oldest}>
+  const advice = may('ledger:write', account.id) && !account.closed && 'Send one with "New transfer".';
+  return html`<${Table} when="Time (UTC)" list=${list} isEmpty=${!oldest} advice=${advice}>
     ${total('Closing balance', lines[0]?.balance ?? account.balance.balance)}
     ${lines.map(({ row, other, change, balance }) => html`<${Line} key=${row.id} ...${{ ledger, row, other }}
         when=${html`${moment(row.created_at)}<div class="date">${dated([row])}</div>`}
@@ -56,9 +59,9 @@ function ByTime({ account, ledger, turn }) {
 }
 
 /** The lines, their order and their balances are those of the node. */
-function ByDate({ account, ledger, period, turn }) {
+function ByDate({ account, ledger, period }) {
   const path = `/v1/accounts/${account.id}/statement`;
-  const list = useList((cursor) => get(path, { ...period, limit: LIMIT, cursor }, { patience: LONG_MS }), [turn]);
+  const list = useList((cursor) => get(path, { ...period, limit: LIMIT, cursor }, { patience: LONG_MS }));
   if (!list.rows) return html`<${Pending} of=${list} />`;
   const line = (row) => {
     const balance = grouped(row.balance);
@@ -67,7 +70,8 @@ function ByDate({ account, ledger, period, turn }) {
     return html`<${Line} key=${row.id} ...${{ ledger, row, balance }} when=${row.date} other=${row.other_account}
       isGain=${Boolean(row[account.normal_side])} amount=${grouped(row.debit ?? row.credit)} />`;
   };
-  return html`<${Table} when="Date" list=${list} isEmpty=${!list.rows.some((row) => row.id)}>${list.rows.map(line)}<//>`;
+  return html`<${Table} when="Date" list=${list} isEmpty=${!list.rows.some((row) => row.id)} advice="Choose other days.">
+    ${list.rows.map(line)}<//>`;
 }
 
 const daysOf = (month) => ({ from: `${month}-01`, until: dayBefore(endOf(month)) });

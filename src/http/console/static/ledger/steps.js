@@ -1,38 +1,41 @@
 // The buttons that capture, void and refund a payment or one of its postings, that take a refund back, and that record a dispute.
 // A button offers only the postings for which the token permits its step.
 
-import { html, useState } from '../vendor/preact.js';
+import { html } from '../vendor/preact.js';
+import { Dialog } from '../form.js';
 import { mayAll } from '../identity.js';
-import { Check, Dialog, Select } from '../parts.js';
-import { nameOf, postingLabel, withAsset } from './elements.js';
-import { Amount, BankFee, Fee, Force, Notes, bankFeeOf, feeOf, metadataOf, optionalAmount } from './forms.js';
+import { Check, Field, Select, decimal } from '../parts.js';
+import { nameOf, postingLabel, total, withAsset } from './elements.js';
+import { Amount, Fee, Force, Notes, checkAccounts, effect, feeEffect, feeOf, metadataOf, positiveUnits } from './forms.js';
 import { distinct, hasMoved, isFee, isPaid, isRefund, postingId, referenceTo, transactionId, withParts, withoutParts } from './postings.js';
-import { put, transferPath, useTransfer } from './requests.js';
+import { getSteps, getTransaction, posting, transferPath } from './requests.js';
 
 const isHold = (row) => row.kind === 'hold' && row.status !== 'refused';
-const leftOf = (row) => row.remaining ?? row.refundable ?? row.amount;
+const leftOf = (row) => BigInt(row.remaining ?? row.refundable ?? row.amount);
 
 const mayWrite = ({ rows }) => mayAll('ledger:write', rows);
 const mayForce = (target) => mayWrite(target) && mayAll('ledger:force', target.rows);
+/** The node marks the payouts, which this token may not undo. */
+const mayUndo = (rows) => mayAll('ledger:refund', rows) && !rows.some((row) => row.payout);
 
 /**
  * Returns what a step can be taken for in one transaction, the whole first. `fits` says whether a posting is of
- * the right kind. A target has the `rows` that it changes, the `references` for `of`, and `single`
- * if it can take an amount.
+ * the right kind. A target has the `rows` that it changes, the `references` for `of`, all `postings` of the
+ * transaction, and `single` if it can take an amount.
  */
 function targetsIn(postings, fits) {
-  const open = postings.filter((row) => fits(row) && leftOf(row) !== '0');
+  const open = postings.filter((row) => fits(row) && leftOf(row) > 0);
   const payments = withoutParts(open);
   const reference = (row) => referenceTo(row, postings);
   // The receiver of a split can give it back alone. A fee has its own button for that.
   const targets = open.filter((row) => payments.includes(row) || (isPaid(row) && !isFee(row))).map((single) => ({
-    id: postingId(single), label: postingLabel(single), references: [reference(single)], rows: withParts(single, open), single,
+    id: postingId(single), label: postingLabel(single), references: [reference(single)], rows: withParts(single, open), postings, single,
   }));
   if (payments.length < 2) return targets;
   // The id of the transaction would also stand for the postings that do not fit.
   const references = postings.every(fits) ? [transactionId(open[0].id)] : payments.map(reference);
   const label = open.every(isFee) ? 'All fees' : 'All postings';
-  return [{ id: transactionId(open[0].id), label, references, rows: open }, ...targets];
+  return [{ id: transactionId(open[0].id), label, references, rows: open, postings }, ...targets];
 }
 
 /** Returns the targets in all transactions of a payment, such as in each of its captures. */
@@ -42,163 +45,211 @@ function targetsOf({ steps, transactions }, fits) {
   return each.flat().map((target) => (each.length > 1 ? { ...target, label: `${transactionId(target.id)}: ${target.label}` } : target));
 }
 
-/** The list can be renewed while its form is open, so a place in it would not do. */
-const chosen = (targets, id) => targets.find((target) => target.id === id) ?? targets[0];
+const chosen = (targets, values) => targets[values.target ?? 0];
 
-function Choice({ targets, Fields }) {
-  const [id, setId] = useState(null);
-  const target = chosen(targets, id);
-  const leavesOut = targets.some(({ rows }) => !target.rows.includes(rows[0]));
-  return html`${targets.length > 1 && html`<div class="wide"><${Select} label="Applies to" name="target" value=${target.id}
-      options=${Object.fromEntries(targets.map(({ id, label }) => [id, label]))}
-      onChange=${(event) => setId(event.target.value)} /></div>`}
-    ${leavesOut && html`<p class="notice">Postings that are not listed below stay as they are.</p>`}
-    <${Fields} key=${target.id} ...${target} /><${Notes} />`;
+/** Returns the targets with the present state of the chosen transaction. */
+async function reread(values, targets) {
+  const [{ id }] = chosen(targets, values).rows;
+  const { postings, isPartial } = await getTransaction(id);
+  const rows = new Map((isPartial ? (await getSteps(id)).data : postings).map((row) => [row.id, row]));
+  const present = (row) => row && (rows.get(row.id) ?? row);
+  return targets.map((target) => ({ ...target, rows: target.rows.map(present), single: present(target.single) }));
 }
 
-/** `request` returns the postings to send for a target and the values of `Fields`. */
-function Step({ title, main, targets, Fields, request, done }) {
-  const transfer = useTransfer(done);
-  const send = (values) => transfer(request(chosen(targets, values.target), values), metadataOf(values));
-  return targets.length > 0 && html`<${Dialog} main=${main} title=${title} send=${send}>
-    <${Choice} targets=${targets} Fields=${Fields} /><//>`;
+const factsOf = (targets, values) =>
+  Object.fromEntries(chosen(targets, values).rows.map((row) => [`Left of ${row.id}`, withAsset(leftOf(row), row.ledger)]));
+
+/** Returns the amount of `rows` in words, if each has the amount that `amountOf` gives it. */
+const totalOf = (rows, amountOf) => total(rows.map((row) => ({ ...row, amount: amountOf(row) })));
+
+/** The choice between a typed amount and all that is left. Several postings can only be taken whole. */
+function HowMuch({ target: { rows, single }, values }) {
+  const isTyped = !values.all;
+  return html`${single && html`<div class="wide"><${Amount} key=${isTyped} ledger=${single.ledger} required
+      ...${!isTyped && { disabled: true, value: decimal(leftOf(single), single.ledger.scale) }} /></div>`}
+    <${Check} label=${`All that is left: ${totalOf(rows, leftOf)}`} name="all" />`;
 }
 
-const Effects = ({ rows, effect, amountOf = leftOf }) => html`<ul class="wide effects">${rows.map((row) => html`
-  <li><b>${withAsset(amountOf(row), row.ledger)}</b> ${effect(row)} <small>${nameOf(row)}</small></li>`)}</ul>`;
+/** Returns the amount that a step takes of each posting that is no part of another. */
+function amountsOf({ rows, single }, values) {
+  if (!withoutParts(rows).some((row) => leftOf(row) > 0)) throw new Error('Nothing is left.');
+  if (values.all) return leftOf;
+  if (!single) throw new Error('Choose "All that is left", or one posting under "Applies to".');
+  const units = positiveUnits(values.amount, single.ledger);
+  if (units > leftOf(single)) throw new Error(`Only ${withAsset(leftOf(single), single.ledger)} is left.`);
+  return () => units;
+}
 
-const PartialAmount = ({ row }) => html`<div class="wide">
-  <${Amount} ledger=${row.ledger} placeholder="all that is left" /></div>`;
+/**
+ * `Fields` gets the chosen target and the values. `plan` gets them with the result of `amountsOf`, and returns the `postings` to send, their
+ * `effects` and possibly a function to `verify` them. A step that `takesAll` asks for no amount.
+ */
+function Step({ title, noun, main, targets, about, Fields, takesAll, plan }) {
+  const fields = (values, all) => {
+    const target = chosen(all, values);
+    const leavesOut = all.some(({ rows }) => !target.rows.includes(rows[0]));
+    return html`${about && html`<p>${about}</p>`}
+      ${all.length > 1 && html`<div class="wide"><${Select} label="Applies to" name="target" options=${all.map(({ label }) => label)} /></div>`}
+      ${leavesOut && html`<p class="notice">Postings that are not listed below stay as they are.</p>`}
+      <fieldset key=${target.id}>${!takesAll && html`<${HowMuch} ...${{ target, values }} />`}
+        ${Fields && html`<${Fields} ...${{ target, values }} />`}</fieldset><${Notes} />`;
+  };
+  const planned = (values, all) => {
+    const target = chosen(all, values);
+    const amountOf = amountsOf(target, { all: takesAll, ...values });
+    const { postings, ...change } = plan(target, values, amountOf);
+    // With its amount in the request, a step cannot take more or less than the form has shown.
+    const amount = target.single && !takesAll ? decimal(amountOf(target.single), target.single.ledger.scale) : undefined;
+    return {
+      ...change,
+      text: `the ${noun} of ${totalOf(withoutParts(target.rows), amountOf)} for ${transactionId(target.id)}`,
+      request: posting(postings.map((one) => ({ ...one, amount })), metadataOf(values)),
+    };
+  };
+  return targets.length > 0 && html`<${Dialog} ...${{ main, title, fields, reread }} subject=${targets} facts=${factsOf} plan=${planned} />`;
+}
 
-function CaptureFields({ rows, single }) {
+const rowEffect = (row, units, words) => effect(withAsset(units, row.ledger), words, nameOf(row));
+
+function CaptureFields({ target: { rows, single }, values }) {
   const ledgers = distinct(rows.map((row) => row.ledger));
-  return html`<${Effects} rows=${rows} effect=${(row) => `is held for ${row.credit_account}`} />
-    ${single && html`<${PartialAmount} row=${single} /><${Check} label="Keep the rest held" name="keep" />`}
-    ${ledgers.length === 1 && html`<${Fee} ledger=${ledgers[0]} isForSeveral=${!single} />`}`;
+  return html`${single && !values.all && html`<${Check} label="Keep the rest held" name="keep" />`}
+    ${ledgers.length === 1 && html`<${Fee} ledger=${ledgers[0]} values=${values} isForSeveral=${!single} />`}`;
 }
 
-const capture = (target, values) => target.references.map((of) => ({
-  kind: 'capture',
-  of,
-  amount: optionalAmount(values.amount, target.single?.ledger),
-  keep: values.keep && true,
-  fee: feeOf(values, target.rows[0].ledger),
-}));
+function capture({ rows, references }, values, amountOf) {
+  const [{ ledger }] = rows;
+  const fee = feeOf(values, ledger);
+  const effectsOf = (row) => {
+    const rest = leftOf(row) - amountOf(row);
+    return [
+      rowEffect(row, amountOf(row), `moves from ${row.debit_account} to ${row.credit_account}`),
+      fee && feeEffect(fee, row.credit_account, ledger),
+      rest > 0 && rowEffect(row, rest, `${values.keep ? 'stays held' : 'becomes free again'} on ${row.debit_account}`),
+    ].filter(Boolean);
+  };
+  return {
+    postings: references.map((of) => ({ kind: 'capture', of, keep: values.keep && true, fee })),
+    effects: rows.flatMap(effectsOf),
+    verify: () => checkAccounts([fee?.account], ledger),
+  };
+}
 
-const VoidFields = ({ rows }) => html`
-  <${Effects} rows=${rows} effect=${(row) => `becomes free again on ${row.debit_account}`} />`;
-
-const release = (target) => target.references.map((of) => ({ kind: 'void', of }));
+const release = ({ rows, references }) => ({
+  postings: references.map((of) => ({ kind: 'void', of })),
+  effects: rows.map((row) => rowEffect(row, leftOf(row), `becomes free again on ${row.debit_account}`)),
+});
 
 /** The two steps that can follow open holds. */
-export function Settle({ payment, main, done }) {
+export function Settle({ payment, main }) {
   const holds = targetsOf(payment, isHold);
-  const voidable = holds.filter(({ rows }) => mayAll('ledger:refund', rows));
-  return html`<${Step} main=${main} title="Capture" targets=${holds.filter(mayWrite)} Fields=${CaptureFields} request=${capture} done=${done} />
-    <${Step} title="Void" targets=${voidable} Fields=${VoidFields} request=${release} done=${done} />`;
+  return html`<${Step} main=${main} title="Capture" noun="capture" targets=${holds.filter(mayWrite)} Fields=${CaptureFields} plan=${capture} />
+    <${Step} title="Void" noun="void" targets=${holds.filter(({ rows }) => mayUndo(rows))} takesAll plan=${release} />`;
 }
 
-/** A fee or split goes back with the fraction of its payment that is left, so what an earlier refund has kept of it stays. */
-function returnOf(row, rows) {
-  const [left, payment] = [BigInt(leftOf(row)), rows.find((other) => other.id === row.part_of)];
-  if (!payment) return left;
-  const share = BigInt(row.amount) - BigInt(row.amount) * BigInt(payment.refunded ?? 0) / BigInt(payment.amount);
-  return share < left ? share : left;
+/**
+ * Returns the line for a fee or a split, which goes back with the same fraction as its `payment`. An earlier refund can have kept some of it.
+ * The node rounds several parts together, and evens this out in the last refund, so it can arrive at a slightly different amount.
+ */
+function partEffect(row, payment, units, postings) {
+  const [paid, refunded, left] = [BigInt(payment.amount), BigInt(payment.refunded ?? 0), leftOf(row)];
+  const partOf = (sum) => BigInt(row.amount) * sum / paid;
+  const share = partOf(refunded + units) - partOf(refunded);
+  const isRoundedAlone = withParts(payment, postings).at(-1).id === row.id && (units < leftOf(payment) || share >= left);
+  return html`${units < paid && !isRoundedAlone && 'about '}${returnEffect(row, share < left ? share : left)}`;
 }
 
-/** The money that a refund or a reversal moves back. */
-const Returns = ({ rows, single }) => html`<${Effects} rows=${rows} amountOf=${(row) => returnOf(row, rows)}
-    effect=${(row) => `${single ? 'can go' : 'goes'} back from ${row.credit_account} to ${row.debit_account}`} />
-  ${single && html`<${PartialAmount} row=${single} />`}
-  ${single && rows.length > 1 && html`<p class="quiet">A part of the amount returns the same part of each fee and split above.</p>`}`;
+const returnEffect = (row, units) => rowEffect(row, units, `goes back from ${row.credit_account} to ${row.debit_account}`);
 
 const withoutFee = (rows) => rows.filter((row) => !isFee(row));
 
-function ReturnsWithFee({ rows, single }) {
-  const [keepsFee, setKeepsFee] = useState(false);
-  return html`<${Returns} rows=${keepsFee ? withoutFee(rows) : rows} single=${single} />
-    ${rows.some(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" set=${setKeepsFee} />`}`;
+/** Plans a refund or a reversal. Each of its postings gets the further `fields`. */
+function refund({ rows, references, postings }, { keep_fee: keepsFee, force }, amountOf, fields) {
+  const effectOf = (row) => {
+    const payment = rows.find((other) => other.id === row.part_of);
+    return payment ? partEffect(row, payment, amountOf(payment), postings) : returnEffect(row, amountOf(row));
+  };
+  const common = { kind: 'refund', keep_fee: keepsFee && true, force: force && true, chargeback: force && false, ...fields };
+  return {
+    // In reverse order, each account has the money that it gives back.
+    postings: [...references].reverse().map((of) => ({ ...common, of })),
+    effects: (keepsFee ? withoutFee(rows) : rows).map(effectOf),
+  };
 }
 
-const KeptFee = ({ rows, single }) => html`<${Returns} rows=${withoutFee(rows)} single=${single} />
-  <input type="hidden" name="keep_fee" value="on" /><p class="quiet">The fee stays, because the token does not permit its account.</p>`;
+const KeepFee = ({ target: { rows } }) => rows.some(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" />`;
 
-const OptionalForce = (target) => mayForce(target) && html`<${Force} />`;
+const OptionalForce = ({ target }) => mayForce(target) && html`<${Force} />`;
 
-const RefundFields = (target) => html`<${mayAll('ledger:refund', target.rows) ? ReturnsWithFee : KeptFee} ...${target} />
-  <${OptionalForce} ...${target} />`;
+const RefundFields = ({ target }) => html`${mayUndo(target.rows) ? html`<${KeepFee} target=${target} />` : html`
+    <input type="hidden" name="keep_fee" value="on" /><p class="quiet">The fee stays, because the token does not permit its account.</p>`}
+  <${OptionalForce} target=${target} />`;
 
-const ChargebackFields = (target) => html`<p>The bank has taken the money back, in spite of limits, freezes and closed accounts. This
-  ${' '}opens a dispute.</p><${ReturnsWithFee} ...${target} />${target.single && html`<${BankFee} ledger=${target.single.ledger} />`}`;
+const ChargebackFields = ({ target }) => html`<${KeepFee} target=${target} />${target.single && html`
+  <${Amount} ledger=${target.single.ledger} label="Fee of the bank" name="bank_fee" placeholder="none" />
+  <${Field} label="Account for that fee" name="bank_fee_account" autocapitalize="off" />`}`;
 
-const FeeFields = (target) => html`<p>Only the fee moves. The payer gets nothing back.</p><${Returns} ...${target} />
-  <${OptionalForce} ...${target} />`;
-
-function refund({ references, single }, { amount, keep_fee: keepsFee, force }) {
-  // In reverse order, each account has the money that it gives back.
-  return [...references].reverse().map((of) => ({
-    kind: 'refund',
-    of,
-    amount: optionalAmount(amount, single?.ledger),
-    keep_fee: keepsFee && true,
-    force: force && true,
-    chargeback: force && false,
-  }));
+function chargeback(target, values, amountOf) {
+  const { bank_fee: typed, bank_fee_account: account } = values;
+  if (!typed && !account) return refund(target, values, amountOf, { chargeback: true });
+  if (!typed || !account) throw new Error('The fee of the bank needs an amount and an account.');
+  const { ledger, credit_account: payee } = target.single;
+  const units = positiveUnits(typed, ledger);
+  const { postings, effects } = refund(target, values, amountOf, { chargeback: true, bank_fee: { account, amount: decimal(units, ledger.scale) } });
+  return {
+    postings,
+    effects: [...effects, effect(withAsset(units, ledger), `moves from ${payee} to ${account}`, 'fee of the bank')],
+    verify: () => checkAccounts([account], ledger),
+  };
 }
-
-const chargeback = (target, values) => refund(target, values).map((posting) => ({
-  ...posting, chargeback: true, bank_fee: bankFeeOf(values, target.single?.ledger),
-}));
 
 /** The steps that can follow a payment. A fee that has outlasted its payment is no part of a refund. */
-export function Refund({ payment, main, done }) {
-  const isKept = (row) => isFee(row) && leftOf(row) !== '0'
-    && !payment.steps.some((other) => other.id === row.part_of && leftOf(other) !== '0');
+export function Refund({ payment, main }) {
+  const isKept = (row) => isFee(row) && leftOf(row) > 0 && !payment.steps.some((other) => other.id === row.part_of && leftOf(other) > 0);
   const paid = targetsOf(payment, (row) => isPaid(row) && !isKept(row));
   const paysPayer = ({ rows }) => withoutParts(rows).every((row) => !row.role);
-  const refundable = paid.filter((target) => mayAll(paysPayer(target) ? 'ledger:refund' : 'ledger:write', withoutFee(target.rows)));
-  const disputable = paid.filter(paysPayer).filter(mayForce);
+  const refundable = paid.filter((target) => (paysPayer(target) ? mayUndo(withoutFee(target.rows)) : mayWrite({ rows: withoutFee(target.rows) })));
   const fees = targetsOf(payment, (row) => isPaid(row) && isFee(row)).filter(mayWrite);
-  return html`<${Step} main=${main} title="Refund" targets=${refundable} Fields=${RefundFields} request=${refund} done=${done} />
-    <${Step} title="Chargeback" targets=${disputable} Fields=${ChargebackFields} request=${chargeback} done=${done} />
-    <${Step} title="Return fee" targets=${fees} Fields=${FeeFields} request=${refund} done=${done} />`;
+  return html`<${Step} main=${main} title="Refund" noun="refund" targets=${refundable} Fields=${RefundFields} plan=${refund} />
+    <${Step} title="Chargeback" noun="chargeback" targets=${paid.filter(paysPayer).filter(mayForce)} Fields=${ChargebackFields} plan=${chargeback}
+      about="The bank has taken the money back, in spite of limits, freezes and closed accounts. This opens a dispute." />
+    <${Step} title="Return fee" noun="return" targets=${fees} Fields=${OptionalForce} plan=${refund}
+      about="Only the fee moves. The payer gets nothing back." />`;
 }
 
 // A chargeback that is taken back in this way was a mistake, so its dispute does not count as won.
-const reverse = (target, values) => refund(target, values).map((posting) => ({ ...posting, reversal: true, chargeback: false }));
-const win = (target, values) => refund(target, values).map((posting) => ({ ...posting, dispute: 'won' }));
-
-const ReversalFields = (target) => html`<p>What you take back can be refunded again.</p><${Returns} ...${target} />
-  <${OptionalForce} ...${target} />`;
-
-const WinFields = (target) => html`<p>The chargeback is reversed, in spite of limits, freezes and closed accounts. The payment can
-  ${' '}then be refunded again.</p><${Returns} ...${target} />`;
+const reverse = (target, values, amountOf) => refund(target, values, amountOf, { reversal: true, chargeback: false });
+const win = (target, values, amountOf) => refund(target, values, amountOf, { dispute: 'won' });
 
 /** Returns the open chargebacks with their parts. */
 const disputedIn = (postings) => postings.filter((row) => row.dispute === 'open').flatMap((row) => withParts(row, postings));
 
-function LoseDispute({ targets, done }) {
+function LoseDispute({ targets }) {
   const ids = distinct(targets.map(({ id }) => transactionId(id)));
-  const lose = ({ id = ids[0] }) => put(`${transferPath(id)}/dispute`, { dispute: 'lost' }).then(() => done());
-  return ids.length > 0 && html`<${Dialog} title="Lose dispute" send=${lose}>
+  const plan = ({ id = ids[0] }) => ({
+    text: `the loss of the dispute ${id}`,
+    request: { method: 'PUT', path: `${transferPath(id)}/dispute`, value: { dispute: 'lost' } },
+  });
+  return ids.length > 0 && html`<${Dialog} title="Lose dispute" plan=${plan}>
     ${ids.length > 1 && html`<div class="wide">
       <${Select} label="Chargeback" name="id" options=${Object.fromEntries(ids.map((id) => [id, id]))} /></div>`}
     <p class="wide">No money moves. The payer keeps what has not come back, and the dispute can no longer be won.</p><//>`;
 }
 
 /** The two ends of an open dispute. */
-export function EndDispute({ payment, main, done }) {
+export function EndDispute({ payment, main }) {
   const disputed = disputedIn(payment.steps);
   const targets = targetsOf(payment, (row) => disputed.includes(row)).filter(mayForce);
-  return html`<${Step} main=${main} title="Win dispute" targets=${targets} Fields=${WinFields} request=${win} done=${done} />
-    <${LoseDispute} targets=${targets} done=${done} />`;
+  return html`<${Step} main=${main} title="Win dispute" noun="win" targets=${targets} plan=${win}
+      about="The chargeback is reversed, in spite of limits, freezes and closed accounts. The payment can then be refunded again." />
+    <${LoseDispute} targets=${targets} />`;
 }
 
 /** Takes back the refunds of the payment in one of its transactions, which has these `postings`. */
-export function ReverseRefund({ payment, postings, done }) {
+export function ReverseRefund({ payment, postings }) {
   const disputed = disputedIn(postings);
   const fits = (row) => hasMoved(row) && isRefund(row) && !disputed.includes(row);
   const targets = targetsOf({ ...payment, transactions: [postings] }, fits).filter(mayWrite);
-  const title = postings.every(isFee) ? 'Reverse return' : 'Reverse refund';
-  return html`<${Step} title=${title} targets=${targets} Fields=${ReversalFields} request=${reverse} done=${done} />`;
+  return html`<${Step} title=${postings.every(isFee) ? 'Reverse return' : 'Reverse refund'} noun="reversal" targets=${targets}
+    Fields=${OptionalForce} plan=${reverse} about="What you take back can be refunded again." />`;
 }
