@@ -47,7 +47,7 @@ missing_packages() {
   [[ -n $RELEASE && ${1:-} != required ]] || return 0
   absent python3-pip npm chromium faketime libfaketime iproute2 hledger ledger beancount postgresql etcd-server etcd-client prometheus \
     protobuf-compiler libprotobuf-dev nginx-light haproxy openssh-client debootstrap systemd-container podman runc iptables e2fsprogs \
-    libeatmydata1 qemu-system-x86
+    libeatmydata1 qemu-system-x86 firefox-esr
 }
 
 mapfile -t packages < <(missing_packages)

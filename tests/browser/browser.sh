@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tests the console and the description of the API in headless Chromium (tests/browser/console.py): opens every page against a
-# cluster of three nodes, operates it, stops the leader, and checks what the pages show. Skipped if there is no Chromium.
+# cluster of three nodes, operates it, stops the leader, and checks what the pages show. One test uses Firefox behind nginx. Skipped
+# if a browser cannot be installed.
 #
 #   tests/browser/browser.sh [TEST...]    only these tests, such as order or support
 #
@@ -14,10 +15,11 @@ source "$(dirname "${BASH_SOURCE[0]}")/../lib/testbed.sh"
 case ${1:-} in help | -*) help_if_asked "$1" ;; esac
 
 TARGET=$(realpath --canonicalize-missing "${CARGO_TARGET_DIR:-$ROOT/target}")
-need chromium nginx-light
+need chromium firefox-esr
+need_deployment
 chromium=$(find_chromium)
 need_python_tools
-prepare_nodes 210
+prepare_nodes 220
 tolerate_load_with_elections
 
 # The nodes that tests start by themselves take the lowest ports.

@@ -14,13 +14,15 @@ import signal
 import sys
 import tempfile
 import urllib.parse
-import urllib.request
 
+import changes
+import firefox
 import ledger
+import outages
 import payments
 import proxies
 import staff
-from harness import CHROMIUM, FOLDER, SCRIPT, URL, Tab, ask, button, refuse, wait_until
+from harness import CHROMIUM, FOLDER, SCRIPT, URL, Tab, ask, button, fill_in, leader, put, refuse, url_of, value_of, wait_until
 from playwright.sync_api import expect, sync_playwright
 from testbed import PATIENCE
 
@@ -30,27 +32,6 @@ COMPRESSED_MAX = 150_000
 NONE = re.compile("^0 of")
 
 
-def put(key, value):
-    """Writes a key. Slashes in its path are encoded, so that no program shortens the path."""
-    path = f"{URL}/v1/kv/{urllib.parse.quote(key, safe='')}"
-    urllib.request.urlopen(urllib.request.Request(path, value.encode(), method="PUT"), timeout=PATIENCE).close()
-
-
-def value_of(key):
-    with urllib.request.urlopen(f"{URL}/v1/kv/{urllib.parse.quote(key, safe='')}", timeout=PATIENCE) as answer:
-        return answer.read().decode()
-
-
-def leader():
-    """Returns the id and the process of the leader."""
-    known = ask("GET", "/v1/cluster")["leader"]["id"]
-    return known, next(node["process"] for node in ask("GET", "/v1/faults")["nodes"] if node["id"] == known)
-
-
-def url_of(node):
-    return next(member["client_url"] for member in ask("GET", "/v1/cluster")["members"] if member["id"] == node)
-
-
 @contextlib.contextmanager
 def proxy(login):
     """Runs the nginx of the manual for node 1, which has no TLS here. Clients must send the name and the password in `login`. Yields the URL."""
@@ -58,8 +39,8 @@ def proxy(login):
         folder = pathlib.Path(name)
         (folder / "passwords").write_text("{username}:{{PLAIN}}{password}\n".format(**login))
         protected = f"location /quorate/ {{ auth_basic console; auth_basic_user_file {folder}/passwords;"
-        changes = {"https://quorate": "http://quorate", "location /quorate/ {": protected}
-        with proxies.Proxy("nginx", folder / "nginx", [URL.removeprefix("http://")] * 3, folder / "nginx/ca.pem", changes) as nginx:
+        replacements = {"https://quorate": "http://quorate", "location /quorate/ {": protected}
+        with proxies.Proxy("nginx", folder / "nginx", [URL.removeprefix("http://")] * 3, folder / "nginx/ca.pem", replacements) as nginx:
             nginx.wait_until_ready()
             yield nginx.url + proxies.PATH
 
@@ -139,7 +120,7 @@ def test_pages_of_a_list(browser):
 
 
 def test_keys(browser):
-    """A key is created, changed and deleted. A change that somebody else made in the meantime is not overwritten."""
+    """A key is created and changed."""
     tab = Tab(browser)
     page = tab.page
     tab.open("keys")
@@ -154,16 +135,6 @@ def test_keys(browser):
     value.fill("one\ntwo")
     page.get_by_role("button", name="Save").click()
     expect(page.locator("#editor")).to_contain_text("Version 2, 7 bytes")
-    put(f"a/{SCRIPT}", "other")
-    value.fill("three")
-    page.get_by_role("button", name="Save").click()
-    expect(page.locator("#editor [role=alert]")).to_contain_text("precondition_failed")
-    page.get_by_role("button", name="Refresh").click()
-    expect(page.locator("#keys")).to_contain_text("other")
-    expect(value).to_have_value("other")
-    value.fill("three")
-    page.get_by_role("button", name="Save").click()
-    expect(page.locator("#editor")).to_contain_text("Version 4, 5 bytes")
     tab.shoot("keys")
     tab.end()
 
@@ -189,7 +160,7 @@ def test_escaped_keys(browser):
     page.get_by_role("button", name="Show history").click()
     expect(page.locator("#history tbody tr")).to_have_count(2)
     tab.shoot("escaped-keys")
-    page.get_by_role("button", name="Delete").click()
+    fill_in(page, "Delete", {})
     expect(keys).to_have_text(["bytes/\\\\xff"])
     assert value_of("bytes/\\xff") == "text"
     tab.end()
@@ -585,7 +556,7 @@ def main():
     # Chromium does not start as root with its own protection.
     protected = hasattr(os, "geteuid") and os.geteuid() != 0
     quiet = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
-    everything = vars(ledger) | vars(payments) | vars(staff) | globals()
+    everything = vars(ledger) | vars(payments) | vars(changes) | vars(staff) | vars(outages) | vars(firefox) | globals()
     names = [f"test_{name}" for name in sys.argv[4:]] or [name for name in everything if name.startswith("test_")]
     tests = [(name, everything[name]) for name in names]
     expect.set_options(timeout=PATIENCE * 1000)

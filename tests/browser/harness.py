@@ -3,6 +3,8 @@
 import json
 import re
 import sys
+import urllib.parse
+import urllib.request
 
 import testbed
 from playwright.sync_api import expect
@@ -18,18 +20,48 @@ def ask(method, path, body=None, url=URL):
     return json.loads(testbed.request(url, method, path, body) or "null")
 
 
+def put(key, value):
+    """Writes a key. Slashes in its path are encoded, so that no program shortens the path."""
+    path = f"{URL}/v1/kv/{urllib.parse.quote(key, safe='')}"
+    urllib.request.urlopen(urllib.request.Request(path, value.encode(), method="PUT"), timeout=PATIENCE).close()
+
+
+def value_of(key):
+    with urllib.request.urlopen(f"{URL}/v1/kv/{urllib.parse.quote(key, safe='')}", timeout=PATIENCE) as answer:
+        return answer.read().decode()
+
+
+def leader():
+    """Returns the id and the process of the leader."""
+    known = ask("GET", "/v1/cluster")["leader"]["id"]
+    return known, next(node["process"] for node in ask("GET", "/v1/faults")["nodes"] if node["id"] == known)
+
+
+def url_of(node):
+    return next(member["client_url"] for member in ask("GET", "/v1/cluster")["members"] if member["id"] == node)
+
+
 class Tab:
     """A browser tab that records everything that must not happen."""
 
     def __init__(self, browser, **options):
         self.faults = []
+        self.questions_before_leaving = 0
         context = browser.new_context(**options)
         self.page = context.new_page()
         self.page.set_default_timeout(PATIENCE * 1000)
         self.page.on("pageerror", lambda error: self.faults.append(f"exception: {error}"))
         self.page.on("console", self.hear)
-        self.page.on("dialog", lambda dialog: (self.faults.append("a dialog opened"), dialog.dismiss()))
+        self.page.on("dialog", self.answer)
         self.page.on("request", self.see)
+
+    def answer(self, dialog):
+        if dialog.type == "beforeunload":
+            self.questions_before_leaving += 1
+            dialog.accept()
+        else:
+            self.faults.append("a dialog opened")
+            dialog.dismiss()
 
     def hear(self, message):
         # The browser reports every refused or failed request, even if the page handles it. Nodes refuse requests in these tests.

@@ -48,26 +48,6 @@ def test_ledger(browser):
     expect(page.locator(".news")).to_contain_text("12.50 EUR moved from bank to till.")
     expect(page.locator("#accounts tr.chosen")).to_have_count(2)
 
-    # The answer to a transfer is lost, and another node then refuses the second attempt. The third one must not move the money again.
-    answers = iter(["lost", "refused"])
-
-    def interfere(route):
-        match next(answers, None):
-            case "lost":
-                route.fetch()
-                route.abort()
-            case "refused":
-                refuse(route, 503, "no_leader", "no leader is known")
-            case _:
-                route.continue_()
-
-    page.route("**/v1/transfers", interfere)
-    fill("New transfer", {**payment, "amount": "90071992547409.93"})
-    alert = page.locator("dialog [role=alert]")
-    expect(alert).to_contain_text("outcome unknown")
-    page.locator("dialog [type=submit]").click()
-    expect(alert).to_contain_text("no_leader")
-    button(page, "Cancel").click()
     fill("New transfer", {**payment, "amount": "90071992547409.93"})
     expect(page.locator("#totals")).to_contain_text("90,071,992,547,422.43 EUR")
     tab.shoot("ledger")
@@ -149,7 +129,7 @@ def test_holds(browser):
     expect(page.locator("h1")).to_have_text("1,000.00 USD Partly captured")
     expect(page.locator("#actions > button")).to_have_text(["Capture", "Void", "Refund", "Chargeback", "Edit metadata"])
     fill_in(page, "Refund", {"amount": "600.01"})
-    expect(page.get_by_role("alert")).to_contain_text("exceeds_remaining")
+    expect(page.get_by_role("alert")).to_contain_text("Only 600.00 USD is left.")
     fill_in(page, "Refund", {"amount": "150"})
     expect(page.locator(".news")).to_contain_text("150.00 USD moved from holds:shop to holds:wallet.")
 
@@ -248,7 +228,7 @@ def test_closed_account(browser):
     page.get_by_label("Its value").fill(SCRIPT)
     page.get_by_role("button", name="Save", exact=True).click()
     expect(page.locator("main .pair")).to_have_text([f"customer: {SCRIPT}"])
-    page.get_by_role("button", name="Close account").click()
+    fill_in(page, "Close account", {})
     expect(page.locator("h1")).to_have_text("closed:wallet closed")
     expect(button(page, "New transfer")).to_have_count(0)
     expect(page.locator("main")).to_contain_text("This account is closed. Reopen it to move money.")
@@ -261,7 +241,7 @@ def test_closed_account(browser):
     expect(page.get_by_role("alert")).to_contain_text("account_closed")
     button(page, "Cancel").click()
     page.get_by_role("link", name="closed:wallet", exact=True).click()
-    page.get_by_role("button", name="Reopen account").click()
+    fill_in(page, "Reopen account", {})
     expect(page.locator("h1")).to_have_text("closed:wallet")
     fill_in(page, "New transfer", {"credit_account": "closed:shop", "amount": "1"})
     expect(page.locator(".news")).to_contain_text("1.00 USD moved from closed:wallet to closed:shop.")
@@ -273,7 +253,7 @@ def test_order(browser):
     open_wallet("order")
     hold = {"kind": "hold", "debit_account": "order:wallet", "credit_account": "order:shop", "amount": "100.00"}
     ask("POST", "/v1/transfers", {**hold, "id": "order:late", "expires_in": "1s"})
-    ask("POST", "/v1/transfers", {**hold, "id": "order:9", "metadata": {"order": "9", "note": SCRIPT}})
+    ask("POST", "/v1/transfers", {**hold, "id": "order:9", "metadata": {"order": "909", "note": SCRIPT}})
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?transfer=order:9")
@@ -281,7 +261,7 @@ def test_order(browser):
     expect(heading).to_have_text("100.00 USD Held")
     button(page, "Capture").click()
     page.get_by_label("Take a fee").check()
-    fill_in(page, "Capture", {"share": "2.9", "fixed": "0.30", "fee_account": "order:bank"})
+    fill_in(page, "Capture", {"share": "2.9", "fixed": "0.30", "fee_account": "order:bank", "all": True})
     expect(heading).to_have_text("100.00 USD Captured")
     fill_in(page, "Refund", {"amount": "20"})
     expect(heading).to_have_text("100.00 USD Partly refunded")
@@ -295,12 +275,12 @@ def test_order(browser):
     expect(page.locator("#net dd")).to_have_text(["-80.00 USD", "+77.44 USD", "+2.56 USD"])
     assert len(export(page)) == 6
     tab.shoot("payment")
-    fill_in(page, "Refund", {})
+    fill_in(page, "Refund", {"all": True})
     expect(heading).to_have_text("100.00 USD Refunded")
     expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 3)
     expect(button(page, "Refund")).to_have_count(0)
 
-    tab.open("ledger?ledger=order&find=order=9")
+    tab.open("ledger?ledger=order&find=order=909")
     expect(page.locator("#payment-list .badge")).to_have_text(["Refunded"])
     assert len(export(page)) == 8
     wait_until(page, lambda: ask("GET", "/v1/transfers/order:late")["status"] == "expired")
@@ -351,7 +331,7 @@ def test_sides(browser):
     tab.open("ledger?ledger=side&tab=month")
     expect(page.locator("#groups td:last-child")).to_have_text(["debit 30.00", "30.00"])
     button(page, "Close the books").click()
-    expect(page.locator("dialog [name=zone]")).to_have_value("")
+    expect(page.locator("dialog [name=time_zone]")).to_have_value("")
     tab.open("ledger?account=assets:till&tab=history")
     fill_in(page, "Add a limit", {"credit": "5"})
     expect(page.locator("#funds")).to_contain_text("Can spend35.00 USD")
@@ -433,7 +413,6 @@ def test_limited_reads(browser):
     expect(page.get_by_role("progressbar")).to_have_count(0)
     expect(page.locator("#unconfirmed")).to_contain_text("can be out of date")
     has_leader = True
-    button(page, "Refresh").click()
     expect(page.locator("#unconfirmed")).to_have_count(0)
     tab.end()
 
@@ -470,7 +449,7 @@ def test_whole_payments(browser):
         pay(f"fx:{number}", *postings)
         tab.open(f"ledger?transfer=fx:{number}")
         expect(page.locator("h1")).to_have_text(heading)
-        fill_in(page, "Refund", {})
+        fill_in(page, "Refund", {"all": True})
         expect(page.locator("h1")).to_have_text(heading.replace("Posted", "Refunded"))
         expect(page.locator("#net")).not_to_contain_text(re.compile("[1-9]"))
 
@@ -494,19 +473,19 @@ def test_cart(browser):
     button(page, "Capture").click()
     page.get_by_label("Take a fee").check()
     expect(page.locator("dialog [name=share], dialog [name=fixed]")).to_have_count(1)
-    fill_in(page, "Capture", {"share": "10", "fee_account": "cart:bank"})
+    fill_in(page, "Capture", {"share": "10", "fee_account": "cart:bank", "all": True})
     expect(heading).to_have_text("100.00 USD Captured")
-    fill_in(page, "Refund", {"target": re.compile("^books ")})
+    fill_in(page, "Refund", {"target": re.compile("^books "), "all": True})
     expect(heading).to_have_text("100.00 USD Partly refunded")
     expect(net).to_have_text(["-70.00 USD", "0.00 USD", "+7.00 USD", "+63.00 USD"])
     fill_in(page, "Refund", {"amount": "10"})
     expect(net).to_have_text(["-60.00 USD", "0.00 USD", "+6.00 USD", "+54.00 USD"])
 
     pay("cart:payout", move("cart", "bikes", "bank", "available"))
-    fill_in(page, "Refund", {"keep_fee": True})
+    fill_in(page, "Refund", {"keep_fee": True, "all": True})
     expect(page.get_by_role("alert")).to_contain_text("exceeds_credits")
-    expect(page.locator("dialog li")).to_have_text(["60.00 USD can go back from cart:bikes to cart:wallet"])
-    fill_in(page, "Refund", {"force": True})
+    expect(page.locator("dialog li")).to_have_text(["60.00 USD goes back from cart:bikes to cart:wallet"])
+    fill_in(page, "Refund", {"force": True, "all": True})
     expect(heading).to_have_text("100.00 USD Refunded Forced")
     expect(net).to_have_text(["0.00 USD", "0.00 USD", "+6.00 USD", "-6.00 USD"])
     expect(page.locator("#timeline li").last).to_contain_text("Forced")
@@ -599,12 +578,12 @@ def test_joined_payments(browser):
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?transfer=two:a")
-    fill_in(page, "Refund", {})
+    fill_in(page, "Refund", {"all": True})
     expect(page.locator("h1")).to_have_text("10.00 USD Refunded")
     expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 3)
     page.locator("#related a").click()
     expect(page.locator("h1")).to_have_text("20.00 USD Captured")
-    fill_in(page, "Refund", {"target": re.compile("^two:rest")})
+    fill_in(page, "Refund", {"target": re.compile("^two:rest"), "all": True})
     expect(page.locator("#facts")).to_contain_text("Refunded15.00 USDRemaining5.00 USD")
     tab.open("ledger?ledger=two&tab=payments")
     expect(page.locator("#payment-list .badge")).to_have_text(["Partly refunded", "Refunded", "Posted"])
@@ -629,7 +608,7 @@ def test_freeze(browser):
         page.get_by_label("Status").select_option(status)
         expect(page.locator("#accounts tbody th")).to_have_text([wanted])
     page.locator("#accounts a").click()
-    button(page, "Unfreeze").click()
+    fill_in(page, "Unfreeze", {})
     expect(page.locator("h1")).to_have_text("ice:wallet")
     page.go_back()
     expect(page.locator("main")).to_contain_text("No account is frozen")
@@ -658,7 +637,7 @@ def test_month(browser):
     expect(page.locator("h2 .badge")).to_have_text("Can still change")
 
     fill_in(page, "Close the books", {"confirmation": "yes"})
-    expect(page.get_by_role("alert")).to_contain_text("type month to confirm")
+    expect(page.get_by_role("alert")).to_contain_text("Type month to confirm")
     assert ask("GET", "/v1/ledgers/month/close")["before"] is None
     # The close, the read after it and the first repetition find the sums incomplete.
     page.route("**/close*", lambda route: route.fulfill(json={**route.fetch().json(), "complete": False}), times=3)

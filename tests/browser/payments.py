@@ -23,14 +23,14 @@ def test_dispute(browser: Browser) -> None:
     tab.open("ledger?transfer=won:a")
     expect(heading).to_have_text("100.00 USD Dispute open")
     tab.shoot("chargeback")
-    fill_in(page, "Win dispute", {})
+    fill_in(page, "Win dispute", {"all": True})
     expect(heading).to_have_text("100.00 USD Posted Dispute won")
     titles = ["Transfer", "Fee", "Split", "Chargeback", "Refund of split", "Reversal", "Reversal of split"]
     expect(page.locator("#timeline b:first-child")).to_have_text(titles)
     expect(button(page, "Win dispute")).to_have_count(0)
     expect(button(page, "Reverse refund")).to_have_count(0)
     tab.shoot("reversal")
-    fill_in(page, "Refund", {})
+    fill_in(page, "Refund", {"all": True})
     expect(page.locator("#net dd")).to_have_text(["0.00 USD"] * 4)
     assert [step["code"] for step in ask("GET", "/v1/transfers/won:a/steps")["data"][-5:]] == [7, 16, 7, 20, 16]
 
@@ -43,7 +43,7 @@ def test_dispute(browser: Browser) -> None:
     tab.shoot("disputes")
     fill_in(page, "Win dispute", {"amount": "25"})
     expect(page.locator(".news")).to_contain_text(re.compile("25.00 USD was taken back.*split of 4.00 USD"))
-    fill_in(page, "Win dispute", {})
+    fill_in(page, "Win dispute", {"all": True})
     expect(states).to_have_text(["Dispute won"] * 2)
     tab.end()
 
@@ -58,7 +58,7 @@ def test_lost_dispute(browser: Browser) -> None:
     fill_in(page, "Refund", {"amount": "10", "force": True})
     expect(page.locator("#timeline li").last).to_contain_text("Forced")
     expect(button(page, "Lose dispute")).to_have_count(0)
-    fill_in(page, "Chargeback", {"bank_fee": "15", "bank_fee_account": "lost:bank"})
+    fill_in(page, "Chargeback", {"bank_fee": "15", "bank_fee_account": "lost:bank", "all": True})
     expect(page.locator("#net dd")).to_have_text(["0.00 USD", "-15.00 USD", "+15.00 USD"])
     tab.shoot("bank-fee")
     fill_in(page, "Lose dispute", {})
@@ -85,7 +85,7 @@ def test_history(browser: Browser) -> None:
     tab.open("ledger?account=past:card")
     page.get_by_role("link", name="History").click()
     expect(values.first).to_have_text(re.compile(r"Credit limit 77\D777.00 → 100.00"))
-    button(page, "Close account").click()
+    fill_in(page, "Close account", {})
     expect(values.first).to_have_text("Closed no → yes")
     tab.shoot("account-history")
     tab.open("ledger?transfer=past:order")
@@ -104,9 +104,9 @@ def test_time_zone(browser: Browser) -> None:
     tab = Tab(browser)
     page = tab.page
     tab.open("ledger?ledger=zone&tab=month")
-    fill_in(page, "Set the time zone", {"zone": "Asia/Tokyo"})
+    fill_in(page, "Set the time zone", {"time_zone": "Asia/Tokyo"})
     expect(button(page, "Set the time zone")).to_have_count(0)
-    fill_in(page, "New ledger", {"id": "zoned", "asset": "JPY", "scale": "0", "zone": "Asia/Tokyo"})
+    fill_in(page, "New ledger", {"id": "zoned", "asset": "JPY", "scale": "0", "time_zone": "Asia/Tokyo"})
     expect(page.locator("#ledger")).to_have_value("zoned")
     assert [ask("GET", f"/v1/ledgers/{ledger}")["time_zone"] for ledger in ["zone", "zoned"]] == ["Asia/Tokyo"] * 2
     tab.end()
@@ -122,11 +122,11 @@ def test_kept_fee(browser: Browser) -> None:
     heading, forms = page.locator("h1"), page.locator("[aria-haspopup=dialog]")
     tab.open("ledger?transfer=kept:1")
     expect(forms).to_have_text(["Return fee", "Edit metadata", "Reverse refund"])
-    fill_in(page, "Return fee", {})
+    fill_in(page, "Return fee", {"all": True})
     expect(page.locator(".news")).to_contain_text("A fee of 5.00 USD was returned from kept:bank to kept:shop.")
     expect(forms).to_have_text(["Edit metadata", "Reverse refund", "Reverse return"])
     expect(heading).to_have_text("50.00 USD Refunded")
-    fill_in(page, "Reverse refund", {})
+    fill_in(page, "Reverse refund", {"all": True})
     expect(page.locator("#timeline .step span:has(b)").last).to_have_text("Reversal")
     expect(heading).to_have_text("50.00 USD Posted")
     tab.end()
@@ -141,8 +141,9 @@ def test_fee_after_a_kept_half(browser: Browser) -> None:
     page = tab.page
     tab.open("ledger?transfer=half:1")
     button(page, "Refund").click()
+    page.get_by_label("All that is left").check()
     expect(page.locator("dialog li b")).to_have_text(["50.00 USD", "5.00 USD"])
-    fill_in(page, "Refund", {})
+    fill_in(page, "Refund", {"all": True})
     expect(page.locator(".news")).to_contain_text("A fee of 5.00 USD was returned")
     tab.end()
 
@@ -162,26 +163,8 @@ def test_fare_and_tip(browser: Browser) -> None:
     net = page.locator("#net dd")
     fill_in(page, "Refund", {"target": re.compile("^30.00"), "amount": "10"})
     expect(net).to_have_text(["-24.00 USD", "+22.00 USD", "+2.00 USD"])
-    fill_in(page, "Refund", {"keep_fee": True})
+    fill_in(page, "Refund", {"keep_fee": True, "all": True})
     expect(net).to_have_text(["0.00 USD", "-2.00 USD", "+2.00 USD"])
-    tab.end()
-
-
-def test_amounts(browser: Browser) -> None:
-    """The node converts an amount, also for accounts of another ledger than that of the page. Ambiguous amounts are refused."""
-    open_wallet("unit")
-    ask("POST", "/v1/ledgers", {"id": "whole", "asset": "JPY", "scale": 0})
-    for name in ["a", "b"]:
-        ask("POST", "/v1/accounts", {"id": f"whole:{name}", "ledger": "whole"})
-    tab = Tab(browser)
-    page = tab.page
-    tab.open("ledger?ledger=unit")
-    for amount in ["12.500", "12,500", "12,50", "1,2.50", "-1"]:
-        fill_in(page, "New transfer", move("unit", "wallet", "shop", amount))
-        expect(page.get_by_role("alert")).to_contain_text("a number such as 1,250.00")
-        button(page, "Cancel").click()
-    fill_in(page, "New transfer", move("whole", "a", "b", "500"))
-    expect(page.locator(".news")).to_have_text(re.compile("^500 JPY moved"))
     tab.end()
 
 
