@@ -18,12 +18,14 @@ const NAMES_MAX = 12;
 /** The number of the newest transfers, and of the newest holds, that supply these names. */
 const SAMPLED = 200;
 
+const isNumber = (text) => /^[\d.,]+$/.test(text);
+
 /** Opens the payment or the account with this id, or else the results. */
 export function Find({ ledger, text }) {
   const find = async (values) => {
     const text = values.text.trim();
     // A number can also be that of an order, or an amount.
-    const isId = /^\w[^=\s]*$/.test(text) && !/^[\d.]+$/.test(text);
+    const isId = /^\w[^=\s]*$/.test(text) && !isNumber(text);
     // The results say why a request fails, and try again.
     const lookUp = (path) => get(path).catch(() => null);
     const [transfer, account] = await Promise.all(isId ? [lookUp(transferPath(text)), may('ledger:read', text) && lookUp(accountPath(text))] : []);
@@ -122,5 +124,7 @@ export function Results(common) {
     return html`<${Problem} failure=${failure} />`;
   }
   const search = { ...common, text, metadata };
-  return html`<${Accounts} ...${search} /><${metadata ? Payments : ByText} ...${search} />`;
+  const [accounts, payments] = [Accounts, metadata ? Payments : ByText].map((Part) => html`<${Part} ...${search} />`);
+  // A number is a part of many ids of accounts, which would hide its order.
+  return isNumber(text) ? [payments, accounts] : [accounts, payments];
 }
