@@ -337,9 +337,9 @@ def test_day_before_the_account(browser: Browser) -> None:
     page = tab.page
     tab.open("ledger?account=young:wallet&until=2020-01-01")
     expect(page.get_by_label("Last day (included)")).to_have_value("2020-01-01")
-    tab.open("ledger?account=young:wallet&until=0002-01-01")
-    expect(page.locator(".notice")).to_contain_text("no balance at the end of 0002-01-01")
-    tab.shoot("too-early")
+    tab.open("ledger?account=young:wallet&until=20200-01-01")
+    expect(page.locator(".notice")).to_contain_text("no balance at the end of 20200-01-01")
+    tab.shoot("refused-day")
     page.get_by_label("Last day (included)").fill("2020-01-02")
     page.get_by_label("Last day (included)").fill("")
     expect(page.locator("#transfers")).to_contain_text("+1,500.00")

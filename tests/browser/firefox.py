@@ -111,6 +111,8 @@ def test_firefox(_: object) -> None:
         browser.click("#actions button")
         browser.type("dialog [name=amount]", "15")
         browser.expect("dialog li b", ["15.00 USD", "0.51 USD"])
+        # nginx gives each request to another node, which is no sign of trouble.
+        browser.expect("#node option, #source [role=status]", ["the proxy", "live"])
         browser.shoot("firefox")
         browser.type("dialog [name=amount]", ENTER)
         browser.expect("h1", ["60.00 USD Partly refunded"])

@@ -34,6 +34,12 @@ def open_payment(browser: Browser, name: str) -> Iterator[Tab]:
     tab.end()
 
 
+def lose(route: Route) -> None:
+    """Lets the request arrive, but not its answer."""
+    route.fetch()
+    route.abort()
+
+
 def expect_outcome(page: Page, text: str) -> None:
     expect(page.locator("main > .outcomes")).to_contain_text(text)
 
@@ -70,11 +76,6 @@ def test_refund_in_an_outage(browser: Browser) -> None:
 
 def test_lost_answer(browser: Browser) -> None:
     """Only a final refusal or a success ends the repetitions. Another tab continues them."""
-
-    def lose(route: Route) -> None:
-        route.fetch()
-        route.abort()
-
     with open_payment(browser, "gone") as tab:
         page = tab.page
         page.route(POSTS, lambda route: refuse(route, 503, "no_leader", "no leader is known"))
@@ -121,6 +122,24 @@ def test_hidden_copy(browser: Browser) -> None:
     tab.end()
 
 
+def test_giving_up(browser: Browser) -> None:
+    """A write whose repetitions get no verdict can be given up. The same transfer then still moves its money only once."""
+    open_wallet("stuck")
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=stuck")
+    page.route(POSTS, lambda route: refuse(route, 403, "forbidden", "the token lacks a scope"))
+    page.route(POSTS, lose, times=1)
+    fill_in(page, "New transfer", move("stuck", "wallet", "shop", "10"))
+    button(page.locator("dialog"), "Give up").click()
+    expect(page.locator(".outcome")).to_have_count(0)
+    page.unroute(POSTS)
+    fill_in(page, "New transfer", {})
+    expect(page.locator(".news")).to_contain_text("Nothing new was sent")
+    assert ask("GET", "/v1/accounts/stuck:shop")["balance"]["display"] == "10.00"
+    tab.end()
+
+
 def test_old_write(browser: Browser) -> None:
     """A refund that has not arrived is not sent behind the user's back on the next day."""
     with open_payment(browser, "late") as tab:
@@ -143,7 +162,7 @@ def test_old_write(browser: Browser) -> None:
 def test_lost_answer_of_a_key(browser: Browser) -> None:
     """The repetition of a write does not undo a newer one, and is not taken for a conflict."""
 
-    def lose(route: Route) -> None:
+    def overtake(route: Route) -> None:
         route.fetch()
         put("echo", "newer")
         route.abort()
@@ -151,7 +170,7 @@ def test_lost_answer_of_a_key(browser: Browser) -> None:
     tab = Tab(browser)
     page = tab.page
     tab.open("keys")
-    page.route("**/v1/kv/echo", lose, times=1)
+    page.route("**/v1/kv/echo", overtake, times=1)
     fill_in(page, "New key", {"key": "echo", "value": "mine"})
     expect_outcome(page, "Carried out: the new key echo.")
     assert value_of("echo") == "newer"

@@ -8,7 +8,7 @@ import { Dialogs } from './form.js';
 import { identity, may, maySome, prefixesOf } from './identity.js';
 import { Pending, Progress, Unconfirmed } from './loader.js';
 import { Action, Field, Header, Loading, Tabs, duration } from './parts.js';
-import { OLD_MS, reachable, restart, seen, select, start, useSeen } from './watch.js';
+import { OLD_MS, reachable, restart, seen, select, sourceOf, start, useSeen } from './watch.js';
 import { Outcomes, forgetLastTransfer, settle } from './writes.js';
 import { Conflicts } from './conflicts.js';
 import * as faults from './faults.js';
@@ -49,16 +49,17 @@ function Source() {
   useSeen();
   useClock();
   const age = Date.now() - seen.at;
-  const isOfOther = seen.cluster.node !== seen.node;
+  const isOfOther = seen.answered !== seen.node;
   const isOld = age > OLD_MS || (isOfOther && seen.failure !== null);
   document.querySelector('main')?.classList.toggle('old', isOld);
-  const answering = seen.hasMajority ? 'live' : `Node ${seen.node} reaches no majority.`;
+  const answering = seen.hasMajority ? 'live' : `Node ${seen.cluster.node} reaches no majority.`;
   const isTroubled = isOld || !seen.hasMajority;
   const state = !isOld && !isOfOther ? answering : !seen.failure ? `Waiting for node ${seen.node}.`
     : seen.failure.status ? `Node ${seen.node} refuses requests: ${seen.failure.message}.` : `Node ${seen.node} does not answer.`;
   return html`<div class=${`source ${isTroubled ? 'bad' : ''}`} id="source">
     <label><span class="extra">Data from </span><select id="node" aria-label="Data from" value=${seen.node} onChange=${(event) => select(+event.target.value)}>
-      ${reachable().map(({ id }) => html`<option value=${id}>node ${id}${id === seen.cluster.leader?.id ? ' (leader)' : ''}</option>`)}
+      ${reachable().map(({ id }) => html`
+        <option value=${id}>${sourceOf(id)}${!seen.isBalanced && id === seen.cluster.leader?.id ? ' (leader)' : ''}</option>`)}
     </select></label>
     <span role="status">${state}</span>
     ${isOld && html` <span>The data of node ${seen.cluster.node} is ${duration(age)} old.</span>`}

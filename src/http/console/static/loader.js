@@ -4,7 +4,7 @@ import { html, useEffect, useState } from './vendor/preact.js';
 import { json } from './api.js';
 import { Act, Loading, Problem, query, utcClock } from './parts.js';
 import { signal } from './signal.js';
-import { here, seen, useSeen } from './watch.js';
+import { here, seen, sourceOf, useSeen } from './watch.js';
 
 /** The shortest pause before a view reads again, in milliseconds. */
 const PAUSE_MS = 1000;
@@ -72,7 +72,7 @@ export function useData(load, inputs = []) {
     const attempt = async () => {
       const began = performance.now();
       const result = await readOnce(load).then(
-        (read) => ({ ...read, source: `From node ${node} at ${utcClock(new Date())}`, failure: null }),
+        (read) => ({ ...read, source: `From ${sourceOf(node)} at ${utcClock(new Date())}`, failure: null }),
         (failure) => ({ failure }),
       );
       if (!isCurrent) return;
@@ -130,6 +130,6 @@ export function Progress() {
 export function Unconfirmed() {
   useViews();
   return html`<div>${viewsOfCopies.size > 0 && html`<p class="notice" role="status" id="unconfirmed">
-    <b>This page can be out of date.</b> It shows the copy of node ${seen.node}, which no majority has confirmed, and renews itself
+    <b>This page can be out of date.</b> It shows the copy of node ${seen.cluster.node}, which no majority has confirmed, and renews itself
     ${' '}when one does. Changes and exports need a majority. <a href="#overview">See the cluster</a></p>`}</div>`;
 }

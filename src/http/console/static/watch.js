@@ -23,6 +23,8 @@ export { changed };
 export const seen = {
   node: 0, // the id of the selected node
   home: 0, // the id of the node that served this page
+  answered: 0, // the choice in the header to which the last answer belongs
+  isBalanced: false, // whether a proxy spreads the requests of this page over several nodes
   urls: [], // the client URLs of the members when this page was loaded
   cluster: null, // the last answer to /v1/cluster. Its field `node` names the node that sent it
   replication: null, // the answer of the leader to /v1/cluster/replication
@@ -73,6 +75,9 @@ export function urlOf(id) {
 
 /** The beginning of the URLs of the selected node. */
 export const here = () => urlOf(seen.node);
+
+/** Names a node as the source of data. */
+export const sourceOf = (id) => (seen.isBalanced ? 'the proxy' : `node ${id}`);
 
 /** Selects the node that supplies the data. */
 export function select(id) {
@@ -230,6 +235,8 @@ async function look() {
       seen.urls = cluster.members.map((member) => member.client_url);
       restoreCurves(cluster);
     }
+    seen.isBalanced ||= seen.node === seen.home && cluster.node !== seen.home;
+    seen.answered = seen.isBalanced ? seen.node : cluster.node;
     compare(seen.cluster, cluster);
     compareStates(replication);
     seen.reports[cluster.node] = report;

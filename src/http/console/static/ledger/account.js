@@ -31,7 +31,7 @@ async function getWithHolds(path, attempts = ATTEMPTS) {
 /** Returns an account at the end of the day `until`. If it has no balance then, returns it as it is now, so that the day can be corrected. */
 async function getUntil(path, until) {
   const past = until && await optional(get(path, byDate({ at: dayAfter(until) })));
-  return past ? { account: past, until } : { account: await get(path), tooEarly: until };
+  return past ? { account: past, until } : { account: await get(path), refusedDay: until };
 }
 
 function Holds({ filter, first }) {
@@ -85,7 +85,7 @@ export function Account({ shown }) {
           <${Freeze} account=${account} />`}
         <${CloseAccount} account=${account} /></div>`}</div>
     <${Pending} of=${state} />
-    ${state.data?.tooEarly && html`<p class="notice">This account has no balance at the end of ${state.data.tooEarly}.
+    ${state.data?.refusedDay && html`<p class="notice">This account has no balance at the end of ${state.data.refusedDay}.
       ${' '}It was created on ${account.created_at.slice(0, 10)}.</p>`}
     ${account?.closed && html`<p class="notice">This account is closed.${mayWrite && ' Reopen it to move money.'}</p>`}
     ${account && html`<div class="pairs"><${Metadata} pairs=${account.metadata} />

@@ -44,7 +44,7 @@ export const moment = (time) => time.slice(0, 19).replace('T', ' ');
 
 function addDays(day, days) {
   const other = new Date(Date.parse(day) + days * DAY_MS);
-  return Number.isNaN(+other) ? day : other.toISOString().slice(0, 10);
+  return Number.isNaN(+other) || other.getUTCFullYear() > 9999 ? day : other.toISOString().slice(0, 10);
 }
 
 /** Users name the last day of a period, and the API wants the day after it. */
