@@ -512,8 +512,8 @@ fn staff_undoes_no_payout_even_within_its_prefixes() {
         market
             .post("order", &[pay("ann", "s:bikes", "20.00")])
             .await;
-        let before = books(&market).await;
         market.act_as("staff", &STAFF).await;
+        let before = books(&market).await;
         for (id, is_payout) in [
             ("s:plain-paid", true),
             ("s:side-pending", true),
