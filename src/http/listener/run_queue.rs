@@ -14,18 +14,28 @@ use std::task::{Context, Poll, Wake, Waker};
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
 
-/// Maximum number of futures of a queue that wait for a thread. They keep the threads of a large machine busy, and delay another task by
-/// a few milliseconds on a small one.
-const READY_MAX: usize = 64;
+/// Maximum number of futures of a queue that wait for a thread, for each processor. So many keep the threads busy, and delay another task
+/// by a few milliseconds.
+const READY_PER_PROCESSOR: usize = 8;
 
-/// The futures that share [`READY_MAX`]. Clones are the same queue.
-#[derive(Clone, Default)]
+/// Futures that take turns. Clones are the same queue.
+#[derive(Clone)]
 pub struct RunQueue(Arc<Mutex<Line>>);
 
-#[derive(Default)]
 struct Line {
-    ready: usize,
+    /// Number of further members that may be ready.
+    places: usize,
     waiting: VecDeque<Arc<Member>>,
+}
+
+impl Default for RunQueue {
+    fn default() -> RunQueue {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        RunQueue(Arc::new(Mutex::new(Line {
+            places: READY_PER_PROCESSOR * processors,
+            waiting: VecDeque::new(),
+        })))
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,7 +43,7 @@ enum Stage {
     Asleep,
     /// It was woken, and is in [`Line::waiting`].
     Waiting,
-    /// The runtime will poll it. It counts in [`Line::ready`].
+    /// The runtime will poll it. It has one of the [`Line::places`].
     Ready,
     Ended,
 }
@@ -82,12 +92,12 @@ impl Wake for Member {
         if *stage != Stage::Asleep {
             return;
         }
-        if line.ready == READY_MAX {
+        if line.places == 0 {
             *stage = Stage::Waiting;
             line.waiting.push_back(Arc::clone(self));
             return;
         }
-        (*stage, line.ready) = (Stage::Ready, line.ready + 1);
+        (*stage, line.places) = (Stage::Ready, line.places - 1);
         drop((line, stage));
         self.task.wake();
     }
@@ -114,7 +124,7 @@ impl Member {
                 return true;
             }
         }
-        line.ready -= 1;
+        line.places += 1;
         true
     }
 }
@@ -154,6 +164,7 @@ mod tests {
     async fn another_task_waits_only_for_a_few_of_thousands_of_woken_members() {
         const MEMBERS: usize = 4000;
         let (queue, start) = (RunQueue::default(), watch::Sender::new(false));
+        let places = queue.0.lock().places;
         let (asleep, done) = (watch::Sender::new(0), Arc::new(AtomicUsize::new(0)));
         let member = |_| {
             let (mut start, asleep, done) = (start.subscribe(), asleep.clone(), done.clone());
@@ -170,7 +181,7 @@ mod tests {
         start.send_replace(true);
         let seen = done.clone();
         let heartbeat = tokio::spawn(async move { seen.load(Ordering::Relaxed) });
-        assert!(heartbeat.await.unwrap() <= READY_MAX);
+        assert!(heartbeat.await.unwrap() <= places);
         join_all(members).await;
         assert_eq!(done.load(Ordering::Relaxed), MEMBERS);
     }
@@ -178,10 +189,11 @@ mod tests {
     #[test]
     fn a_member_that_is_dropped_at_any_stage_keeps_no_place() {
         let queue = RunQueue::default();
+        let places = queue.0.lock().places;
         let (wake, woken) = oneshot::channel::<()>();
         let mut asleep = queue.run(woken);
         assert!((&mut asleep).now_or_never().is_none());
-        let mut ready = Vec::from_iter((0..READY_MAX).map(|_| queue.run(async {})));
+        let mut ready = Vec::from_iter((0..places).map(|_| queue.run(async {})));
         let (waiting, mut last) = (queue.run(async {}), queue.run(async {}));
         assert!((&mut last).now_or_never().is_none(), "no place is free");
 
@@ -191,6 +203,6 @@ mod tests {
         drop((asleep, wake, ready));
         late.wake();
         let line = queue.0.lock();
-        assert_eq!((line.ready, line.waiting.len()), (0, 0));
+        assert_eq!((line.places, line.waiting.len()), (places, 0));
     }
 }
