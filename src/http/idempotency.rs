@@ -13,8 +13,6 @@
 //! The state machine stores its replies to successful and to refused writes. If a request fails before it is proposed, no reply
 //! is stored, and the client can send the request again with the same key. [`quorate_machine::idempotency`] describes how long
 //! replies are stored.
-//!
-//! Writes a command to the replicated log, and waits until as many voters have the command on disk as the request demands.
 
 use std::future::ready;
 use std::sync::atomic::Ordering;
@@ -80,7 +78,7 @@ fn hex() -> Object {
 
 /// The deadline and the idempotency key of a write.
 #[derive(Debug)]
-pub struct Terms<'c> {
+pub struct WriteTerms<'c> {
     /// Deadline of the write.
     pub deadline: Instant,
     /// Set if the write must wait until all voters have it on disk.
@@ -92,10 +90,10 @@ pub struct Terms<'c> {
 /// Parameters that every write accepts.
 pub const WRITE_PARAMS: &[&str] = &["ack", "timeout"];
 
-impl Terms<'_> {
+impl WriteTerms<'_> {
     /// Returns the terms of a write without an idempotency key.
-    pub fn plain(deadline: Instant) -> Terms<'static> {
-        Terms {
+    pub fn plain(deadline: Instant) -> WriteTerms<'static> {
+        WriteTerms {
             deadline,
             waits_for_all: false,
             route: "",
@@ -120,7 +118,7 @@ impl Terms<'_> {
 impl ClientRequest {
     /// Returns the deadline and the idempotency key of a write. This function is for endpoints that accept only the parameters in
     /// [`WRITE_PARAMS`]. `route` is the method and the path of the endpoint, such as `POST /v1/ledgers`.
-    pub fn terms(&self, route: &'static str) -> Result<Terms<'_>> {
+    pub fn terms(&self, route: &'static str) -> Result<WriteTerms<'_>> {
         let mut params = self.params(WRITE_PARAMS);
         let terms = self.terms_with(route, &mut params);
         params.problems.finish()?;
@@ -129,9 +127,9 @@ impl ClientRequest {
 
     /// Returns the deadline and the idempotency key of a write. This function is for endpoints that also accept other parameters.
     /// The caller reads these parameters from `params`, which also collects the errors.
-    pub fn terms_with(&self, route: &'static str, params: &mut Params<'_>) -> Terms<'_> {
+    pub fn terms_with(&self, route: &'static str, params: &mut Params<'_>) -> WriteTerms<'_> {
         let waits_for_all = params.choice("ack", Code::InvalidValue, ACKS, [false, true]);
-        Terms {
+        WriteTerms {
             deadline: self.deadline(params),
             waits_for_all: waits_for_all.unwrap_or(false),
             route,
@@ -267,7 +265,7 @@ fn refusal(refusal: &Refusal) -> Value {
 pub fn write<'c>(
     app: &Served,
     call: &'c ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     command: Command<'_>,
 ) -> impl Future<Output = Result<Written>> + Send + use<'c> {
     let permission = call.caller.check_command(&command);
@@ -279,7 +277,7 @@ pub fn write_if<'c>(
     permission: Result<(), String>,
     app: &Served,
     call: &'c ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     command: Command<'_>,
 ) -> impl Future<Output = Result<Written>> + Send + use<'c> {
     if let Err(detail) = permission {

@@ -54,8 +54,8 @@ impl<'a> DecodedEntry<'a> {
     #[inline]
     pub fn transfers(&self, mut each: impl FnMut(&NewTransfer<'a>)) {
         for (_, command) in &self.commands {
-            let command = if let Command::Keyed(once) = command {
-                &*once.command
+            let command = if let Command::Keyed(keyed) = command {
+                &*keyed.command
             } else {
                 command
             };
@@ -103,16 +103,17 @@ pub fn apply<S: Store>(
             command: position,
         };
         let first_record = store.record_count();
-        let reply = if let Command::Keyed(once) = command {
-            match idempotency::known(store, once)? {
+        let reply = if let Command::Keyed(keyed) = command {
+            match idempotency::known(store, keyed)? {
                 Some(reply) => reply,
                 None => {
                     let reply =
-                        once.command
+                        keyed
+                            .command
                             .execute(store, at, time_ns, &mut touched, &mut reviser)?;
                     // The leader proposes a deferred command again, with the same key.
                     if reply != Reply::Refused(Refusal::Deferred) {
-                        idempotency::remember(store, once, time_ns, &reply)?;
+                        idempotency::remember(store, keyed, time_ns, &reply)?;
                     }
                     reply
                 }

@@ -148,7 +148,7 @@ fn end<S: Store>(
     match timer.kind {
         HOLD => holds::expire(store, timer),
         LEASE => leases::expire(store, reviser, timer, now_ns),
-        kind => Err(Fault::new(format!("unknown kind {kind} in the agenda"))),
+        kind => Err(Fault::new(format!("unknown kind {kind} of timer"))),
     }
 }
 

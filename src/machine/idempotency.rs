@@ -100,17 +100,17 @@ pub(super) fn forget<S: Store>(store: &mut S, time_ns: u64, commands: u32) -> Re
     Ok(())
 }
 
-/// Returns the reply to `once` if its key was used before, or if no more keys can be stored. In both cases, the command
+/// Returns the reply to `keyed` if its key was used before, or if no more keys can be stored. In both cases, the command
 /// must not be executed.
 pub(super) fn known<S: Store>(
     store: &mut S,
-    once: &KeyedCommand<'_>,
+    keyed: &KeyedCommand<'_>,
 ) -> Result<Option<Reply>, Fault> {
-    let Some(found) = store.find_reply(once.key)? else {
+    let Some(found) = store.find_reply(keyed.key)? else {
         let full = store.reply_count() >= KEYS_MAX;
         return Ok(full.then_some(Reply::Refused(Refusal::IdempotencyKeysFull)));
     };
-    if found.fingerprint != once.fingerprint {
+    if found.fingerprint != keyed.fingerprint {
         return Ok(Some(Reply::Refused(Refusal::IdempotencyKeyReused {
             index: found.at.index,
             time_ns: found.time_ns,
@@ -118,11 +118,11 @@ pub(super) fn known<S: Store>(
     }
     let bytes = store.record(found.at)?;
     let wrong = |what| Fault::new(format!("record {}: {what}", found.at));
-    let other = || wrong(format!("is not the answer for key {:?}", once.key));
+    let other = || wrong(format!("is not the answer for key {:?}", keyed.key));
     let Record::ReplyStored(stored) = Record::decode(&bytes).map_err(wrong)? else {
         return Err(other());
     };
-    if stored.key != once.key {
+    if stored.key != keyed.key {
         return Err(other());
     }
     Ok(Some(Reply::Replayed(Replayed {
@@ -131,17 +131,17 @@ pub(super) fn known<S: Store>(
     })))
 }
 
-/// Journals `reply`, the reply to the command in `once`, together with the idempotency key. `time_ns` is the log time
+/// Journals `reply`, the reply to the command in `keyed`, together with the idempotency key. `time_ns` is the log time
 /// of the entry.
 pub(super) fn remember<S: Store>(
     store: &mut S,
-    once: &KeyedCommand<'_>,
+    keyed: &KeyedCommand<'_>,
     time_ns: u64,
     reply: &Reply,
 ) -> Result<(), Fault> {
     store.append(&Record::ReplyStored(ReplyRecord {
-        key: once.key,
-        fingerprint: once.fingerprint,
+        key: keyed.key,
+        fingerprint: keyed.fingerprint,
         time_ns,
         reply: &reply.to_bytes(),
     }))?;

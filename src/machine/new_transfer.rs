@@ -15,8 +15,7 @@ pub enum AccountRef<'a> {
     /// Number of the account, which the leader has looked up by id. Numbers never change, so a node need not look up
     /// the id again when it applies the transfer.
     Number(u64),
-    /// Id of an account that did not exist on the leader when the leader encoded the command. Each node looks up the id
-    /// when it applies the transfer.
+    /// Id of the account, if the leader has not looked it up or has not found it. Each node looks it up when it applies the transfer.
     Id(&'a str),
 }
 
@@ -33,7 +32,7 @@ pub struct NewTransfer<'a> {
     /// Amount in minor units of the asset. It must be more than zero. In a step that refers to an earlier transfer, zero means all
     /// that is left. In a sweep, this is the maximum.
     pub amount: u128,
-    /// Kind of transfer, chosen by the client.
+    /// A number that the client chooses, such as the type of a payment.
     pub code: u32,
     /// Links this transfer to the next one of the batch. Either all transfers of a linked chain are posted, or none.
     pub linked: bool,

@@ -26,7 +26,7 @@ pub struct TransferStub {
     pub missing: [String; 2],
     /// Amount in minor units.
     pub amount: u128,
-    /// Kind of transfer, chosen by the client.
+    /// A number that the client chooses, such as the type of a payment.
     pub code: u32,
     /// True if the transfer is linked to the next one of its batch.
     pub linked: bool,

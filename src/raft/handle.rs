@@ -764,8 +764,8 @@ impl<S: StateStore + Clone> Node<S> {
     /// Encodes a command, and leaves space before it for the header of the log entry. Replaces account ids with account numbers
     /// if this node knows them.
     fn encode(&self, author: Option<&str>, command: &Command<'_>) -> Result<Vec<u8>, WriteError> {
-        let resolved = command.resolved(|transfers| {
-            resolve(&self.state, transfers).map_err(|fault| {
+        let numbered = command.with_account_numbers(|transfers| {
+            number_accounts(&self.state, transfers).map_err(|fault| {
                 self.faults.report(&fault.to_string());
                 WriteError::NotReady(fault.to_string())
             })
@@ -773,7 +773,7 @@ impl<S: StateStore + Clone> Node<S> {
         // Most commands fit, so that the buffer need not grow in steps.
         let mut bytes = Vec::with_capacity(512);
         bytes.resize(entry::HEADER_LEN, 0);
-        entry::encode_authored(author, resolved.as_ref().unwrap_or(command), &mut bytes);
+        entry::encode_authored(author, numbered.as_ref().unwrap_or(command), &mut bytes);
         Ok(bytes)
     }
 }
@@ -781,7 +781,7 @@ impl<S: StateStore + Clone> Node<S> {
 /// Replaces the account ids in `transfers` with account numbers. The number of an account never changes, so a number that this
 /// node knows is correct on every node. If the number of an id is unknown, the id is kept, and is looked up when the log entry is
 /// applied.
-fn resolve<'a>(
+fn number_accounts<'a>(
     state: &impl StateStore,
     transfers: &[NewTransfer<'a>],
 ) -> Result<Vec<NewTransfer<'a>>, Fault> {
@@ -801,12 +801,12 @@ fn resolve<'a>(
         },
         AccountRef::Number(_) => account,
     };
-    let resolved = transfers.iter().map(|transfer| NewTransfer {
+    let numbered = transfers.iter().map(|transfer| NewTransfer {
         debit: known(transfer.debit),
         credit: known(transfer.credit),
         ..*transfer
     });
-    Ok(resolved.collect())
+    Ok(numbered.collect())
 }
 
 /// Returns whether all voters have the log entry `index`, according to the leader's metrics `now`. The entry is already applied

@@ -15,7 +15,7 @@ use crate::core::error::no_revisions_yet;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Permitted, Repeat, Result, Rules, deadline,
 };
-use crate::idempotency::Terms;
+use crate::idempotency::WriteTerms;
 use crate::kv::key_commands;
 
 /// The name and the rules of a method. The rules apply to gRPC and to JSON.
@@ -206,7 +206,7 @@ pub async fn execute(
     command: KeyCommand,
 ) -> Result<(u64, Result<(u64, Vec<Done>), Refusal>)> {
     let mut written =
-        key_commands::execute(app, call, &Terms::plain(deadline(call)), command).await?;
+        key_commands::execute(app, call, &WriteTerms::plain(deadline(call)), command).await?;
     if let Reply::Refused(refusal) = written.reply {
         return Ok((written.index, Err(refusal)));
     }

@@ -8,14 +8,14 @@ use quorate_storage::state::View;
 
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Code, Cost, Result};
-use crate::idempotency::{Terms, write};
+use crate::idempotency::{WriteTerms, write};
 use crate::kv::leases;
 
 /// Writes `command` as [`write()`] does.
 pub async fn execute(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     command: KeyCommand,
 ) -> Result<Written> {
     command

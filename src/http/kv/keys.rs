@@ -25,7 +25,7 @@ use crate::core::{
     Problems, READ_PARAMS, Range, Repeat, Response, Result, Rules, choose_media, list_params,
     mod_index_value,
 };
-use crate::idempotency::{Terms, WRITE_PARAMS, write};
+use crate::idempotency::{WRITE_PARAMS, WriteTerms, write};
 use crate::kv::form::{ESCAPED, KeyForm};
 use crate::kv::key_commands::execute;
 use crate::kv::pages::PageQuery;
@@ -177,7 +177,7 @@ async fn put(app: &Shared, call: &ClientRequest) -> Result {
 async fn write_plain<'a>(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     command: impl Fn() -> Command<'a>,
 ) -> Result<Written> {
     loop {
@@ -511,7 +511,7 @@ pub fn write_condition<'c>(
     call: &'c ClientRequest,
     mut params: Params<'_>,
     route: &'static str,
-) -> Result<(Expect, Terms<'c>)> {
+) -> Result<(Expect, WriteTerms<'c>)> {
     let terms = call.terms_with(route, &mut params);
     let problems = &mut params.problems;
     let matching = guard(&call.headers, header::IF_MATCH, "If-Match", problems);

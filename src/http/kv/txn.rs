@@ -26,7 +26,7 @@ use crate::core::budget::SMALL_BYTES_MAX;
 use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Place, READ_PARAMS, Repeat, Response, Result, Rules,
 };
-use crate::idempotency::{Terms, WRITE_PARAMS};
+use crate::idempotency::{WRITE_PARAMS, WriteTerms};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::kv::form::{ESCAPED, ESCAPES, KeyForm};
@@ -403,7 +403,7 @@ async fn grant(app: &Shared, call: &ClientRequest) -> Result {
 
 async fn renew(app: &Shared, call: &ClientRequest) -> Result {
     // A stored reply would confirm a renewal that has not happened, so an idempotency key has no effect.
-    let terms = Terms::plain(call.only_deadline()?);
+    let terms = WriteTerms::plain(call.only_deadline()?);
     change(app, call, &terms, KeyCommand::Renew(lease_id(call)?)).await
 }
 
@@ -415,7 +415,7 @@ async fn revoke(app: &Shared, call: &ClientRequest) -> Result {
 async fn change(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     command: KeyCommand,
 ) -> Result {
     let mut written = execute(app, call, terms, command).await?;

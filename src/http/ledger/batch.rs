@@ -25,7 +25,7 @@ use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Cost, Limits, Place, Problem, Problems, Repeat,
     Response, Result, Rules, too_many,
 };
-use crate::idempotency::{Terms, WRITE_PARAMS};
+use crate::idempotency::{WRITE_PARAMS, WriteTerms};
 use crate::input::fields::{self, Fields};
 use crate::input::json::read_list;
 use crate::input::value::{Pairs, Value};
@@ -125,7 +125,7 @@ fn body(transfers_max: usize) -> Object {
 fn read_terms<'c>(
     call: &'c ClientRequest,
     endpoint: &'static str,
-) -> Result<(Terms<'c>, OnRefusal)> {
+) -> Result<(WriteTerms<'c>, OnRefusal)> {
     let mut params = call.params(&[WRITE_PARAMS, &["on_refusal"]].concat());
     let terms = call.terms_with(endpoint, &mut params);
     let choices = [OnRefusal::Result, OnRefusal::Error];

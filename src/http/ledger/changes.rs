@@ -18,7 +18,7 @@ use serde_json::json;
 use crate::access::{Access, Scope, WRITE_LEDGER};
 use crate::app::Shared;
 use crate::core::{ApiError, ClientRequest, Code, Cost, Repeat, Response, Result, Rules};
-use crate::idempotency::{Terms, write};
+use crate::idempotency::{WriteTerms, write};
 use crate::input::amount::SentAmount;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
@@ -208,7 +208,7 @@ async fn change_transaction(app: &Shared, call: &ClientRequest) -> Result {
 async fn find_writable(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     name: &str,
 ) -> Result<Vec<TransferRow>> {
     let mut found =
@@ -230,7 +230,7 @@ async fn find_writable(
 async fn change_postings(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     found: Vec<TransferRow>,
     metadata: &str,
 ) -> Result<Written> {
@@ -254,7 +254,7 @@ async fn change_postings(
 async fn change(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     change: Change<'_>,
 ) -> Result<Written> {
     let pending = write(app, call, terms, Command::Change(change));

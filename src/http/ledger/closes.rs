@@ -26,7 +26,7 @@ use crate::app::Shared;
 use crate::core::{
     ApiError, ClientRequest, Code, Cost, Place, Repeat, Response, Result, Rules, halfway_to,
 };
-use crate::idempotency::{Terms, write};
+use crate::idempotency::{WriteTerms, write};
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::dates::{ZONE_WANTED, day_schema, read_zone};
@@ -124,7 +124,7 @@ async fn fix_zone(app: &Shared, call: &ClientRequest) -> Result {
     app.raft.read(ReadLevel::Leader, deadline).await?;
     let ledger = closes_of(app, &id).await?.ledger;
     let command = Command::Close(CloseCommand::FixZone { ledger, time_zone });
-    let pending = write(app, call, &Terms::plain(deadline), command);
+    let pending = write(app, call, &WriteTerms::plain(deadline), command);
     let written = pending.await?;
     let closes = closes_of(app, &id).await?;
     if written.reply != Reply::Changed {
@@ -227,9 +227,14 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
         time_zone: zone.name().to_owned(),
         days: zone.starts(days),
     };
-    if write(app, call, &Terms::plain(deadline), Command::Close(begin))
-        .await?
-        .reply
+    if write(
+        app,
+        call,
+        &WriteTerms::plain(deadline),
+        Command::Close(begin),
+    )
+    .await?
+    .reply
         != Reply::Changed
     {
         return Err(wrong(

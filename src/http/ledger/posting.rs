@@ -6,6 +6,9 @@
 //! | with what it refers to | [`Resolved`](resolved::Resolved) | [`resolve`], [`selection`] | two refunds with accounts and positions: of the payment, and of its fee |
 //! | as the command has it | [`Prepared`] | [`prepared`] | `r1` of 1000 minor units, linked to `r1/2`, whose amount the state machine calculates |
 //!
+//! Last, [`old_data`] gives a repetition the form in which its first request was recorded. The state machine can still skip postings,
+//! and then moves the ids up.
+//!
 //! No stage decides about money. They know only the [`FixedData`] of the state, except to refuse a token: see [`permission`]. After the
 //! write, [`results`] and [`reasons`] describe what the state machine has replied.
 

@@ -2,7 +2,7 @@
 //! of transfers. The first one has the id of the transaction, such as `o77`, and the others are `o77/2`, `o77/3` and so on. A plain
 //! transfer is therefore the same as a transaction with one posting.
 //!
-//! A step that refers to a transaction with several postings is a transaction too.
+//! A step that is taken for several postings is a transaction too.
 
 use std::borrow::Cow;
 use std::time::Instant;
@@ -28,7 +28,7 @@ use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Cost, Place, Repeat, Response, Result, Rules,
     ValidationErrors, created_status, location,
 };
-use crate::idempotency::Terms;
+use crate::idempotency::WriteTerms;
 use crate::input::fields::{Fields, describe};
 use crate::input::json::read_object;
 use crate::ledger::metadata::read_metadata;
@@ -161,7 +161,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
 pub async fn post(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     mut chain: Vec<Prepared<'_>>,
     field: &str,
 ) -> Result {

@@ -3,7 +3,7 @@
 use quorate_client::api::schema;
 use quorate_machine::day::Day;
 use quorate_machine::kinds::{Dispute, Kind, Status};
-use quorate_storage::state::{Dates, Listed, Order, Recorded, Side, TransferQuery};
+use quorate_storage::state::{Dates, ListScope, Listed, Order, Side, TransferQuery};
 
 use crate::core::{Code, METADATA, Params, TIME_ZONE};
 use crate::ledger::dates::{self, BY, Bounds, IN_LIST};
@@ -168,7 +168,7 @@ fn check(params: &mut Params<'_>, query: &TransferQuery, media: &str) {
         params.wrong("side", "\"side\" needs an \"account\"");
     }
     // A program that posts the file again would move their money.
-    if media == CSV && params.get(LAYOUT).is_none() && query.recorded() == Recorded::All {
+    if media == CSV && params.get(LAYOUT).is_none() && query.recorded() == ListScope::All {
         params.wrong(
             "status",
             "holds, voids and refusals are listed as JSON, NDJSON or a spreadsheet",

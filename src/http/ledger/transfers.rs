@@ -19,7 +19,7 @@ use crate::core::{
     ApiError, BodyLimit, ClientRequest, Code, Cost, Repeat, Response, Result, Rules,
     created_status, location,
 };
-use crate::idempotency::Terms;
+use crate::idempotency::WriteTerms;
 use crate::input::fields::describe;
 use crate::input::json::read_object;
 use crate::ledger::refusals::refused;
@@ -93,7 +93,7 @@ async fn create(app: &Shared, call: &ClientRequest) -> Result {
 async fn post(
     app: &Shared,
     call: &ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     posting: Prepared<'_>,
 ) -> Result {
     let pending = write_postings(app, call, terms, slice::from_ref(&posting));

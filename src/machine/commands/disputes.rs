@@ -145,7 +145,7 @@ fn list<S: Store>(store: &mut S, claim: Claim) -> Result<(), Fault> {
     store.set_ledger_row(&claim.key(), &[])
 }
 
-/// Returns the refusal of a posting whose statement does not fit the transfer that it refunds.
+/// Returns the refusal of a posting whose intent does not fit the transfer that it refunds.
 pub(super) fn refusal<S: Store>(
     store: &mut S,
     step: Step,

@@ -1,4 +1,4 @@
-//! Holds, and the steps that refer to an earlier transfer: captures, voids and refunds.
+//! The life of a hold, and the end of its reservation.
 //!
 //! A *hold* reserves an amount. The money stays on the debit account, but the limits of both accounts count it as if it had moved.
 //! A *capture* moves held money, a *void* releases it, and a *refund* moves money back that an earlier transfer moved. The state
@@ -40,7 +40,7 @@ pub(super) fn release([debit, credit]: &mut [Balance; 2], amount: u128) -> Resul
 
 /// Ends the hold of a due `timer`.
 pub(crate) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), Fault> {
-    let wrong = |what: &str| Fault::new(format!("hold in the agenda: {what}"));
+    let wrong = |what: &str| Fault::new(format!("timer of a hold: {what}"));
     let hold = Position::from_key_bytes(timer.object).ok_or_else(|| wrong("no position"))?;
     // A capture or a void that ends a hold removes its timer, so this hold is still open.
     let earlier = store.referred(hold)?;

@@ -129,7 +129,7 @@ pub(crate) fn expire<S: Store>(
     timer: &Timer<'_>,
     now_ns: u64,
 ) -> Result<(), Fault> {
-    let wrong = || Fault::damage("the agenda names a lease that does not exist");
+    let wrong = || Fault::damage("a timer names a lease that does not exist");
     let id = u64::from_be_bytes(*timer.object.first_chunk().ok_or_else(wrong)?);
     let lease = Lease::of(store.row(&lease_key(id))?)?.ok_or_else(wrong)?;
     if lease.ends_ns <= now_ns {

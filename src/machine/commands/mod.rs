@@ -211,7 +211,7 @@ const DELETE: u8 = 2;
 const LEDGER: u8 = 3;
 const ACCOUNT: u8 = 4;
 const TRANSFERS: u8 = 5;
-const ONCE: u8 = 6;
+const KEYED: u8 = 6;
 const CHANGE: u8 = 7;
 const RETENTION: u8 = 8;
 const TRUNCATION: u8 = 9;
@@ -262,14 +262,14 @@ impl<'a> Command<'a> {
                 ledger.encode(out);
             }
             Command::Dispute(command) => push(DISPUTE, out).extend(to_postcard(command)),
-            Command::Keyed(once) => once.encode(push(ONCE, out)),
+            Command::Keyed(keyed) => keyed.encode(push(KEYED, out)),
         }
     }
 
     /// Decodes a command from all unread bytes of `reader`.
     pub(super) fn decode(reader: &mut Reader<'a>) -> Result<Command<'a>, DecodeError> {
         match reader.u8("kind")? {
-            ONCE => KeyedCommand::decode(reader).map(Command::Keyed),
+            KEYED => KeyedCommand::decode(reader).map(Command::Keyed),
             kind => Command::decode_plain(kind, reader),
         }
     }
@@ -388,7 +388,7 @@ impl<'a> Command<'a> {
     /// Returns the cluster version that this command needs: see [`entry::CLUSTER_VERSION`].
     pub fn cluster_version(&self) -> u8 {
         match self {
-            Command::Keyed(once) => once.command.cluster_version(),
+            Command::Keyed(keyed) => keyed.command.cluster_version(),
             Command::KeysFrom(request) => request.command.cluster_version().max(since::KEYS_FROM),
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
             Command::Backups(_) => since::BACKUP_POLICY,
@@ -459,7 +459,7 @@ impl<'a> Command<'a> {
             | Command::Freeze(_)
             | Command::Close(_)
             | Command::Dispute(_) => true,
-            Command::Keyed(once) => once.command.is_of_ledger(),
+            Command::Keyed(keyed) => keyed.command.is_of_ledger(),
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::Keys(_)
@@ -482,7 +482,7 @@ impl<'a> Command<'a> {
             Command::Keys(command) | Command::KeysFrom(KeyRequest { command, .. }) => {
                 !command.adds()
             }
-            Command::Keyed(once) => once.command.only_deletes(),
+            Command::Keyed(keyed) => keyed.command.only_deletes(),
             Command::KvPut(_)
             | Command::CreateLedger(_)
             | Command::CreateAccount(_)
@@ -497,23 +497,23 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// Returns a copy of the command in which transfers refer to accounts by number instead of by id, where possible.
-    /// `resolve` receives the transfers of the command and returns the new ones. Returns `None` if the command has no
-    /// transfers.
+    /// Returns a copy of a [`Command::Transfers`] whose accounts have numbers instead of ids, where possible. `number` receives the
+    /// transfers and returns the new ones. Returns `None` for any other command. [`Command::Postings`] must keep its ids, because a
+    /// repetition is recognized by their hash, whichever accounts its leader knows.
     ///
     /// # Errors
-    /// Returns the error of `resolve`.
-    pub fn resolved<E>(
+    /// Returns the error of `number`.
+    pub fn with_account_numbers<E>(
         &self,
-        resolve: impl FnOnce(&[NewTransfer<'a>]) -> Result<Vec<NewTransfer<'a>>, E>,
+        number: impl FnOnce(&[NewTransfer<'a>]) -> Result<Vec<NewTransfer<'a>>, E>,
     ) -> Result<Option<Command<'a>>, E> {
         if let Command::Transfers(batch) = self {
-            return Ok(Some(Command::Transfers(resolve(batch)?)));
+            return Ok(Some(Command::Transfers(number(batch)?)));
         }
-        let Command::Keyed(once) = self else {
+        let Command::Keyed(keyed) = self else {
             return Ok(None);
         };
-        let command = once.command.resolved(resolve)?.map(Box::new);
-        Ok(command.map(|command| Command::Keyed(KeyedCommand { command, ..*once })))
+        let command = keyed.command.with_account_numbers(number)?.map(Box::new);
+        Ok(command.map(|command| Command::Keyed(KeyedCommand { command, ..*keyed })))
     }
 }

@@ -12,7 +12,8 @@ use crate::reply::{Refusal, TransferResult};
 use crate::store::Store;
 use crate::stub::TransferStub;
 
-/// Refusal of a transfer whose id belongs to a chain with other transfers or other terms.
+/// Refusal of a transfer whose id belongs to a chain with other transfers or other terms. The stored form of a refusal has no field for
+/// these, so it names `linked`, and the server words it.
 pub(super) const OTHER_CHAIN: Refusal = Refusal::ExistsWithDifferentFields {
     fields: fields::LINKED,
 };

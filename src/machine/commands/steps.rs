@@ -1,4 +1,4 @@
-//! The rules of each kind of step. A hold and its capture are a *two-phase transfer*, as with the authorization of a card.
+//! The rules of each kind of step: holds, sweeps, captures, voids and refunds. A hold and its capture are a *two-phase transfer*, as with the authorization of a card.
 //!
 //! [`plan`] changes nothing. It returns the effect of a step, which `commands/transfers.rs` then compares with the limits of
 //! both accounts, and journals.
@@ -14,7 +14,8 @@
 //! | refund 10 of the capture | 10 | 10, back to Ann | 20 of the capture | 0 |
 //!
 //! Each kind of step has an arm in [`plan`], and a method of [`Planner`] with its rules. The order of the checks in these methods is
-//! the order of the refusals, which must never change. `docs/architecture.md` lists what else a new kind needs.
+//! the order of the refusals, which must never change. A new kind also needs its effect on a hold in
+//! `record/hold_state.rs`, a cluster version, and what `docs/architecture.md` lists outside this crate.
 
 use super::holds::release;
 use super::lookup::{account, pending_of};

@@ -297,7 +297,7 @@ fn settle<'a>(
     }
 }
 
-/// Journals the refusal of a transfer, as a constant of [`refusal`]. The id of the transfer must not be recorded yet. If the
+/// Journals the refusal of a transfer, as a constant of [`crate::refusal`]. The id of the transfer must not be recorded yet. If the
 /// transfer belongs to a linked chain, the caller must first undo the posted transfers of the chain.
 pub(super) fn remember<S: Store>(
     store: &mut S,

@@ -75,7 +75,7 @@ pub enum Changed<'a> {
 /// is none.
 pub fn parse_metadata(row: Option<Vec<u8>>) -> Result<Option<String>, Fault> {
     let text = row.map(String::from_utf8).transpose();
-    text.map_err(|_| Fault::damage("a small row with metadata is not UTF-8"))
+    text.map_err(|_| Fault::damage("an auxiliary row with metadata is not UTF-8"))
 }
 
 /// Returns the key of the auxiliary row with the metadata of the transfer at `at`. It exists if the

@@ -1,4 +1,4 @@
-//! The records of steps and of expired holds, and the auxiliary rows that follow from them. `commands/steps.rs` has their rules.
+//! The records of steps, refunds included, and of expired holds, and the auxiliary rows that follow from them. `commands/steps.rs` has their rules.
 //!
 //! # Auxiliary rows
 //! Positions and account numbers in keys are big-endian. `record/hold_state.rs` derives the rows of a hold from its records.

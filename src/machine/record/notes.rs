@@ -80,7 +80,7 @@ pub struct Label {
 const FORCED: u8 = 1;
 const REVERSAL: u8 = 2;
 const OPTIONAL: u8 = 4;
-// The statement and the source have two bits each, which begin at these places.
+// The intent and the source have two bits each, which begin at these places.
 const INTENT_AT: u8 = 3;
 const SOURCE_AT: u8 = 5;
 
@@ -154,7 +154,7 @@ impl Label {
 /// The note of a posting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
-    /// Name, role and force.
+    /// All that the posting says about itself.
     pub label: Label,
     /// For a part, the number of its payment among the postings of the transaction, from 1.
     pub part_of: Option<usize>,

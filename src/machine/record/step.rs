@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::bytes::{DecodeError, fixed};
 use crate::position::Position;
 
-/// Effect of a transfer.
+/// Effect of a transfer. All but an ordinary transfer are called *steps*.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// Moves the amount.
@@ -68,7 +68,7 @@ impl Step {
         }
     }
 
-    /// Returns true if the state machine takes the amount from the balance of the debit account.
+    /// Returns true if the state machine takes the amount from the balances of the accounts.
     #[inline]
     pub fn is_sweep(&self) -> bool {
         matches!(self, Step::Sweep | Step::SweepHold { .. })

@@ -52,7 +52,7 @@ pub struct TransferRecord<'a> {
     pub credit_id: &'a str,
     /// Amount in minor units of the asset.
     pub amount: u128,
-    /// Kind of transfer, chosen by the client.
+    /// A number that the client chooses, such as the type of a payment.
     pub code: u32,
     /// True if the transfer is linked to the next one of its batch.
     pub linked: bool,

@@ -75,7 +75,7 @@ pub use read::ledger::holds::SimpleHold;
 pub use read::ledger::steps::PaymentSteps;
 pub use read::lists::accounts::{AccountPage, AccountQuery, Standing};
 pub use read::lists::by_date::DatePlace;
-pub use read::lists::part::{Part, Recorded};
+pub use read::lists::part::{ListScope, Part};
 pub use read::lists::query::{Dates, Listed, TransferQuery};
 pub use read::lists::scan::{TransferScan, Visibility};
 pub use read::lists::sides::Side;

@@ -6,7 +6,7 @@
 //! | [`without_terms`] | fees and steps for whole transactions as plain chains | 0.1.3, 0.1.4 | `0.1.4` |
 //! | [`codes`] | steps that have not inherited a code | 0.1.3 to 0.1.5 | `0.1.5` |
 //! | [`claims`] | chargebacks and repayments that their payment does not list | 0.1.3 to 0.1.6 | `0.1.6` |
-//! | [`statements`] | steps of disputes that do not say so | 0.1.5 to 0.1.7 | `0.1.6`, `0.1.7/extra` |
+//! | [`intents`] | steps of disputes that do not say so | 0.1.5 to 0.1.7 | `0.1.6`, `0.1.7/extra` |
 //! | [`kept_fees`] | refunds that return only a fee | 0.1.5 to 0.1.7 | none: this is a rule of the upgrade |
 //!
 //! `tests/api/old_data.rs` and `tests/api/chargebacks.rs` write the cases that these folders lack.
@@ -15,8 +15,8 @@
 
 mod claims;
 mod codes;
+mod intents;
 mod kept_fees;
-mod statements;
 mod without_terms;
 
 use std::time::Instant;
@@ -47,7 +47,7 @@ pub async fn adapt(
     }
     let fixed = FixedData::new(app, deadline);
     kept_fees::check(app, caller, postings, deadline).await?;
-    statements::restore(fixed, postings).await?;
+    intents::restore(fixed, postings).await?;
     if !may_exist(app, deadline).await? {
         return Ok(());
     }

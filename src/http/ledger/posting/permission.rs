@@ -15,7 +15,7 @@ use super::resolved::Resolved;
 use crate::access::{Caller, Scope};
 use crate::app::Served;
 use crate::core::{ApiError, ClientRequest, Code, Result};
-use crate::idempotency::{Terms, write_if};
+use crate::idempotency::{WriteTerms, write_if};
 
 pub(super) const LONE_PART: &str = "returning a fee or a split without its payment";
 
@@ -23,7 +23,7 @@ pub(super) const LONE_PART: &str = "returning a fee or a split without its payme
 pub fn write_postings<'c>(
     app: &Served,
     call: &'c ClientRequest,
-    terms: &Terms<'_>,
+    terms: &WriteTerms<'_>,
     postings: &[Prepared<'_>],
 ) -> impl Future<Output = Result<Written>> + Send + use<'c> {
     let permission = check_permitted(&call.caller, postings.iter().map(|it| &it.resolved));

@@ -199,7 +199,7 @@ impl<'s> Selector<'s> {
     fn step_for(self, target: &Selected<'_>, place: usize, earlier: Earlier<'s>) -> Resolved<'s> {
         let (sent, row) = (self.requested.sent, target.row);
         let (own, recorded) = (&sent.options().label, &row.note.label);
-        // The name and the statement of the request are meant for the payment. Its fee and its splits keep their own names.
+        // The name and the intent of the request are meant for the payment. Its fee and its splits keep their own names.
         let for_payment = (!target.is_part).then_some(own);
         let label = Label {
             name: for_payment

@@ -23,7 +23,7 @@ use crate::store::Store;
 pub(super) struct Planned<'a> {
     /// Place in the group.
     pub place: usize,
-    /// The transfer, with its amount unless it takes all that is left.
+    /// The transfer, with its amount unless it takes all that is left of its earlier one.
     pub transfer: NewTransfer<'a>,
     /// For a part, the place of its payment in the plan.
     pub payment: Option<usize>,
@@ -139,7 +139,7 @@ pub(super) fn plan<'a, S: Store>(
             // A part can keep a rest, although its payment is refunded completely.
             let is_fraction =
                 posting.terms.tie == Tie::Part && cluster_version >= since::WHOLE_STEPS;
-            // A step without an amount keeps its zero, because its record must say that the client has left the amount out.
+            // Any other step without an amount keeps its zero, because its record must say that the client has left the amount out.
             if !takes_all || is_fraction || transfer.step.of().is_none() {
                 transfer.amount = amount;
             }

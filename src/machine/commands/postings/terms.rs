@@ -27,7 +27,7 @@ pub enum Tie {
 /// The fields of a posting that a transfer lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PostingTerms {
-    /// Name, role and force.
+    /// All that the posting says about itself.
     pub label: Label,
     /// Relation to the earlier postings.
     pub tie: Tie,

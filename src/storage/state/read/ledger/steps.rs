@@ -196,7 +196,7 @@ struct Relations {
 }
 
 /// A capture, a void or a refund.
-pub struct LaterStep {
+pub struct FoundStep {
     pub at: Position,
     pub is_linked: bool,
 }
@@ -255,7 +255,7 @@ impl Core {
         &self,
         of: Position,
         limit: usize,
-    ) -> Result<Vec<LaterStep>, ReadFault> {
+    ) -> Result<Vec<FoundStep>, ReadFault> {
         // The end of a hold is read first, so that the list has all steps before it.
         let (list, hold) = {
             let live = self.read()?;
@@ -270,7 +270,7 @@ impl Core {
             let record = found.record();
             // The number of a list is a hash, so two lists can share it.
             if earlier_transfer(&record) == Some(of) {
-                steps.extend(record.transfer().map(|step| LaterStep {
+                steps.extend(record.transfer().map(|step| FoundStep {
                     at,
                     is_linked: step.linked,
                 }));

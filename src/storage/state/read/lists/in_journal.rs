@@ -7,7 +7,7 @@ use std::sync::Arc;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::{Fault, Position, Record};
 
-use super::part::{Part, Positions, Recorded, Stretch};
+use super::part::{ListScope, Part, Positions, Stretch};
 use crate::state::archive::rows::{StubRow, StubRows, after};
 use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, chunk_of};
@@ -177,7 +177,7 @@ impl Core {
             for (at, _, stub) in items {
                 if let Some(unpacked) = stub
                     .unpack()
-                    .filter(|unpacked| collector.recorded == Recorded::All || unpacked.is_posted())
+                    .filter(|unpacked| collector.recorded == ListScope::All || unpacked.is_posted())
                     && (from..to).contains(&at)
                     && collector.after != Some(at)
                     && !collector.add_one(at, unpacked.accounts[0])?
@@ -234,7 +234,7 @@ struct Collector<'a> {
     is_ascending: bool,
     after: Option<Position>,
     limit: usize,
-    recorded: Recorded,
+    recorded: ListScope,
     ledger: OfLedger<'a>,
     /// Number of transfers of other ledgers that may still be skipped.
     skips_left: usize,
@@ -255,7 +255,7 @@ impl Collector<'_> {
             if self.after.is_none_or(is_next)
                 && let record = Record::decode(bytes).map_err(damaged)?
                 && let Some(transfer) = record.transfer()
-                && (self.recorded == Recorded::All || record.sides().is_some())
+                && (self.recorded == ListScope::All || record.sides().is_some())
                 && !self.add_one(at, transfer.debit)?
             {
                 return Ok(false);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::id::{is_posting, posting};
 use quorate_machine::{Position, metadata};
 
-use super::part::{Recorded, Stretch};
+use super::part::{ListScope, Stretch};
 use super::sources::Source;
 use crate::state::db::layout::next_position;
 use crate::state::read::reading::Reading;
@@ -26,7 +26,7 @@ impl Reading<'_> {
             entries: 0..=self.index,
             limit: LISTED_MAX + 1,
             ledger: None,
-            recorded: Recorded::All,
+            recorded: ListScope::All,
             order: Order::Ascending,
             after: None,
         };

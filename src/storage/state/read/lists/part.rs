@@ -8,7 +8,7 @@ use crate::state::read::{Order, TransferRow};
 
 /// The transfers that a list can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recorded {
+pub enum ListScope {
     /// Those that moved money.
     Posted,
     /// Also holds, voids and remembered refusals.
@@ -32,7 +32,7 @@ pub struct Stretch<'a> {
     /// The caller needs only the transfers of this ledger.
     pub ledger: Option<&'a str>,
     /// The transfers that the caller needs.
-    pub recorded: Recorded,
+    pub recorded: ListScope,
     /// Order of the list.
     pub order: Order,
     /// Log indexes of the entries that can contain the transfers.

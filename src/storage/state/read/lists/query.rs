@@ -7,7 +7,7 @@ use quorate_machine::zone::Zone;
 
 use super::calendars::Calendars;
 use super::inheritance::Inheritance;
-use super::part::Recorded;
+use super::part::ListScope;
 use super::sides::Side;
 use crate::state::read::reading::Reading;
 use crate::state::read::{Order, TransferRow};
@@ -77,7 +77,7 @@ pub struct TransferQuery {
 
 impl TransferQuery {
     /// Returns whether the list can have transfers that moved no money.
-    pub fn recorded(&self) -> Recorded {
+    pub fn recorded(&self) -> ListScope {
         let has_only_posted = match self.status {
             Some(status) => status == Status::Posted,
             None => {
@@ -87,9 +87,9 @@ impl TransferQuery {
             }
         };
         if has_only_posted {
-            Recorded::Posted
+            ListScope::Posted
         } else {
-            Recorded::All
+            ListScope::All
         }
     }
 
@@ -180,7 +180,7 @@ impl TransferQuery {
             (None, Status::Refused) => {
                 self.listed == Listed::Transactions && self.metadata.is_empty()
             }
-            (None, own) => own == Status::Posted || self.recorded() == Recorded::All,
+            (None, own) => own == Status::Posted || self.recorded() == ListScope::All,
         }
     }
 

@@ -9,7 +9,7 @@ use quorate_machine::day::Day;
 
 use super::by_date::{ByDate, DatePlace};
 use super::calendars::Calendars;
-use super::part::{Part, Recorded};
+use super::part::{ListScope, Part};
 use super::plan::ListPlan;
 use super::query::{Listed, TransferQuery};
 use super::sources::Source;
@@ -49,7 +49,7 @@ impl Reading<'_> {
         let first_day = query.dates.and_then(|dates| dates.from);
         let mut calendars = Calendars::new(query.zone, first_day, self.index);
         let (mut first, last) = self.entries_in_time(&query, last)?.into_inner();
-        if first_day.is_some() && query.recorded() == Recorded::Posted {
+        if first_day.is_some() && query.recorded() == ListScope::Posted {
             let open_from = calendars.open_from(self.view, self.ledger_in(&query)?.as_deref())?;
             first = first.max(open_from.map_or(0, |at| at.index));
         }

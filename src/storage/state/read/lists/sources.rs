@@ -10,7 +10,7 @@ use quorate_machine::notes::ByPosition;
 use quorate_machine::position::end_of;
 use quorate_machine::{Position, Record};
 
-use super::part::{Part, Positions, Recorded, Stretch};
+use super::part::{ListScope, Part, Positions, Stretch};
 use super::sides::Side;
 use crate::state::archive::rows::{Found, after as after_entry};
 use crate::state::core::Core;
@@ -97,7 +97,7 @@ impl Reading<'_> {
             Source::Accounts(numbers) => self.of_accounts(numbers, stretch),
             Source::Side(number, side) => {
                 let posted = || self.on_side(*number, *side, stretch);
-                if stretch.recorded == Recorded::Posted {
+                if stretch.recorded == ListScope::Posted {
                     return Ok(stretch.part(posted()?));
                 }
                 let unposted = Class::Unposted(*number).list(seed);
@@ -141,7 +141,7 @@ impl Reading<'_> {
         if let Some(part) = core.of_busy_accounts(numbers, stretch)? {
             return Ok(part);
         }
-        if stretch.recorded == Recorded::Posted {
+        if stretch.recorded == ListScope::Posted {
             return core.merge(Vec::new(), numbers.iter().copied(), stretch);
         }
         let seed = core.read()?.seed;

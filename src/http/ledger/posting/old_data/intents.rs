@@ -11,7 +11,7 @@ use crate::core::{Cost, Result};
 use crate::ledger::fixed_data::{FixedData, Recordings};
 use crate::ledger::posting::prepared::Prepared;
 
-/// Takes the statements from the steps in `postings` that are recorded without them.
+/// Takes the intents from the steps in `postings` that are recorded without them.
 pub async fn restore(fixed: FixedData<'_>, postings: &mut [Prepared<'_>]) -> Result<()> {
     let has_intent = |posting: &Prepared<'_>| posting.resolved.intent().is_some();
     let chains = postings.split_inclusive_mut(|posting| !posting.linked);
@@ -74,7 +74,7 @@ fn restore_group(group: &mut [Prepared<'_>], labels: &[Option<Label>]) {
     }
 }
 
-/// Returns whether `posting` means the same without its statement.
+/// Returns whether `posting` means the same without its intent.
 fn was_implied(posting: &Prepared<'_>) -> bool {
     let (Some(terms), Some(earlier)) = (&posting.resolved.terms, &posting.resolved.earlier) else {
         return false;
