@@ -336,7 +336,7 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
     let proxy = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let through = proxy.local_addr().expect("an address");
     let to = cluster.addr(1);
-    let cutting = thread::spawn(move || cut_after(&proxy, to, 4 << 20));
+    thread::spawn(move || cut_after(&proxy, to, 4 << 20));
     let saved = quorate(&[
         "backup",
         "save",
@@ -344,7 +344,6 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
         "--endpoint",
         &format!("http://{through}"),
     ]);
-    cutting.join().expect("no panic");
     assert_eq!(saved.status.code(), Some(6), "{}", said(&saved));
     assert_eq!(tree(files.path()).len(), 0, "nothing is left of it");
     wait_for("the checkpoint to go", PATIENCE, || {
@@ -370,14 +369,22 @@ fn a_backup_that_does_not_come_to_its_end_leaves_no_file_and_no_checkpoint() {
     );
 }
 
-/// Forwards one connection to `to`, and closes it after the given number of response bytes.
+/// Forwards each connection to `to`, and closes it after the given number of response bytes.
+/// The command asks whether the cluster is encrypted before it begins the download.
 fn cut_after(proxy: &std::net::TcpListener, to: std::net::SocketAddr, most: u64) {
-    let (mut client, _) = proxy.accept().expect("a connection");
-    let mut server = TcpStream::connect(to).expect("a connection");
-    let mut head = [0; 4096];
-    let len = client.read(&mut head).expect("a request");
-    server.write_all(&head[..len]).expect("sent");
-    std::io::copy(&mut server.take(most), &mut client).expect("handed on");
+    for client in proxy.incoming() {
+        let client = client.expect("a connection");
+        let server = TcpStream::connect(to).expect("a connection");
+        let mut asking = client.try_clone().expect("a handle");
+        let mut asked = server.try_clone().expect("a handle");
+        thread::spawn(move || std::io::copy(&mut asking, &mut asked));
+        thread::spawn(move || {
+            // Either side may have closed the connection already.
+            let _ = std::io::copy(&mut (&server).take(most), &mut &client);
+            let _ = client.shutdown(std::net::Shutdown::Both);
+            let _ = server.shutdown(std::net::Shutdown::Both);
+        });
+    }
 }
 
 fn recover(cluster: &Cluster, id: u64, confirm: Option<&str>) -> Output {
