@@ -80,7 +80,7 @@ pub async fn resolve<'s>(
             Err(step) => match findings.next().expect("each step was looked up") {
                 Finding::Hold(hold) => all.push(step.step_for_hold(call, hold)?),
                 Finding::Transaction(which) => {
-                    step.select(call, &transactions[which], &wrong, &mut all)?;
+                    step.select(call, &transactions[which], wrong, &mut all)?;
                     intent::check(fixed, &all[start..], &wrong).await?;
                 }
             },
