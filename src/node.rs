@@ -265,7 +265,6 @@ impl Node {
         config.check()?;
         let tls = config.load_tls()?;
         let (access, profile) = (config.access_rules(), config.profile());
-        config.backup.check_variables()?;
         let memory_budget_bytes = config.memory_budget_bytes();
         if let Some(limit) = profile.memory.filter(|limit| limit.is_too_small()) {
             tracing::warn!("this node {limit}");

@@ -31,7 +31,6 @@ use crate::policy::KeyChoice;
 use crate::repository::{Repository, clusters};
 use crate::scrub::{Scrub, check_periods};
 use crate::standby::Standby;
-use crate::store::s3::Environment;
 use crate::target::Target;
 
 /// Interval at which the threads look for work.
@@ -84,18 +83,6 @@ impl Default for BackupOptions {
 }
 
 impl BackupOptions {
-    /// Checks what a node needs to start. A target or a key file that fails only stops the backups,
-    /// because both can change while the node runs.
-    ///
-    /// # Errors
-    /// If credentials are missing, or a value is invalid.
-    pub fn check_variables(&self) -> Result {
-        if let Some(Location::Bucket { name, .. }) = &self.target {
-            Environment::of_process().client(name, None)?;
-        }
-        Ok(())
-    }
-
     /// Returns the ids of the clusters that have backups in the target. It blocks the thread.
     ///
     /// # Errors
@@ -123,9 +110,6 @@ impl Service {
         let Some(location) = options.target.clone() else {
             return Ok(None);
         };
-        if let Some(warning) = options.key_file.as_deref().and_then(Keys::exposure) {
-            tracing::warn!("{warning}");
-        }
         let stopping = CancellationToken::new();
         let service = Service {
             stop: stopping.clone().drop_guard(),
@@ -209,6 +193,10 @@ struct Worker {
 
 impl Worker {
     fn run(self: &Arc<Worker>, job: Job, location: &Location) {
+        let key_file = self.options.key_file.as_deref();
+        if let (Job::Log, Some(warning)) = (job, key_file.and_then(Keys::exposure)) {
+            tracing::warn!("{warning}");
+        }
         let target = match (Target::open(location), job) {
             // The next round continues the log anyway, and the status must show an outage soon.
             (Ok(target), Job::Log) => target,
@@ -216,7 +204,12 @@ impl Worker {
                 let worker = self.clone();
                 target.with_patience(PATIENCE, move || worker.may_go_on().is_ok())
             }
-            (Err(error), _) => return self.report(job, &Err(error)),
+            // The variables of a bucket are wrong. The node serves anyway, as with any other target that fails.
+            (Err(error), Job::Log) => {
+                let error = Error::Local(format!("{error}. Then restart the node"));
+                return self.report(job, &Err(error));
+            }
+            (Err(_), Job::Full) => return,
         };
         if let (Job::Log, None) = (job, self.source.cluster()) {
             // `quorate init` warns of them. The first round reports a target that fails.

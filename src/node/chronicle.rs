@@ -26,11 +26,11 @@ pub(super) async fn keep(
     loop {
         let (status, failed) = service.failed_checks();
         let now = Instant::now();
-        let (before, gap) = (looked, now - looked);
-        looked = now;
-        if gap > heartbeat + silence_max / 2 {
-            chronicle.note_suspension(before, now);
+        // A shorter delay than a lease cannot have caused an election.
+        if now - looked > heartbeat + silence_max / 2 {
+            chronicle.note_suspension(looked, now);
         }
+        looked = now;
         chronicle.note_leader(&status, now);
         let obstacle = Obstacle::of(&status, failed, now);
         let text = summary_of(&status, obstacle.as_ref());
@@ -139,6 +139,7 @@ impl Obstacle {
 struct Reign {
     term: u64,
     leader: u64,
+    began: Instant,
     last_sign: Instant,
 }
 
@@ -152,6 +153,8 @@ enum Told {
 struct Chronicle {
     started: Instant,
     reign: Option<Reign>,
+    /// The present obstacle, even if no line has named it.
+    obstacle: Option<Obstacle>,
     told: Told,
     /// The beginning of the interruption that the next lines are about.
     failing_since: Option<Instant>,
@@ -164,6 +167,7 @@ impl Chronicle {
         Chronicle {
             started: now,
             reign: None,
+            obstacle: None,
             told: Told::Nothing,
             failing_since: None,
             window_began: now,
@@ -179,8 +183,8 @@ impl Chronicle {
         self.lines_in_window = self.lines_in_window.saturating_add(1);
         if self.lines_in_window == LINES_MAX + 1 {
             tracing::warn!(
-                "this node is interrupted again and again, so it logs no further interruptions for {:.0?}",
-                WINDOW - (now - self.window_began)
+                "this node is interrupted again and again, so it logs no further interruptions for {}",
+                seconds(WINDOW - (now - self.window_began))
             );
         }
         self.lines_in_window <= LINES_MAX
@@ -189,8 +193,8 @@ impl Chronicle {
     fn note_suspension(&mut self, since: Instant, now: Instant) {
         if self.may_complain(now) {
             tracing::warn!(
-                "this node has stood still for {:.1?}: its process was frozen, or got no processor time",
-                now - since
+                "this node has stood still for {}: its process was frozen, or got no processor time",
+                seconds(now - since)
             );
         }
     }
@@ -201,22 +205,26 @@ impl Chronicle {
             return;
         };
         let term = status.term;
+        if let Some(reign) = &mut self.reign
+            && (reign.term, reign.leader) == (term, leader)
+        {
+            reign.last_sign = reign.last_sign.max(last_sign);
+            return;
+        }
         let before = self.reign.replace(Reign {
             term,
             leader,
-            last_sign,
+            began: now,
+            last_sign: now,
         });
-        if before.is_some_and(|before| (before.term, before.leader) == (term, leader)) {
-            return;
-        }
         let name = |id| match id == status.node {
             true => format!("node {id} (this node)"),
             false => format!("node {id}"),
         };
         let succession = before.map(|before| {
             format!(
-                ", {:.1?} after the last sign of {} as the leader of term {}",
-                now - before.last_sign,
+                ", {} after the last sign of {} as the leader of term {}",
+                seconds(now - before.last_sign),
                 name(before.leader),
                 before.term
             )
@@ -231,37 +239,67 @@ impl Chronicle {
     }
 
     fn note_service(&mut self, obstacle: Option<Obstacle>, now: Instant) {
-        let Some(obstacle) = obstacle else {
-            let since = self.failing_since.take();
-            match (std::mem::replace(&mut self.told, Told::Serves), since) {
-                (Told::Serves, _) => {}
-                (Told::Fails(_), Some(since)) => {
-                    tracing::info!("this node serves writes, after {:.1?} without", now - since);
-                }
-                (Told::Nothing | Told::Fails(_), _) => tracing::info!("this node serves writes"),
+        match obstacle {
+            None => self.note_serving(now),
+            // The stop has its own lines.
+            Some(obstacle) if obstacle.cause == ObstacleKind::Stopping => {}
+            Some(obstacle) => self.note_obstacle(obstacle, now),
+        }
+    }
+
+    fn note_serving(&mut self, now: Instant) {
+        self.obstacle = None;
+        match (
+            std::mem::replace(&mut self.told, Told::Serves),
+            self.failing_since.take(),
+        ) {
+            (Told::Serves, _) => {}
+            (Told::Fails(_), Some(since)) => {
+                tracing::info!(
+                    "this node serves writes, after {} without",
+                    seconds(now - since)
+                );
             }
-            return;
+            (Told::Nothing | Told::Fails(_), _) => tracing::info!("this node serves writes"),
+        }
+    }
+
+    fn note_obstacle(&mut self, mut obstacle: Obstacle, now: Instant) {
+        obstacle.since = match &self.obstacle {
+            Some(before) if before.is_like(&obstacle) => before.since,
+            Some(_) => now,
+            // The last contact of a node can still be that with an earlier leader.
+            None => obstacle
+                .since
+                .max(self.reign.map_or(self.started, |reign| reign.began)),
         };
-        let began = obstacle.since.max(self.started);
-        let lasted = now - *self.failing_since.get_or_insert(began);
-        let is_told = matches!(&self.told, Told::Fails(told) if told.is_like(&obstacle));
-        // The stop has its own lines.
-        if is_told
-            || obstacle.cause == ObstacleKind::Stopping
-            || lasted < INTERRUPTION_MIN
-            || !self.may_complain(now)
-        {
+        self.obstacle = Some(obstacle.clone());
+        let is_member = obstacle.cause != ObstacleKind::NoMember;
+        let failing_since = match is_member {
+            true => *self.failing_since.get_or_insert(obstacle.since),
+            false => obstacle.since,
+        };
+        // A node passes through several reasons on its way back, so a further one must last by itself.
+        let since = match &self.told {
+            Told::Fails(told) if told.is_like(&obstacle) => return,
+            Told::Fails(_) => obstacle.since,
+            Told::Nothing | Told::Serves => failing_since,
+        };
+        if now - since < INTERRUPTION_MIN || !self.may_complain(now) {
             return;
         }
-        match obstacle.cause {
-            ObstacleKind::NoMember => tracing::info!("{}", obstacle.why),
-            _ => tracing::warn!(
-                "this node has served no writes for {lasted:.1?}: {}",
-                obstacle.why
-            ),
+        let (lasted, why) = (seconds(now - failing_since), &obstacle.why);
+        if is_member {
+            tracing::warn!("this node has served no writes for {lasted}: {why}");
+        } else {
+            tracing::info!("{why}");
         }
         self.told = Told::Fails(obstacle);
     }
+}
+
+fn seconds(time: Duration) -> String {
+    format!("{:.1} s", time.as_secs_f64())
 }
 
 #[cfg(test)]
@@ -309,13 +347,14 @@ mod tests {
             (10, "900 bytes are left"),
             (10, "80 bytes are left"),
             (10, "no leader"),
+            (2, "it catches up"),
             (9, ""),
         ];
         let expected = [
             "INFO this node serves writes",
-            "WARN this node has served no writes for 500.0ms: 900 bytes are left",
-            "WARN this node has served no writes for 2.0s: no leader",
-            "INFO this node serves writes, after 3.0s without",
+            "WARN this node has served no writes for 0.5 s: 900 bytes are left",
+            "WARN this node has served no writes for 2.5 s: no leader",
+            "INFO this node serves writes, after 3.2 s without",
         ];
         assert_eq!(lines(&phases), expected);
     }

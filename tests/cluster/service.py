@@ -132,7 +132,7 @@ class Watchdog(Case):
         node.process.send_signal(signal.SIGSTOP)
         wait_for("a silence", lambda: node.longest_silence() > WATCHDOG)
         node.process.send_signal(signal.SIGCONT)
-        node.wait_for_line(r"^<4>.* this node has stood still for \d+\.\ds")
+        node.wait_for_line(r"^<4>.* this node has stood still for \d+\.\d s")
 
     def test_a_node_whose_threads_for_requests_hang_sends_no_sign_of_life(self) -> None:
         node = self.node().launch()
@@ -199,6 +199,7 @@ class Watchdog(Case):
         self.form(leader.launch("--log-segment-bytes=1MiB", "--snapshot-log-bytes=32MiB", "--log-keep-bytes=1MiB"))
         for key in range(256):
             request(leader.url, "PUT", f"/v1/kv/{key}", os.urandom(1 << 18).hex())
+        wait_for("a purged log", lambda: re.search(rb"\nquorate_raft_purged_index [1-9]", request(leader.url, "GET", "/metrics")))
         slow_disk = "strace -D -f -qq --seccomp-bpf --output=/dev/null --trace=fsync,fdatasync --inject=fsync,fdatasync:delay_enter=300ms"
         new.launch("--workers=1", "--log-segment-bytes=1MiB", before=slow_disk).wait_for_status("node 2; .* does not belong to a cluster yet")
         self.quorate("node", "add", new.member)
@@ -218,19 +219,29 @@ class Log(Case):
         for node in nodes[1:]:
             node.wait_for_status(rf"node {node.number}, follower of node 1 in term \d+")
         nodes[0].kill()
-        elected = nodes[1].wait_for_line(r"^<6>.* node ([23]) .*leads in term (\d+), \S+ after the last sign of node 1 ")
+        elected = nodes[1].wait_for_line(r"^<6>.* node ([23]) .*leads in term (\d+), \S+ s after the last sign of node 1 ")
         number, term = int(elected[1]), elected[2]
         leader, follower = nodes[number - 1], nodes[4 - number]
         leader.wait_for_status(f"node {number}, leader in term {term}")
         nodes[2].wait_for_line(f"node {number} .*leads in term {term}")
 
         follower.kill()
-        leader.wait_for_line(r"^<4>.* this node has served no writes for \S+: it leads, but no majority answers it")
+        leader.wait_for_line(r"^<4>.* this node has served no writes for \S+ s: it leads, but no majority answers it")
         leader.wait_for_status(".*; serves no writes: it leads, but no majority answers it")
         leader.outlast_watchdog()
         self.assertEqual(leader.log.read_text().count("no majority answers it"), 1)
         follower.launch()
-        leader.wait_for_line(r"no majority answers it(.*\n)+.* this node serves writes, after \d\d+\.\ds without")
+        leader.wait_for_line(r"no majority answers it(.*\n)+.* this node serves writes, after \d\d+\.\d s without")
+
+    def test_a_lone_follower_names_the_nodes_whose_votes_it_lacks(self) -> None:
+        nodes = [self.node(number).launch() for number in (1, 2, 3)]
+        self.form(*nodes)
+        self.quorate("leader", "transfer", "--to", "1")
+        nodes[2].wait_for_status(r"node 3, follower of node 1 in term \d+")
+        nodes[1].kill()
+        nodes[0].kill()
+        for line in ("its last leader, node 1, is silent", "node 1 does not answer", "node 2 does not answer"):
+            nodes[2].wait_for_line(f"^<4>.*{line}")
 
     def test_only_journald_gets_priorities(self) -> None:
         node = self.node()
@@ -311,6 +322,13 @@ class Backups(Case):
         nodes[2].wait_for_line("this node can write backups again")
         self.assertNotIn("could not write", self.status_warnings())
         self.assertEqual(list(self.dir.glob("*/probe*")), [])
+
+    def test_a_node_serves_without_the_credentials_of_its_bucket(self) -> None:
+        node = self.node()
+        unset = " ".join(f"--unset={name}" for name in os.environ if name.startswith("AWS_"))
+        self.form(node.launch("--backup-target=s3://backups/quorate", before=f"env {unset} AWS_ENDPOINT_URL=http://127.0.0.1:{node.etcd_port}"))
+        self.quorate("kv", "put", "a", "1")
+        self.assertRegex(self.status_warnings(), "backups fail: .*AWS_ACCESS_KEY_ID.*restart the node")
 
     def status_warnings(self) -> str:
         command = [BINARY, "--endpoint", self.endpoints, "status"]

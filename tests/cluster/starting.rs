@@ -201,6 +201,12 @@ fn a_leader_reports_once_that_a_follower_is_gone_and_once_that_it_is_back() {
     let leader = cluster.wait_leader(&cluster.ids());
     let gone = cluster.ids().into_iter().find(|id| *id != leader);
     let gone = gone.expect("three nodes");
+    wait_for("the last line of the start", PATIENCE, || {
+        cluster
+            .log(leader)
+            .contains("this node serves writes")
+            .then_some(())
+    });
     let before = cluster.log(leader).lines().count();
     cluster.kill(gone);
     let reported = |says: &str| {

@@ -258,12 +258,19 @@ impl Trial {
         asked.collect()
     }
 
-    /// A voter that fails its trials asks for no votes, so no link would log why the others refuse it.
+    /// A voter that fails its trials asks for no votes, so no link would log why the others refuse it, or that they are gone.
     fn log_refusal(&self, peer: u64, error: Option<&CallError>) {
         match error {
             None => drop(self.refusals.recovered(peer, LANE)),
             Some(error @ CallError::Refused(_)) if self.refusals.is_new(peer, LANE, "refused") => {
                 tracing::warn!(peer, "node {peer} cannot elect this node: {error}");
+            }
+            Some(CallError::Refused(_) | CallError::Unsupported) => {}
+            Some(error) if self.refusals.is_new(peer, LANE, "silent") => {
+                tracing::warn!(
+                    peer,
+                    "node {peer} does not answer, so this node lacks its vote: {error}"
+                );
             }
             Some(_) => {}
         }
