@@ -324,11 +324,11 @@ impl Worker {
         let failure = result.as_ref().err().map(ToString::to_string);
         let mut before = None;
         self.source.update(|status| {
-            before = std::mem::replace(&mut status.standby_failure, failure.clone())
+            before = std::mem::replace(&mut status.standby_failure, failure.clone());
         });
         match (before, failure) {
             (None, Some(why)) => {
-                tracing::warn!("this node could not write backups as the leader: {why}")
+                tracing::warn!("this node could not write backups as the leader: {why}");
             }
             (Some(_), None) => tracing::info!("this node can write backups again"),
             _ => {}

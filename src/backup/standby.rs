@@ -7,7 +7,7 @@ use crate::error::Result;
 use crate::repository::Repository;
 
 /// Pause after a probe that has worked. It is long, because a bucket may keep each version of an object.
-const PAUSE: Duration = Duration::from_secs(3600);
+const PAUSE: Duration = Duration::from_secs(600);
 /// Pause after a probe that has failed, so that the warning ends soon after the repair.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(10);
 

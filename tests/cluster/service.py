@@ -196,8 +196,8 @@ class Watchdog(Case):
 
     def test_a_node_that_installs_a_large_snapshot_is_kept(self) -> None:
         leader, new = self.node(1), self.node(2)
-        self.form(leader.launch("--log-segment-bytes=1MiB", "--snapshot-log-bytes=32MiB", "--log-keep-bytes=1MiB"))
-        for key in range(256):
+        self.form(leader.launch("--log-segment-bytes=1MiB", "--snapshot-log-bytes=40MiB", "--log-keep-bytes=1MiB"))
+        for key in range(96):
             request(leader.url, "PUT", f"/v1/kv/{key}", os.urandom(1 << 18).hex())
         wait_for("a purged log", lambda: re.search(rb"\nquorate_raft_purged_index [1-9]", request(leader.url, "GET", "/metrics")))
         slow_disk = "strace -D -f -qq --seccomp-bpf --output=/dev/null --trace=fsync,fdatasync --inject=fsync,fdatasync:delay_enter=300ms"

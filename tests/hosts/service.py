@@ -101,16 +101,27 @@ class Service(MachinesTest):
         machine.run("systemctl start quorate-rehearsal", status=1)
         wait_for("the reason", lambda: "damaged" in machine.run("journalctl --unit quorate-rehearsal --priority err"))
 
+    def other_release(self, name: str, change: str) -> Path:
+        """Returns the package with another version. `change` is a shell command that runs in the folder with its files."""
+        folder = self.folder / name
+        run("dpkg-deb", "--raw-extract", PACKAGE, folder)
+        run("sh", "-ec", f"sed --in-place 's/^Version: .*/&+{name}/' DEBIAN/control; {change}", cwd=folder)
+        run("dpkg-deb", "-Znone", "--build", folder)
+        return folder.with_suffix(".deb")
+
+    def test_settings_that_were_a_conffile_survive_the_upgrade(self) -> None:
+        (machine,) = self.boot(1)
+        file = "etc/quorate/quorate.toml"
+        earlier = self.other_release("a", f"mkdir etc/quorate; echo '# long' >{file}; echo /{file} >>DEBIAN/conffiles")
+        machine.run(f"{APT} install {upload(machine, earlier)}; echo '# mine' >/etc/quorate/quorate.toml")
+        machine.run(f"{APT} install {upload(machine, self.other_release('b', 'true'))}")
+        self.assertEqual(machine.run("cat /etc/quorate/quorate.toml"), "# mine")
+
     def test_an_upgrade_asks_nothing_and_a_new_installation_starts_the_node_again(self) -> None:
         machine = self.installed()
         machine.run("echo '# mine' >>/etc/quorate/quorate.toml")
         settings, process = machine.run("cat /etc/quorate/quorate.toml"), machine.unit("MainPID")
-        later = self.folder / "later"
-        run("dpkg-deb", "--raw-extract", PACKAGE, later)
-        run("sed", "--in-place", "s/^Version: .*/&+later/", later / "DEBIAN/control")
-        run("sed", "--in-place", "1i # A later release has another comment.", *later.rglob("quorate.toml"))
-        run("dpkg-deb", "-Znone", "--build", later)
-        package = upload(machine, later.with_suffix(".deb"))
+        package = upload(machine, self.other_release("later", "find -name quorate.toml -exec sed --in-place '1i # Another comment.' {} +"))
         self.assertIn("continues to run the old version", machine.run(f"{APT} install {package}"))
         self.assertEqual([machine.run("cat /etc/quorate/quorate.toml"), machine.unit("MainPID")], [settings, process])
 
