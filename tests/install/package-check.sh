@@ -64,8 +64,9 @@ stop() {
   wait "$RUNNING" || status=$?
   RUNNING=
   ((status == 0)) || fail "$1" "$1 ended with exit code $status after SIG$2"
+  # The nodes in the containers of other tests have the same path, but another file.
   for process in /proc/[0-9]*; do
-    [[ $(readlink "$process/exe" 2>/dev/null) != "$PROGRAM" ]] || fail "$1" "process ${process#/proc/} is left after the end of $1"
+    [[ ! $process/exe -ef $PROGRAM ]] || fail "$1" "process ${process#/proc/} is left after the end of $1"
   done
 }
 
