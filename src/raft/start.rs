@@ -85,9 +85,10 @@ pub async fn start(
     let started = Instant::now();
     let space = Space::of_dir(options.space, dir.path());
     let health = PeerHealth::new(Clocks::system(), space, BootHistory::kept(&dir));
-    stage.send_replace("it waits for free disk space");
+    stage.send_replace("it opens its state");
     let state_dir = dir.state_dir();
     let unwritten = blocking::run(move || State::room_needed(&state_dir)).await?;
+    stage.send_replace("it waits for free disk space");
     wait_for_start(&health.space, unwritten).await;
     stage.send_replace("it reads its log");
     let connect = Tcp::new(tls).through(options.laboratory.clone());
