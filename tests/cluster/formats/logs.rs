@@ -60,6 +60,14 @@ fn replay_target(fixture: &Fixture) {
 
 /// Starts a node that has only the log of the directory. Returns its cluster, which is stopped.
 fn replay_directory(fixture: &Fixture) -> Cluster {
+    wait_for("a replay that keeps its journal", PATIENCE, || {
+        try_replay(fixture)
+    })
+}
+
+/// Returns `None` if the node has archived the entry whose digest is known. No setting keeps it from that in cluster version 2, and on
+/// a busy machine it runs for long enough.
+fn try_replay(fixture: &Fixture) -> Option<Cluster> {
     let mut cluster = Cluster::empty();
     let own = cluster.data_dir(1);
     copy(&fixture.node(), &own);
@@ -75,10 +83,13 @@ fn replay_directory(fixture: &Fixture) -> Cluster {
     let [index, digest] = ["index", "digest"].map(|name| backup[name].as_str().expect(name));
     let export = quorate(&["log", "export", "--until", index, "--data-dir"], &own).output();
     let export = export.expect("it runs");
+    if said(&export).contains("the journal is closed up to") {
+        return None;
+    }
     let end = format!("applied up to log index {index}, digest {digest}");
     let is_same = export.status.success() && said(&export).contains(&end);
     assert!(is_same, "not {end:?}: {}", said(&export));
-    cluster
+    Some(cluster)
 }
 
 /// Executes the extra log of a release, whose requests must then be recognized. Returns the running cluster.
