@@ -2,7 +2,7 @@
 //! such a write, it must get this reply. The write would otherwise be executed again, under the key without quotes.
 //!
 //! A reply is kept for a day, so no folder of `tests/formats` can prove this. `tests/api/old_data.rs` stores one.
-//! What the ledger needs is in [`crate::ledger::posting::old_data`].
+//! The rules for old data of the ledger are in [`crate::ledger::posting::old_data`].
 
 use std::sync::atomic::Ordering;
 

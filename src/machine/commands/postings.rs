@@ -211,7 +211,7 @@ fn post<S: Store>(
         fail(&mut results, place, refusal);
         remember_refusal(store, &mut tried, refusal)?;
     }
-    // What is skipped depends on the state, so a repetition cannot find it out again.
+    // The state decides which postings are skipped, so a repetition cannot find that out again.
     let skipped = (0..chain.len()).filter(|place| results[*place] == TransferResult::Skipped);
     if let Some(first) = tried.first_mut() {
         first.note.request = Some(Request {

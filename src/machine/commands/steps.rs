@@ -53,11 +53,11 @@ impl Waiver {
     };
 }
 
-/// What the transaction of a posting adds to the decision about it.
+/// The facts about its transaction on which the decision about a posting depends.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Circumstances {
     pub waiver: Waiver,
-    /// What earlier reversals of the transaction have added to the remainder of the transfer that it refunds.
+    /// The amount that earlier reversals of the transaction have added to the remainder of the transfer that it refunds.
     pub restored: u128,
     /// The source of the amount of a sweep.
     pub source: Source,
