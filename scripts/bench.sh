@@ -3,6 +3,7 @@
 # same loopback interface and file system, and syncs every write on a majority. Prints one table.
 #
 #   scripts/bench.sh [options]
+#   scripts/bench.sh --wide [options]   reports, lists, imports and all other features on one node; `--wide --help` has its options
 #
 #   --against LIST    also measure etcd, zookeeper, postgres (comma-separated), each in the newest release of Debian or conda-forge;
 #                     `tls`, Quorate with TLS and tokens; `bare`, a server that answers every read with the same 256 bytes over HTTP;
@@ -61,6 +62,7 @@
 set -euo pipefail
 # shellcheck source=scripts/lib/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib/lib.sh"
+[[ ${1:-} != --wide ]] || exec "$ROOT/benches/wide/wide.sh" "${@:2}"
 
 CLIENTS='' SECONDS_EACH='' ROUNDS='' TO=leader JSON='' DIR='' AGAINST='' EARLIER='' COST_MAX='' WINDOW=''
 WORKLOADS='' MODE='' IDS=ascending BATCHES='' NODES=''

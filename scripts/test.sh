@@ -269,7 +269,7 @@ area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/l
 area shell 'scripts' '*.sh'
 area 'code for tests' 'fault-lints' '*/fuzzing* */sim/* */mutants*'
 # A record has the command of its step, so a change of this file selects only the steps that it changes.
-area 'the core alone' '' 'README.md CHANGELOG.md LICENSE docs benches/apply benches/soak benches/README.md scripts/bench.sh src/fuzzing.rs
+area 'the core alone' '' 'README.md CHANGELOG.md LICENSE docs benches/apply benches/soak benches/wide benches/README.md scripts/bench.sh src/fuzzing.rs
   scripts/test.sh tests/tidy tests/formats'
 
 # The files of the tests themselves.

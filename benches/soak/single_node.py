@@ -15,7 +15,8 @@ BINARY = sys.argv[1]
 
 
 class SingleNode:
-    def __init__(self, folder: str, port: int) -> None:
+    def __init__(self, folder: str, port: int, node_id: int = 1) -> None:
+        self.node_id = node_id
         self.folder, self.address, self.peer = f"{folder}/{port}", f"127.0.0.1:{port}", f"127.0.0.1:{port + 100}"
         self.env = {"QUORATE_ENDPOINTS": f"http://{self.address}"}
         self.connection = HTTPConnection(self.address, timeout=60)
@@ -23,8 +24,8 @@ class SingleNode:
 
     @contextmanager
     def running(self, *flags: str) -> Iterator[None]:
-        places = ["--data-dir", self.folder, "--listen", self.address, "--peer-listen", self.peer]
-        with subprocess.Popen([BINARY, "serve", "--node-id", "1", "--log", "error", *places, *flags], env={}) as self.process:
+        places = ["--node-id", str(self.node_id), "--data-dir", self.folder, "--listen", self.address, "--peer-listen", self.peer]
+        with subprocess.Popen([BINARY, "serve", "--log", "error", *places, *flags], env={}) as self.process:
             try:
                 self.wait_for("/livez")
                 yield
