@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Measures the memory of `quorate books import` for books with holds, fees, refunds and overdrafts: first with a tenth of the rows, then
-# with all. The larger import and its repetition may take 1.25 times the memory of the smaller one.
+# Measures the memory of the three imports: books with holds, fees, refunds and overdrafts, a batch, and a journal. Each runs first with a
+# tenth of the rows, then with all. The larger import and its repetition may take 1.25 times the memory of the smaller one.
 #
 #   benches/soak/moving-in.sh [ROWS [SMALLER-ROWS]]    by default a million rows
 #

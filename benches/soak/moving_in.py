@@ -1,4 +1,4 @@
-"""The memory of an import of old books: `moving_in.py PROGRAM PORT SMALLER-ROWS ROWS`. benches/soak/moving-in.sh runs it."""
+"""The memory of each import: `moving_in.py PROGRAM PORT SMALLER-ROWS ROWS`. benches/soak/moving-in.sh runs it."""
 
 import json
 import random
@@ -7,7 +7,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -56,10 +56,23 @@ def write_books(folder: Path, rows: int) -> None:
     (folder / "ledgers.csv").write_text("id,asset,scale,time_zone\nusd,USD,2,UTC\n")
 
 
-def peak_of_import(node: SingleNode, folder: Path, label: str) -> int:
-    """Imports the books, and returns the peak of the resident memory in KiB."""
+def write_batch_and_journal(folder: Path, rows: int) -> None:
+    """Writes transfers between the accounts of the books, and a journal with two postings for each transaction."""
+    draw = random.Random(1)
+    with (folder / "batch.csv").open("w") as file:
+        file.write("id,debit_account,credit_account,amount\n")
+        file.writelines(f"{draw.getrandbits(128):032x},bank,fees,1.25\n" for _ in range(rows))
+    with (folder / "journal.csv").open("w") as file:
+        file.write("txnidx,date,description,account,amount,commodity\n")
+        for number in range(rows // 2):
+            head = f"{number},2025-03-{draw.randint(1, 31):02},Shop {number}"
+            file.write(f"{head},expenses:{draw.randrange(50)},1.25,EUR\n{head},assets:bank,-1.25,EUR\n")
+
+
+def peak_of_import(node: SingleNode, folder: Path, arguments: list[str], label: str) -> int:
+    """Runs an import, and returns the peak of the resident memory in KiB."""
     env = node.env | {"QUORATE_TOKEN": node.headers.get("Authorization", "").removeprefix("Bearer "), "TMPDIR": str(folder)}
-    command = [BINARY, "books", "import", str(folder), "--minor-units", "--timeout", "60s", "-o", "json"]
+    command = [BINARY, *arguments, "--timeout", "60s", "-o", "json"]
     begun, peak, on_disk = time.monotonic(), 0, 0
     with subprocess.Popen(command, env=env, stdout=subprocess.PIPE, text=True) as child:
         # The peak in the usage of a child begins with the memory of this process, so only /proc has the true one.
@@ -70,7 +83,7 @@ def peak_of_import(node: SingleNode, folder: Path, label: str) -> int:
                 on_disk = max(on_disk, sum(file.stat().st_size for file in files))
             time.sleep(0.1)
         printed = child.communicate()[0]
-    if child.returncode != 0 or (tally := json.loads(printed))["balances_compared"] != tally["accounts"]:
+    if child.returncode != 0 or (tally := json.loads(printed)).get("balances_compared") != tally.get("accounts"):
         sys.exit(f"FAILED: the import of {label} has ended with {child.returncode}: {printed}")
     print(f"{label}: {time.monotonic() - begun:.0f} s, {peak / 1024:.1f} MiB of memory, {on_disk >> 20} MiB of temporary files", flush=True)
     return peak
@@ -78,18 +91,25 @@ def peak_of_import(node: SingleNode, folder: Path, label: str) -> int:
 
 def main() -> None:
     port, smaller, larger = map(int, sys.argv[2:])
-    peaks = []
+    peaks: defaultdict[str, list[int]] = defaultdict(list)
     with tempfile.TemporaryDirectory(prefix="quorate-moving.") as work:
         for number, rows in enumerate([smaller, larger]):
             folder, node = Path(work) / f"books{number}", SingleNode(work, port + number)
             write_books(folder, rows)
+            write_batch_and_journal(folder, rows)
+            imports = {
+                "books": ["books", "import", str(folder), "--minor-units"],
+                "batch": ["transfer", "batch", str(folder / "batch.csv")],
+                "journal": ["journal", "import", str(folder / "journal.csv")],
+            }
             with node.running():
                 node.form()
-                peaks.append(peak_of_import(node, folder, f"{rows} rows"))
-                if rows == larger:
-                    peaks.append(peak_of_import(node, folder, f"{rows} rows again"))
-    if max(peaks) > GROWTH_MAX * peaks[0]:
-        sys.exit(f"FAILED: the memory has grown by a factor of {max(peaks) / peaks[0]:.2f}")
+                for name, arguments in imports.items():
+                    for again in ["", " again"] if rows == larger else [""]:
+                        peaks[name].append(peak_of_import(node, folder, arguments, f"{name}, {rows} rows{again}"))
+    for name, found in peaks.items():
+        if max(found) > GROWTH_MAX * found[0]:
+            sys.exit(f"FAILED: the memory for {name} has grown by a factor of {max(found) / found[0]:.2f}")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,6 @@
 mod export;
 mod names;
 mod reversals;
-mod spool;
 mod writer;
 
 use clap::Subcommand;

@@ -7,11 +7,12 @@ use std::fmt;
 use quorate_machine::amount::{check_whole, may_group_thousands};
 use quorate_machine::decimal::{self, DecimalError};
 use quorate_machine::id::is_digits;
+use serde::{Deserialize, Serialize};
 
 use super::problem::Remedy;
 
 /// The amount of a transfer.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Amount {
     /// An amount in minor units.
     Minor(u128),
@@ -20,7 +21,7 @@ pub enum Amount {
 }
 
 /// An exact decimal number, zero or greater.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Decimal {
     /// All digits, without the decimal mark.
     digits: u128,
@@ -34,7 +35,7 @@ pub struct Decimal {
     proof: Proof,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 enum Proof {
     /// Its point, or an option of the reader.
     Given,
@@ -142,6 +143,14 @@ impl Amount {
         matches!(self, Amount::Major(decimal) if decimal.text.ends_with(".0"))
     }
 
+    /// Returns true for 0, which is the same in both units.
+    pub fn is_zero(&self) -> bool {
+        matches!(
+            self,
+            Amount::Minor(0) | Amount::Major(Decimal { digits: 0, .. })
+        )
+    }
+
     /// Returns the number of decimal places without trailing zeros.
     pub fn needed_places(&self) -> u8 {
         let Amount::Major(decimal) = self else {
@@ -185,6 +194,12 @@ impl Amount {
             Amount::Minor(units) => Ok(*units),
             Amount::Major(decimal) => decimal.minor(scale),
         }
+    }
+}
+
+impl Default for Amount {
+    fn default() -> Amount {
+        Amount::Minor(0)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::NormalSide;
+use serde::{Deserialize, Serialize};
 
 use super::amount::Amount;
 use super::dated::Dated;
@@ -23,12 +24,24 @@ pub struct Options<'a> {
     pub format: Option<Format>,
     /// Label of the encoding, such as `windows-1252`, for a file that is not UTF-8. A byte-order mark takes precedence.
     pub encoding: Option<&'a str>,
-    /// Set if amounts are in major units, such as `12.50`.
-    pub major_units: bool,
+    /// The unit of the amounts whose column does not name one.
+    pub unit: NamedUnit,
+}
+
+/// The unit that the user has named for the amounts of a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum NamedUnit {
+    /// None, so an amount needs its point unless the scale is 0.
+    #[default]
+    Unnamed,
+    /// The unit of the asset, such as `12.50`.
+    Major,
+    /// Minor units, such as `1250`.
+    Minor,
 }
 
 /// A transfer that was read from a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transfer {
     /// The line on which the transfer begins, counted from 1.
     pub line: usize,
@@ -55,8 +68,26 @@ pub struct Transfer {
     pub position: Option<(u64, u32)>,
 }
 
+impl Transfer {
+    /// Returns the amount of a transfer whose amount is converted already.
+    ///
+    /// # Panics
+    /// If it is still in the unit of the asset.
+    pub fn minor_units(&self) -> u128 {
+        let Amount::Minor(units) = self.amount else {
+            panic!("the amount of {} needs its scale", self.id);
+        };
+        units
+    }
+
+    /// Returns the debit account and the credit account.
+    pub fn accounts(&self) -> [&str; 2] {
+        [&self.debit_account, &self.credit_account]
+    }
+}
+
 /// An account that was read from a file.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
     /// The line on which the account begins, counted from 1.
     pub line: usize,
@@ -85,4 +116,23 @@ pub fn metadata_json(metadata: &BTreeMap<String, String>) -> String {
         true => String::new(),
         false => serde_json::to_string(metadata).expect("a map of strings is JSON"),
     }
+}
+
+/// Returns the length of [`metadata_json`]. Most metadata has nothing to escape, and need not be encoded for that.
+pub fn metadata_len(metadata: &BTreeMap<String, String>) -> usize {
+    let mut len = usize::from(!metadata.is_empty());
+    for (name, value) in metadata {
+        for text in [name, value] {
+            if text
+                .as_bytes()
+                .iter()
+                .any(|byte| matches!(byte, ..0x20 | b'"' | b'\\'))
+            {
+                return metadata_json(metadata).len();
+            }
+            // It has two quotes, and a colon, a comma or the closing brace after it.
+            len += text.len() + 3;
+        }
+    }
+    len
 }

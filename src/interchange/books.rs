@@ -1,7 +1,6 @@
 //! The rows of whole books: ledgers, accounts with their state, and transfers with all steps of a payment. These files come from other
 //! databases too, so they can have the flags and the times that PostgreSQL writes.
 
-mod moment;
 mod old_data;
 #[cfg(test)]
 mod tests;
@@ -17,11 +16,10 @@ use quorate_machine::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use self::moment::Moment;
 use super::amount::Amount;
-use super::row::{Draft, shown};
-pub use super::row::{Row, check_metadata};
-pub use super::stream::RowReader;
+use super::dated::Dated;
+pub use super::row::check_metadata;
+use super::row::{Draft, Row, shown};
 
 /// Names and values.
 pub type Metadata = BTreeMap<String, String>;
@@ -106,9 +104,9 @@ pub struct PostingRow {
     /// The amount once more, which a list of transfers has in the unit of the asset.
     pub decimal_amount: Option<Amount>,
     pub code: Option<u32>,
-    pub date: Option<Moment>,
+    pub date: Option<Dated>,
     /// With its text.
-    pub created_at: Option<(Moment, String)>,
+    pub created_at: Option<(Dated, String)>,
     pub author: Option<String>,
     pub metadata: Metadata,
     /// Set if the row has all its metadata in one field.
@@ -152,28 +150,11 @@ impl Amount {
     /// whole numbers, some programs print those as `1250.0`, and spreadsheets save 12.00 as `12`.
     pub fn lacks_unit(&self, scale: u8) -> bool {
         let is_clear = self.has_point() && !(self.is_whole_float() && scale > 1);
-        scale > 0 && !is_clear && self.minor(self.places()) != Ok(0)
+        scale > 0 && !is_clear && !self.is_zero()
     }
 }
 
 impl<R: Row> Draft<'_, R> {
-    /// Returns the one of `choices` that is called `text`.
-    pub(super) fn choice<T: Copy>(
-        &mut self,
-        name: &str,
-        text: &str,
-        choices: &[T],
-        name_of: fn(T) -> &'static str,
-    ) -> Option<T> {
-        let mut all = choices.iter().copied();
-        let found = all.find(|choice| name_of(*choice).eq_ignore_ascii_case(text));
-        if found.is_none() {
-            let names = Vec::from_iter(choices.iter().copied().map(name_of)).join(", ");
-            self.refuse(format!("{name} {} is none of {names}", shown(text)));
-        }
-        found
-    }
-
     fn yes_or_no(&mut self, name: &str, text: &str) -> bool {
         let is_among = |words: [&str; 3]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
         let is_true = is_among(["true", "t", "1"]);
@@ -183,15 +164,14 @@ impl<R: Row> Draft<'_, R> {
         is_true
     }
 
-    fn moment(&mut self, name: &str, text: &str) -> Option<Moment> {
-        let moment = Moment::parse(text);
-        if moment.is_none() {
-            self.refuse(format!(
-                "{name} {} is neither a day such as 2026-01-31 nor a time such as 2026-01-31T09:30:00Z",
-                shown(text)
-            ));
-        }
-        moment
+    /// Returns the `parsed` value of `text`, or adds the problem that it is not as `wanted`.
+    fn expect<T>(&mut self, name: &str, text: &str, parsed: Option<T>, wanted: &str) -> Option<T> {
+        self.accept(parsed.ok_or_else(|| format!("{name} {} is {wanted}", shown(text))))
+    }
+
+    fn moment(&mut self, name: &str, text: &str) -> Option<Dated> {
+        let wanted = "neither a day such as 2026-01-31 nor a time such as 2026-01-31T09:30:00Z";
+        self.expect(name, text, Dated::parse(text), wanted)
     }
 
     /// Parses the id of a transfer, or of a posting such as `o77/2`.
@@ -227,57 +207,37 @@ impl Row for LedgerRow {
         "transfer_rows",
     ];
     const NEEDED: &'static [&'static str] = &["id", "asset", "scale"];
-    const EXPORTED: &'static [&'static str] = &[];
 
-    fn new(line: usize) -> LedgerRow {
-        LedgerRow {
-            line,
-            ..LedgerRow::default()
-        }
+    fn line_mut(&mut self) -> &mut usize {
+        &mut self.line
     }
 
     fn set(draft: &mut Draft<'_, LedgerRow>, name: &'static str, text: &str) {
-        let wanted = match name {
-            "id" => {
-                draft.row.id = draft.id(name, text);
-                None
-            }
+        match name {
+            "id" => draft.row.id = draft.id(name, text),
             "asset" => {
-                draft.row.asset = text.to_owned();
-                (!is_asset(text.as_bytes()))
-                    .then(|| format!("1 to {ASSET_LEN_MAX} letters, digits or . _ -"))
+                let asset = is_asset(text.as_bytes()).then(|| text.to_owned());
+                let wanted = format!("not 1 to {ASSET_LEN_MAX} letters, digits or . _ -");
+                draft.row.asset = draft.expect(name, text, asset, &wanted).unwrap_or_default();
             }
             "scale" => {
-                draft.row.scale = draft.number(name, text).unwrap_or_default();
-                (draft.row.scale > SCALE_MAX).then(|| format!("a number from 0 to {SCALE_MAX}"))
+                let scale = draft.number(name, text).unwrap_or_default();
+                let scale = (scale <= SCALE_MAX).then_some(scale);
+                let wanted = format!("not a number from 0 to {SCALE_MAX}");
+                draft.row.scale = draft.expect(name, text, scale, &wanted).unwrap_or_default();
             }
-            "account_rows" => {
-                draft.row.account_rows = draft.number(name, text).unwrap_or_default();
-                None
-            }
+            "account_rows" => draft.row.account_rows = draft.number(name, text).unwrap_or_default(),
             "transfer_rows" => {
-                draft.row.transfer_rows = draft.number(name, text).unwrap_or_default();
-                None
+                draft.row.transfer_rows = draft.number(name, text).unwrap_or_default()
             }
             "time_zone" => {
-                draft.row.time_zone = Zone::parse(text);
-                draft
-                    .row
-                    .time_zone
-                    .is_none()
-                    .then(|| "a time zone such as Europe/Berlin".to_owned())
+                let wanted = "not a time zone such as Europe/Berlin";
+                draft.row.time_zone = draft.expect(name, text, Zone::parse(text), wanted);
             }
             _ => {
-                draft.row.closed_before = Day::parse(text);
-                draft
-                    .row
-                    .closed_before
-                    .is_none()
-                    .then(|| "a day such as 2026-02-01".to_owned())
+                let wanted = "not a day such as 2026-02-01";
+                draft.row.closed_before = draft.expect(name, text, Day::parse(text), wanted);
             }
-        };
-        if let Some(wanted) = wanted {
-            draft.refuse(format!("{name} {} is not {wanted}", shown(text)));
         }
     }
 }
@@ -302,13 +262,9 @@ impl Row for AccountRow {
         "metadata",
     ];
     const NEEDED: &'static [&'static str] = &["id", "ledger"];
-    const EXPORTED: &'static [&'static str] = &[];
 
-    fn new(line: usize) -> AccountRow {
-        AccountRow {
-            line,
-            ..AccountRow::default()
-        }
+    fn line_mut(&mut self) -> &mut usize {
+        &mut self.line
     }
 
     fn set(draft: &mut Draft<'_, AccountRow>, name: &'static str, text: &str) {
@@ -359,9 +315,7 @@ impl Row for AccountRow {
     }
 
     fn check(draft: &mut Draft<'_, AccountRow>) {
-        if let Err(why) = check_metadata(&draft.row.metadata) {
-            draft.refuse(why);
-        }
+        draft.accept(check_metadata(&draft.row.metadata));
     }
 }
 
@@ -404,11 +358,8 @@ impl Row for PostingRow {
     /// A list of transfers has these too. They describe only the log.
     const EXPORTED: &'static [&'static str] = &["of_id", "linked", "seq", "balances_after"];
 
-    fn new(line: usize) -> PostingRow {
-        PostingRow {
-            line,
-            ..PostingRow::default()
-        }
+    fn line_mut(&mut self) -> &mut usize {
+        &mut self.line
     }
 
     fn set(draft: &mut Draft<'_, PostingRow>, name: &'static str, text: &str) {
@@ -451,8 +402,8 @@ impl Row for PostingRow {
                     .map(|moment| (moment, text.to_owned()))
             }
             "expires_at" => match draft.moment(name, text) {
-                Some(Moment::Instant(time_ns)) => draft.row.expires_ns = Some(time_ns),
-                Some(Moment::Day(_)) => draft.refuse(format!(
+                Some(Dated::Moment(time_ns)) => draft.row.expires_ns = Some(time_ns),
+                Some(Dated::Day(_)) => draft.refuse(format!(
                     "{name} {} lacks a time with its offset from UTC, as in 2026-01-31T09:30:00Z",
                     shown(text)
                 )),

@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use quorate_machine::calendar::parse_time;
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
+use serde::{Deserialize, Serialize};
 
 /// The name of the date in metadata.
 const DATE: &str = "date";
 
 /// What a row says about the day on which it counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Dated {
-    /// Its field `date`.
+    /// A day, or a local time on this day.
     Day(Day),
-    /// Its field `created_at`, in nanoseconds since 1970.
+    /// A time with an offset from UTC, in nanoseconds since 1970.
     Moment(u64),
 }
 
@@ -45,6 +46,38 @@ impl Dated {
                 )),
             },
         }
+    }
+
+    /// Parses `2026-01-31`, optionally with a time such as `09:30` or `09:30:00.25`, and an offset such as `Z`, `+01` or `-05:30`, as
+    /// databases and spreadsheets write them. Any other order than that of ISO 8601 is ambiguous.
+    pub(super) fn parse(text: &str) -> Option<Dated> {
+        let (day, rest) = text.split_at_checked("2026-01-31".len())?;
+        let day = Day::parse(day)?;
+        if rest.is_empty() {
+            return Some(Dated::Day(day));
+        }
+        let rest = rest.strip_prefix(['T', ' '])?;
+        let time_len = rest.find(|c: char| !matches!(c, '0'..='9' | ':' | '.'));
+        let (time, offset) = rest.split_at(time_len.unwrap_or(rest.len()));
+        let seconds = if time.len() == "09:30".len() {
+            ":00"
+        } else {
+            ""
+        };
+        let offset = match offset.trim_start() {
+            "" => {
+                return parse_time(&format!("2000-01-01T{time}{seconds}Z"))
+                    .and(Some(Dated::Day(day)));
+            }
+            "Z" | "UTC" => "Z".to_owned(),
+            hours if hours.len() == "+01".len() => format!("{hours}:00"),
+            digits if digits.len() == "+0100".len() => {
+                let (hours, minutes) = digits.split_at_checked("+01".len())?;
+                format!("{hours}:{minutes}")
+            }
+            offset => offset.to_owned(),
+        };
+        parse_time(&format!("{day}T{time}{seconds}{offset}")).map(Dated::Moment)
     }
 
     /// Returns the day in a ledger with this time zone.

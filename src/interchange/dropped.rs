@@ -29,13 +29,9 @@ impl Dropped {
 
     /// Returns the warning for a file of accounts.
     pub fn of_accounts(&self) -> Option<String> {
-        self.warning(", so a new account begins today, without a balance")
-    }
-
-    fn warning(&self, consequence: &str) -> Option<String> {
         let names = Vec::from_iter(self.0.iter().copied()).join(", ");
         (!names.is_empty()).then(|| {
-            format!("the values of {names} are not kept{consequence}. `quorate books import` moves old books whole")
+            format!("the values of {names} are not kept, so a new account begins today, without a balance. `quorate books import` moves old books whole")
         })
     }
 }

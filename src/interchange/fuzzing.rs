@@ -2,10 +2,7 @@
 
 use quorate_machine::fuzzing::FuzzTarget;
 
-use super::{
-    Amount, Format, Options, Transfer, metadata_json, read_transfers,
-    read_transfers_in_minor_units, record,
-};
+use super::{Amount, Format, NamedUnit, Options, Transfer, metadata_json, read_transfers, record};
 
 /// The fuzz targets of this crate.
 pub const READERS: &[FuzzTarget] = &[
@@ -42,14 +39,13 @@ fn file(bytes: &[u8], format: Format) {
     let options = Options {
         format: (first & 1 == 0).then_some(format),
         encoding: ENCODINGS[usize::from(first >> 1 & 7)],
-        major_units: first & 16 != 0,
+        unit: match (first & 32, first & 16) {
+            (0, _) => NamedUnit::Minor,
+            (_, 0) => NamedUnit::Unnamed,
+            _ => NamedUnit::Major,
+        },
     };
-    let read = if first & 32 == 0 {
-        read_transfers_in_minor_units
-    } else {
-        read_transfers
-    };
-    let Ok(transfers) = read(bytes, &options) else {
+    let Ok(transfers) = read_transfers(bytes, &options) else {
         return;
     };
     for transfer in &transfers {
@@ -64,7 +60,11 @@ fn file(bytes: &[u8], format: Format) {
     {
         return;
     }
-    let again = read_transfers_in_minor_units(written(&transfers).as_bytes(), &Options::default());
+    let in_minor_units = Options {
+        unit: NamedUnit::Minor,
+        ..Options::default()
+    };
+    let again = read_transfers(written(&transfers).as_bytes(), &in_minor_units);
     let again = again.expect("a written file can be read");
     let plain = |transfers: Vec<Transfer>| -> Vec<Transfer> {
         let plain = |transfer| Transfer {

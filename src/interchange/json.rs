@@ -6,31 +6,30 @@ use serde_json::value::RawValue;
 
 use super::object::{Object, reason};
 use super::problem::Problem;
-use super::row::{Draft, Field, Found, Row, fields, shown};
+use super::row::{Draft, Field, Found, Row, field, shown};
 use super::text::{Piece, line_ends};
 
 const ONE_ARRAY: &str = "the file is one JSON array. Write one object on each line, without [ ] and commas between them";
 
-/// Reads the objects in `text`, such as transfers, and adds the results to `found`.
-pub fn read_all<R: Row>(text: &str, found: &mut Found<R>) {
-    read_rows(Piece::whole(text), found);
-}
-
-/// Reads the objects in `piece`. Returns the beginning of one that the next piece continues, or `None` if the rest of the file cannot be read.
-pub fn read_rows<'t, R: Row>(piece: Piece<'t>, found: &mut Found<R>) -> Option<Piece<'t>> {
+/// Adds the objects in `piece` to `rows`. Returns the beginning of one that the next piece continues, or `None` if the rest of the file cannot be read.
+pub fn read_rows<'t, R: Row>(
+    piece: Piece<'t>,
+    found: &mut Found,
+    rows: &mut Vec<R>,
+) -> Option<Piece<'t>> {
     let text = piece.text;
     let mut objects = serde_json::Deserializer::from_str(text).into_iter::<Object<&RawValue>>();
     let (mut line, mut counted) = (piece.line, 0);
     loop {
         let rest = text[objects.byte_offset()..].trim_start();
         let start = text.len() - rest.len();
-        line += line_ends(&text.as_bytes()[counted..start]);
+        line += line_ends(&text[counted..start]);
         let is_first = objects.byte_offset() == 0;
         counted = start;
         let detail = match objects.next() {
             None => return Some(piece.rest("", line)),
             Some(Ok(object)) => {
-                add_row(line, &object, found);
+                rows.extend(read_row(line, &object, found));
                 continue;
             }
             Some(Err(_)) if is_first && rest.starts_with('[') => ONE_ARRAY.to_owned(),
@@ -47,12 +46,11 @@ pub fn read_rows<'t, R: Row>(piece: Piece<'t>, found: &mut Found<R>) -> Option<P
     }
 }
 
-fn add_row<R: Row>(line: usize, object: &Object<&RawValue>, found: &mut Found<R>) {
-    let mut draft = Draft::<R>::new(line, found.major_units, &mut found.wrong);
+fn read_row<R: Row>(line: usize, object: &Object<&RawValue>, found: &mut Found) -> Option<R> {
+    let mut draft = Draft::<R>::new(line, found);
     let mut seen = HashSet::new();
-    let fields = fields::<R>(object.0.iter().map(|(name, _)| name));
-    for ((name, value), field) in object.0.iter().zip(fields) {
-        let Some(field) = field else {
+    for (name, value) in &object.0 {
+        let Some(field) = field::<R>(name) else {
             let name = shown(name);
             draft.refuse(format!("unknown field {name}. Valid fields: {}", R::VALID));
             continue;
@@ -60,14 +58,12 @@ fn add_row<R: Row>(line: usize, object: &Object<&RawValue>, found: &mut Found<R>
         if field.is_read() && !seen.insert(field.clone()) {
             draft.refuse(format!("the field {} is given twice", shown(name)));
         }
-        match (text_of(&field, value.get()), &field) {
-            (Ok(Some(text)), Field::Exported(name)) => found.dropped.add(name, &text),
-            (Ok(Some(text)), _) => draft.set(&field, &text),
-            (Ok(None), _) => {}
-            (Err(why), _) => draft.refuse(format!("{name} {why}")),
+        match text_of(&field, value.get()) {
+            Ok(text) => draft.set(&field, &text.unwrap_or_default()),
+            Err(why) => draft.refuse(format!("{name} {why}")),
         }
     }
-    found.rows.extend(draft.finish());
+    draft.finish()
 }
 
 /// Converts a JSON value to the text that a CSV file would contain. Returns `None` for `null`.

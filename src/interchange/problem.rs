@@ -7,7 +7,7 @@ use std::fmt;
 pub enum Remedy {
     /// Set [`Options::encoding`](crate::Options::encoding) to this label or a similar one.
     Encoding(&'static str),
-    /// Set [`Options::major_units`](crate::Options::major_units).
+    /// Set [`Options::unit`](crate::Options::unit) to that of the asset.
     MajorUnits,
 }
 
@@ -30,6 +30,12 @@ impl Problem {
             detail: detail.into(),
             remedy: None,
         }
+    }
+
+    /// Adds the option that may solve the problem.
+    pub(super) fn or_else(self, remedy: impl Into<Option<Remedy>>) -> Problem {
+        let remedy = remedy.into();
+        Problem { remedy, ..self }
     }
 }
 
@@ -55,6 +61,11 @@ impl Unreadable {
         if self.problems.len() < LISTED_MAX {
             self.problems.push(problem);
         }
+    }
+
+    /// Adds the problem of `line`, if it has one. Otherwise, returns its value.
+    pub fn note<T>(&mut self, line: usize, result: Result<T, String>) -> Option<T> {
+        result.map_err(|why| self.add(Problem::new(line, why))).ok()
     }
 
     /// Returns `value` if there was no problem, and the problems as an error otherwise.

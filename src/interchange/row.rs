@@ -7,7 +7,7 @@ use quorate_machine::{
 };
 
 use super::amount::Amount;
-use super::api::metadata_json;
+use super::api::{NamedUnit, metadata_len};
 use super::dropped::Dropped;
 use super::object::Object;
 use super::problem::{Problem, Remedy, Unreadable};
@@ -34,28 +34,29 @@ impl Field {
     }
 }
 
-/// What a reader has found in a file so far.
-pub struct Found<R> {
-    pub rows: Vec<R>,
+/// The findings of a reader in a file so far, beside its rows.
+#[derive(Default)]
+pub struct Found {
     pub wrong: Unreadable,
     pub dropped: Dropped,
-    /// Set if amounts are in major units.
-    pub major_units: bool,
+    unit: NamedUnit,
+    /// The problem of the file, as long as each of its amounts looks like a whole float.
+    pub unclear_unit: Option<Problem>,
+    is_unit_clear: bool,
 }
 
-impl<R> Found<R> {
-    pub fn new(major_units: bool) -> Found<R> {
+impl Found {
+    pub fn new(unit: NamedUnit) -> Found {
         Found {
-            rows: Vec::new(),
-            wrong: Unreadable::default(),
-            dropped: Dropped::default(),
-            major_units,
+            unit,
+            is_unit_clear: unit != NamedUnit::Unnamed,
+            ..Found::default()
         }
     }
 }
 
 /// A kind of object that a file can contain.
-pub trait Row: Sized {
+pub trait Row: Default {
     /// The names of all fields of a new object, for error messages.
     const VALID: &'static str;
     /// The names of all fields that are read.
@@ -63,15 +64,17 @@ pub trait Row: Sized {
     /// The names of the required fields.
     const NEEDED: &'static [&'static str];
     /// The names of fields that only exports contain. They can be objects.
-    const EXPORTED: &'static [&'static str];
+    const EXPORTED: &'static [&'static str] = &[];
+    /// Set if programs write such a CSV file, so that a last row without its line end shows a cut.
+    const NEEDS_LINE_END: bool = true;
 
     /// Returns the required field whose place the field `name` can take.
     fn stands_for(name: &'static str) -> &'static str {
         name
     }
 
-    /// Returns an object without values, which begins on line `line`.
-    fn new(line: usize) -> Self;
+    /// Returns the place for the line on which the object begins.
+    fn line_mut(&mut self) -> &mut usize;
 
     /// Parses `text` and sets the field `name` of `draft` to the result. `text` is not empty.
     fn set(draft: &mut Draft<'_, Self>, name: &'static str, text: &str);
@@ -88,14 +91,13 @@ pub trait Row: Sized {
     fn check(_draft: &mut Draft<'_, Self>) {}
 }
 
-/// Returns the field of `R` for each of the `names` in a heading or an object.
-pub fn fields<'a, R: Row>(names: impl Iterator<Item = &'a String>) -> Vec<Option<Field>> {
-    names.map(|name| field::<R>(name)).collect()
-}
-
 /// Returns the field of `R` that is called `name`. Ignores spaces, hyphens, underscores and letter case, except in the name of a
 /// metadata entry.
 pub fn field<R: Row>(name: &str) -> Option<Field> {
+    // JSON Lines repeat their names in each row, and nearly all are exact.
+    if let Some(known) = R::FIELDS.iter().find(|known| **known == name) {
+        return Some(Field::Named(known));
+    }
     let mut name = name.trim();
     if let Some((group, rest)) = name.split_once('.') {
         let is_group = |known| R::FIELDS.contains(&known) && is_same(group, known);
@@ -137,27 +139,46 @@ fn letters(name: &str) -> impl Iterator<Item = char> {
 /// An object whose fields are still being read.
 pub struct Draft<'a, R> {
     pub(super) row: R,
-    major_units: bool,
     /// The values that only [`Row::check`] can read, because they depend on other fields.
     deferred: Vec<(&'static str, String)>,
     line: usize,
     /// The fields that have a value.
-    found: Vec<&'static str>,
+    given: Vec<&'static str>,
     is_good: bool,
-    wrong: &'a mut Unreadable,
+    pub(super) found: &'a mut Found,
 }
 
 impl<'a, R: Row> Draft<'a, R> {
-    /// Starts an object that begins on line `line`. Its problems are added to `wrong`.
-    pub fn new(line: usize, major_units: bool, wrong: &'a mut Unreadable) -> Draft<'a, R> {
+    /// Starts an object that begins on line `line`. Its problems are added to `found`.
+    pub fn new(line: usize, found: &'a mut Found) -> Draft<'a, R> {
+        let mut row = R::default();
+        *row.line_mut() = line;
         Draft {
-            row: R::new(line),
-            major_units,
+            row,
             deferred: Vec::new(),
             line,
-            found: Vec::with_capacity(R::FIELDS.len()),
+            given: Vec::with_capacity(R::FIELDS.len()),
             is_good: true,
-            wrong,
+            found,
+        }
+    }
+
+    /// Returns the unit that the user has named for the file.
+    pub(super) fn unit(&self) -> NamedUnit {
+        self.found.unit
+    }
+
+    /// Notes the `text` of an amount in the column `name` that only its form gives a unit. Some programs save minor units as
+    /// `1250.0`, so a file needs one amount of another form.
+    pub(super) fn note_form(&mut self, name: &str, text: &str) {
+        let found = &mut *self.found;
+        if found.is_unit_clear || !text.ends_with(".0") {
+            (found.is_unit_clear, found.unclear_unit) = (true, None);
+        } else if found.unclear_unit.is_none() {
+            let detail = format!(
+                "every {name} ends in .0, so the unit is unclear: write \"{text}0\", or call the column {name}_minor"
+            );
+            found.unclear_unit = Some(Problem::new(self.line, detail).or_else(Remedy::MajorUnits));
         }
     }
 
@@ -177,30 +198,43 @@ impl<'a, R: Row> Draft<'a, R> {
         Some(self.deferred.swap_remove(place).1)
     }
 
+    /// Takes the kept value whose field comes first in [`Row::FIELDS`].
+    pub(super) fn first_deferred(&mut self) -> Option<(&'static str, String)> {
+        let place = |name| R::FIELDS.iter().position(|known| *known == name);
+        self.deferred.drain(..).min_by_key(|(name, _)| place(*name))
+    }
+
     fn refuse_with(&mut self, detail: impl Into<String>, remedy: Option<Remedy>) {
         self.is_good = false;
-        self.wrong.add(Problem {
-            remedy,
-            ..Problem::new(self.line, detail)
-        });
+        let problem = Problem::new(self.line, detail).or_else(remedy);
+        self.found.wrong.add(problem);
+    }
+
+    /// Returns the value in `result`, or adds its problem.
+    pub(super) fn accept<T>(&mut self, result: Result<T, String>) -> Option<T> {
+        result.map_err(|why| self.refuse(why)).ok()
     }
 
     /// Parses `value` and sets the field to the result. An empty string counts as no value.
     pub fn set(&mut self, field: &Field, value: &str) {
         match field {
-            Field::Named(name) if !value.trim().is_empty() => {
-                self.found.push(R::stands_for(name));
-                R::set(self, name, value.trim());
+            Field::Named(name) => {
+                let text = value.trim();
+                if !text.is_empty() {
+                    self.given.push(R::stands_for(name));
+                    R::set(self, name, text);
+                }
             }
+            Field::Exported(name) => self.found.dropped.add(name, value),
             Field::MetadataOf(name) if !value.is_empty() => R::add_metadata(self, name, value),
-            _ => {}
+            Field::MetadataOf(_) => {}
         }
     }
 
     /// Returns the object. Returns `None` if a value is wrong or missing.
     pub fn finish(mut self) -> Option<R> {
         let mut missing = R::NEEDED.to_vec();
-        missing.retain(|name| !self.found.contains(name) && self.row.needs(name));
+        missing.retain(|name| !self.given.contains(name) && self.row.needs(name));
         if self.is_good && !missing.is_empty() {
             self.refuse(format!("no {}", missing.join(", no ")));
         }
@@ -242,7 +276,7 @@ impl<'a, R: Row> Draft<'a, R> {
 
     /// Parses an amount. Adds a problem and returns `None` if it is not valid.
     pub(super) fn amount(&mut self, name: &str, text: &str) -> Option<Amount> {
-        self.amount_in(name, text, self.major_units)
+        self.amount_in(name, text, self.unit() != NamedUnit::Minor)
     }
 
     /// Does the same for a field whose name says whether it is in `major_units`.
@@ -297,6 +331,23 @@ impl<'a, R: Row> Draft<'a, R> {
         }
     }
 
+    /// Returns the one of `choices` that is called `text`.
+    pub(super) fn choice<T: Copy>(
+        &mut self,
+        name: &str,
+        text: &str,
+        choices: &[T],
+        name_of: fn(T) -> &'static str,
+    ) -> Option<T> {
+        let mut all = choices.iter().copied();
+        let found = all.find(|choice| name_of(*choice).eq_ignore_ascii_case(text));
+        if found.is_none() {
+            let names = Vec::from_iter(choices.iter().copied().map(name_of)).join(", ");
+            self.refuse(format!("{name} {} is none of {names}", shown(text)));
+        }
+        found
+    }
+
     /// Parses `true` or `false`. Adds a problem if the text is neither.
     pub(super) fn flag(&mut self, name: &str, text: &str) -> bool {
         let is_true = text.eq_ignore_ascii_case("true");
@@ -323,7 +374,7 @@ pub fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), String>
     for (have, max, what) in [
         (metadata.len(), METADATA_PAIRS_MAX, "metadata entries"),
         (
-            metadata_json(metadata).len(),
+            metadata_len(metadata),
             METADATA_LEN_MAX,
             "bytes of metadata",
         ),

@@ -2,138 +2,94 @@
 
 use std::io::{self, Read};
 
-use encoding_rs::{Decoder, DecoderResult};
-
 use super::api::{Format, Options};
 use super::json;
 use super::problem::{Problem, Unreadable};
 use super::row::{Found, Row};
 use super::table::{self, Heading};
-use super::text::{Piece, encoding_of, format_of, line_ends, malformed};
+use super::text::{Piece, TextDecoder, format_of, line_ends};
 
 /// Number of bytes that are read at once.
 const PIECE_BYTES: u64 = 256 << 10;
 /// Maximum length of a row. All values of a valid row together are far shorter.
 const ROW_BYTES_MAX: usize = 1 << 20;
 
-/// Reads the rows of the type `R` from a file.
-pub struct RowReader<'o, R, I> {
-    input: I,
-    options: Options<'o>,
-    decoder: Option<Decoder>,
+/// Reads the rows of a file.
+pub struct RowReader<'a> {
+    input: Box<dyn Read + 'a>,
+    /// `None` once the rest of the file cannot be read, or all its rows are.
+    decoder: Option<TextDecoder>,
+    format: Format,
     heading: Option<Heading>,
     /// The decoded text after the last row, and the number of its first line.
     text: String,
     line: usize,
-    found: Found<R>,
-    is_done: bool,
-    is_blank: bool,
+    /// Set if the file ends with `text`.
+    is_last: bool,
+    has_values: bool,
+    bytes_read: u64,
+    pub(super) found: Found,
 }
 
-impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
-    /// Begins to read `input`.
-    pub fn new(input: I, options: Options<'o>) -> RowReader<'o, R, I> {
-        RowReader {
-            input,
-            options,
-            decoder: None,
-            heading: None,
-            text: String::new(),
-            line: 1,
-            found: Found::new(options.major_units),
-            is_done: false,
-            is_blank: true,
-        }
-    }
-
-    /// Returns the next readable rows, or `None` at the end. [`RowReader::problems`] has the others.
+impl<'a> RowReader<'a> {
+    /// Reads the beginning of `input`.
     ///
     /// # Errors
     /// If the input fails.
-    pub fn next_rows(&mut self) -> io::Result<Option<Vec<R>>> {
-        if self.is_done {
+    pub fn new(input: impl Read + 'a, options: Options<'_>) -> io::Result<RowReader<'a>> {
+        let (mut found, decoder) = (Found::new(options.unit), TextDecoder::new(options.encoding));
+        let mut reader = RowReader {
+            input: Box::new(input),
+            decoder: decoder.map_err(|problem| found.wrong.add(problem)).ok(),
+            format: Format::Csv,
+            heading: None,
+            text: String::new(),
+            line: 1,
+            is_last: false,
+            has_values: false,
+            bytes_read: 0,
+            found,
+        };
+        reader.read_piece()?;
+        reader.format = options.format.unwrap_or_else(|| format_of(&reader.text));
+        Ok(reader)
+    }
+
+    /// Returns the next readable rows, or `None` at the end. [`RowReader::finish`] reports the others.
+    ///
+    /// # Errors
+    /// If the input fails.
+    pub fn next_rows<R: Row>(&mut self) -> io::Result<Option<Vec<R>>> {
+        let format = self.format;
+        self.next_with(
+            R::NEEDS_LINE_END,
+            |piece, heading, found, rows| match format {
+                Format::Jsonl => json::read_rows(piece, found, rows),
+                Format::Csv => table::read_rows(piece, heading, found, rows),
+            },
+        )
+    }
+
+    /// Does the same with `parse`, which gets whole lines. It returns the beginning of a row that the next piece continues, or `None` if
+    /// the rest of the file cannot be read.
+    pub(super) fn next_with<R>(
+        &mut self,
+        needs_line_end: bool,
+        parse: impl for<'t> FnOnce(
+            Piece<'t>,
+            &mut Option<Heading>,
+            &mut Found,
+            &mut Vec<R>,
+        ) -> Option<Piece<'t>>,
+    ) -> io::Result<Option<Vec<R>>> {
+        if self.decoder.is_none() {
             return Ok(None);
         }
-        let mut bytes = Vec::new();
-        let len = self
-            .input
-            .by_ref()
-            .take(PIECE_BYTES)
-            .read_to_end(&mut bytes)?;
-        let is_last = (len as u64) < PIECE_BYTES;
-        self.is_done = match self.decode(&bytes, is_last) {
-            Ok(()) => self.parse(is_last).is_none() || is_last,
-            Err(problem) => {
-                self.found.wrong.add(problem);
-                true
+        let (mut rows, mut cut) = (Vec::new(), None);
+        if self.is_last {
+            if needs_line_end && self.format == Format::Csv {
+                cut = table::check_end(&self.text, self.line).err();
             }
-        };
-        self.is_blank &=
-            self.heading.is_none() && self.found.rows.is_empty() && self.found.wrong.count == 0;
-        Ok(Some(std::mem::take(&mut self.found.rows)))
-    }
-
-    /// Returns true if the file has had neither a row nor a heading so far.
-    pub fn is_blank(&self) -> bool {
-        self.is_blank
-    }
-
-    /// Returns the problems of the rows so far. The caller can add its own.
-    pub fn problems(&mut self) -> &mut Unreadable {
-        &mut self.found.wrong
-    }
-
-    /// Returns the source of the bytes.
-    pub fn input(&self) -> &I {
-        &self.input
-    }
-
-    /// Appends the text of `bytes`.
-    fn decode(&mut self, mut bytes: &[u8], is_last: bool) -> Result<(), Problem> {
-        if self.text.len() > ROW_BYTES_MAX {
-            let blank = &self.text[..self.text.len() - self.text.trim_start().len()];
-            let detail =
-                "the row is longer than 1 MiB: a quote is not closed, or the line ends are missing";
-            return Err(Problem::new(
-                self.line + line_ends(blank.as_bytes()),
-                detail,
-            ));
-        }
-        let decoder = match &mut self.decoder {
-            Some(decoder) => decoder,
-            empty => {
-                let (encoding, rest) = encoding_of(bytes, self.options.encoding)?;
-                bytes = rest;
-                empty.insert(encoding.new_decoder_without_bom_handling())
-            }
-        };
-        let room = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
-        self.text.reserve(room.expect("a piece is short"));
-        match decoder.decode_to_string_without_replacement(bytes, &mut self.text, is_last) {
-            (DecoderResult::InputEmpty, _) => Ok(()),
-            (DecoderResult::Malformed(len, after), read) => {
-                let place = read.saturating_sub(usize::from(len + after));
-                let line = self.line + line_ends(self.text.as_bytes());
-                let byte = bytes.get(place).copied().unwrap_or_default();
-                Err(malformed(decoder.encoding(), line, byte))
-            }
-            (DecoderResult::OutputFull, _) => {
-                unreachable!("the text has room for the longest result")
-            }
-        }
-    }
-
-    /// Reads the rows in the whole lines of the text, and removes them. Returns `None` if the rest of the file cannot be read.
-    fn parse(&mut self, is_last: bool) -> Option<()> {
-        let format = *self
-            .options
-            .format
-            .get_or_insert_with(|| format_of(&self.text));
-        let mut cut = None;
-        if is_last {
-            cut = table::check_end(&self.text, self.line)
-                .err()
-                .filter(|_| format == Format::Csv);
             self.text.push('\n');
         }
         // The next piece can begin with the second half of CRLF.
@@ -141,29 +97,86 @@ impl<'o, R: Row, I: Read> RowReader<'o, R, I> {
         let end = match complete.rfind(['\n', '\r']) {
             Some(last) => last + 1,
             // The parser of JSON needs no line ends, and names the cause if the file is one long array.
-            None if format == Format::Jsonl => complete.len(),
-            None => return Some(()),
+            None if self.format == Format::Jsonl => complete.len(),
+            None => 0,
         };
-        let mut piece = Piece {
+        let piece = Piece {
             text: &self.text[..end],
             line: self.line,
-            is_last,
+            is_last: self.is_last,
         };
-        let rest = match (format, &mut self.heading) {
-            (Format::Jsonl, _) => json::read_rows(piece, &mut self.found)?,
-            (Format::Csv, Some(heading)) => table::read_rows(heading, piece, &mut self.found)?,
-            (Format::Csv, empty) => {
-                let heading;
-                (heading, piece) = table::read_heading(piece, &mut self.found)?;
-                table::read_rows(empty.insert(heading), piece, &mut self.found)?
+        match parse(piece, &mut self.heading, &mut self.found, &mut rows) {
+            Some(Piece { text, line, .. }) if !self.is_last => {
+                let parsed = end - text.len();
+                self.line = line;
+                self.text.drain(..parsed);
+                self.read_piece()?;
             }
+            rest => {
+                self.decoder = None;
+                if let Some(problem) = rest.and(cut) {
+                    self.found.wrong.add(problem);
+                }
+            }
+        }
+        Ok(Some(rows))
+    }
+
+    /// Appends the next piece of the file to the text.
+    fn read_piece(&mut self) -> io::Result<()> {
+        let Some(decoder) = &mut self.decoder else {
+            return Ok(());
         };
-        if let Some(problem) = cut {
+        let mut bytes = Vec::new();
+        let len = (&mut self.input)
+            .take(PIECE_BYTES)
+            .read_to_end(&mut bytes)? as u64;
+        (self.bytes_read, self.is_last) = (self.bytes_read + len, len < PIECE_BYTES);
+        let decoded = if self.text.len() > ROW_BYTES_MAX {
+            let blank = &self.text[..self.text.len() - self.text.trim_start().len()];
+            let detail =
+                "the row is longer than 1 MiB: a quote is not closed, or the line ends are missing";
+            Err(Problem::new(self.line + line_ends(blank), detail))
+        } else {
+            decoder.append(&bytes, self.is_last, &mut self.text, self.line)
+        };
+        self.has_values = self.has_values || !table::is_blank(&self.text);
+        if let Err(problem) = decoded {
+            self.decoder = None;
             self.found.wrong.add(problem);
         }
-        let read = end - rest.text.len();
-        self.line = rest.line;
-        self.text.drain(..read);
-        Some(())
+        Ok(())
+    }
+
+    /// Returns the first line that is not blank, before any row is read.
+    pub(super) fn first_line(&self) -> &str {
+        self.text.trim_start().lines().next().unwrap_or_default()
+    }
+
+    /// Returns how far the reader has come.
+    pub fn bytes_read(&self) -> u64 {
+        self.bytes_read
+    }
+
+    /// Returns true if the file has had neither a row nor a heading so far.
+    pub fn is_blank(&self) -> bool {
+        !self.has_values && self.found.wrong.count == 0
+    }
+
+    /// Returns the problems of the rows so far. The caller can add its own.
+    pub fn problems(&mut self) -> &mut Unreadable {
+        &mut self.found.wrong
+    }
+
+    /// Ends the file.
+    ///
+    /// # Errors
+    /// If any part of it is wrong or ambiguous.
+    pub fn finish(&mut self) -> Result<(), Unreadable> {
+        std::mem::take(&mut self.found.wrong).unless(())?;
+        self.found
+            .unclear_unit
+            .take()
+            .map_or(Ok(()), |problem| Err(problem.into()))
     }
 }

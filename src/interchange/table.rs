@@ -1,12 +1,13 @@
 //! Reads objects, such as transfers, from CSV. The file has a header row, and then one row for each object.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
 use super::problem::{LISTED_MAX, Problem, Unreadable};
-use super::row::{Draft, Field, Found, Row, field, fields, shown};
+use super::row::{Draft, Field, Found, Row, field, shown};
 use super::text::{Piece, line_ends};
 
 /// Possible separators of values, the most frequent first.
@@ -24,64 +25,37 @@ pub struct Heading {
     columns: Vec<Option<Field>>,
 }
 
-/// Reads the objects in `text`, which has a header row.
-pub fn read<R: Row>(text: &str, major_units: bool) -> Result<Vec<R>, Unreadable> {
-    let mut found = Found::new(major_units);
-    read_all(text, &mut found);
-    found.wrong.unless(found.rows)
-}
-
-/// Does the same as [`read`], and adds the results to `found`.
-pub fn read_all<R: Row>(text: &str, found: &mut Found<R>) {
-    // [`Records`] requires a line end after every record, and the file may lack the last one.
-    let text = format!("{text}\n");
-    if let Some((heading, rest)) = read_heading(Piece::whole(&text), found) {
-        read_rows(&heading, rest, found);
-    }
-}
-
-/// Reads the header row in the first `piece` of a file, and returns it with the rest of the piece. Returns `None` if it is missing or wrong.
-pub fn read_heading<'t, R: Row>(
-    piece: Piece<'t>,
-    found: &mut Found<R>,
-) -> Option<(Heading, Piece<'t>)> {
-    let (text, line, hint) = after_hint(piece.text);
-    let (separator, start) = open::<R>(text, line, hint);
-    let mut records = Records::new(text, line, separator);
-    let heading =
-        records.find(|record| !record.as_ref().is_ok_and(|record| record.line < start))?;
-    match heading
-        .map_err(Unreadable::from)
-        .and_then(|heading| columns::<R>(&heading))
-    {
-        Ok(columns) => Some((
-            Heading { separator, columns },
-            piece.rest(records.rest, records.line),
-        )),
-        Err(wrong) => {
-            found.wrong = wrong;
-            None
-        }
-    }
-}
-
-/// Reads the rows in `piece`, which must end with a line end. Returns the beginning of a row that the next piece continues, or `None` if
-/// the rest of the file cannot be read.
+/// Adds the objects in `piece`, which must end with a line end, to `rows`. Returns the beginning of a row that the next piece continues,
+/// or `None` if the rest of the file cannot be read.
 pub fn read_rows<'t, R: Row>(
-    heading: &Heading,
     piece: Piece<'t>,
-    found: &mut Found<R>,
+    heading: &mut Option<Heading>,
+    found: &mut Found,
+    rows: &mut Vec<R>,
 ) -> Option<Piece<'t>> {
-    let mut records = Records::new(piece.text, piece.line, heading.separator);
+    let (mut records, heading_line) = match heading {
+        Some(heading) => (Records::new(piece.text, piece.line, heading.separator), 0),
+        None => open::<R>(piece),
+    };
     loop {
         let rest = piece.rest(records.rest, records.line);
-        match records.next() {
-            None => return Some(piece.rest("", records.line)),
-            Some(Ok(record)) => add_row(&record, &heading.columns, found),
-            Some(Err(problem)) if problem.detail == OPEN_QUOTE && !piece.is_last => {
+        match (records.next(), &heading) {
+            (None, _) => return Some(piece.rest("", records.line)),
+            (Some(Ok(record)), Some(heading)) => {
+                rows.extend(read_row(&record, &heading.columns, found))
+            }
+            (Some(Ok(title)), None) if title.line < heading_line => {}
+            (Some(Ok(record)), None) => {
+                let columns = columns::<R>(&record)
+                    .map_err(|wrong| found.wrong = wrong)
+                    .ok()?;
+                let separator = records.separator;
+                *heading = Some(Heading { separator, columns });
+            }
+            (Some(Err(problem)), _) if problem.detail == OPEN_QUOTE && !piece.is_last => {
                 return Some(rest);
             }
-            Some(Err(problem)) => {
+            (Some(Err(problem)), _) => {
                 found.wrong.add(problem);
                 return None;
             }
@@ -96,7 +70,7 @@ pub fn check_end(text: &str, line: usize) -> Result<(), Problem> {
         return Ok(());
     }
     let detail = "the last row has no line end, so the file may be cut within its last value: export it again, or add the line end";
-    Err(Problem::new(line + line_ends(text.as_bytes()), detail))
+    Err(Problem::new(line + line_ends(text), detail))
 }
 
 /// Returns true if `text` has no values. A spreadsheet saves an empty table with separators.
@@ -104,9 +78,8 @@ pub fn is_blank(text: &str) -> bool {
     !after_hint(text).0.contains(char::is_alphanumeric)
 }
 
-/// Removes a first line such as `sep=;`, which tells spreadsheets the separator. Returns the remaining text, the number
-/// of its first line, and the separator.
-fn after_hint(text: &str) -> (&str, usize, Option<u8>) {
+/// Removes a first line such as `sep=;`, which tells spreadsheets the separator. Returns the remaining text and the separator.
+fn after_hint(text: &str) -> (&str, Option<u8>) {
     let begin = text.trim_start_matches('"');
     let hint = begin
         .get(..4)
@@ -114,26 +87,34 @@ fn after_hint(text: &str) -> (&str, usize, Option<u8>) {
     let separator = hint.and_then(|_| begin.as_bytes().get(4).copied());
     match (separator, text.find(['\n', '\r'])) {
         (Some(separator), Some(end)) if SEPARATORS.contains(&separator) => {
-            // The remaining text still starts with the line end of the first line, so its line number is 1.
-            (&text[end..], 1, Some(separator))
+            // The remaining text still starts with the line end of the first line, so the lines keep their numbers.
+            (&text[end..], Some(separator))
         }
-        _ => (text, 1, None),
+        _ => (text, None),
     }
 }
 
-/// Returns the separator of `text`, and the line of the header row. The separator is `hint` if it is present. Otherwise, the
-/// function chooses the separator that yields the most known column names.
-fn open<R: Row>(text: &str, line: usize, hint: Option<u8>) -> (u8, usize) {
+/// Returns the records in the first `piece` of a file, and the line of the header row. Without a hint, the separator is the one that
+/// yields the most known column names.
+fn open<R: Row>(piece: Piece<'_>) -> (Records<'_>, usize) {
+    // A program that takes the byte-order mark for text saves a second one.
+    let (text, hint) = after_hint(piece.text.trim_start_matches('\u{feff}'));
     let separators = hint.as_ref().map_or(SEPARATORS, std::slice::from_ref);
+    let is_possible =
+        |separator: &&u8| **separator == separators[0] || text.as_bytes().contains(separator);
     // If several separators yield the same number of known columns, the most frequent separator must win. `max_by_key`
     // returns the last maximum, so the order is reversed.
-    let headings = separators.iter().rev().map(|separator| {
-        let (known, start) = heading::<R>(Records::new(text, line, *separator));
-        (known, *separator, start)
-    });
+    let headings = separators
+        .iter()
+        .rev()
+        .filter(is_possible)
+        .map(|separator| {
+            let (known, start) = heading::<R>(Records::new(text, piece.line, *separator));
+            (known, *separator, start)
+        });
     let best = headings.max_by_key(|(known, ..)| *known);
     let (_, separator, start) = best.expect("there is a separator");
-    (separator, start)
+    (Records::new(text, piece.line, separator), start)
 }
 
 /// Returns the number of known columns in the header row, and its line. The header row is the first row that has all required
@@ -175,9 +156,9 @@ fn missing<R: Row>(fields: &[Field]) -> Vec<&'static str> {
 }
 
 /// Returns the field of each column, or `None` for a column without a name.
-fn columns<R: Row>(heading: &Record) -> Result<Vec<Option<Field>>, Unreadable> {
+fn columns<R: Row>(heading: &Record<'_>) -> Result<Vec<Option<Field>>, Unreadable> {
     let line = heading.line;
-    let fields = fields::<R>(heading.cells.iter());
+    let fields = Vec::from_iter(heading.cells.iter().map(|name| field::<R>(name)));
     if fields.iter().all(Option::is_none) {
         let first = shown(&heading.cells.join(","));
         let detail = format!(
@@ -230,15 +211,19 @@ fn columns<R: Row>(heading: &Record) -> Result<Vec<Option<Field>>, Unreadable> {
     wrong.unless(fields)
 }
 
-fn add_row<R: Row>(record: &Record, columns: &[Option<Field>], found: &mut Found<R>) {
-    let mut draft = Draft::<R>::new(record.line, found.major_units, &mut found.wrong);
+fn read_row<R: Row>(
+    record: &Record<'_>,
+    columns: &[Option<Field>],
+    found: &mut Found,
+) -> Option<R> {
+    let mut draft = Draft::<R>::new(record.line, found);
     let (have, want) = (record.cells.len(), columns.len());
     if have != want {
-        return draft.refuse(format!("{have} values under {want} columns"));
+        draft.refuse(format!("{have} values under {want} columns"));
+        return None;
     }
     for (place, (value, field)) in record.cells.iter().zip(columns).enumerate() {
         match field {
-            Some(Field::Exported(name)) => found.dropped.add(name, value),
             Some(field) => draft.set(field, value),
             None if value.trim().is_empty() => {}
             None => {
@@ -250,16 +235,15 @@ fn add_row<R: Row>(record: &Record, columns: &[Option<Field>], found: &mut Found
             }
         }
     }
-    found.rows.extend(draft.finish());
+    draft.finish()
 }
 
 /// A row of a CSV file. The iterator [`Records`] skips blank rows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
+struct Record<'a> {
     /// The line on which the row begins.
-    pub line: usize,
+    line: usize,
     /// The values of the row, without quotes. Spaces around a value are removed unless they are quoted.
-    pub cells: Vec<String>,
+    cells: Vec<Cow<'a, str>>,
 }
 
 /// An iterator over the CSV records in a text.
@@ -286,27 +270,26 @@ impl<'a> Records<'a> {
     }
 
     /// Returns the next value, and true if it is the last one of its record.
-    fn cell(&mut self) -> Result<(String, bool), Problem> {
+    fn cell(&mut self) -> Result<(Cow<'a, str>, bool), Problem> {
         self.skip_padding();
         let line = self.line;
         let input = self.rest.as_bytes();
-        let (result, read, written) = self.reader.read_field(input, &mut self.buffer);
+        let (result, read, _) = self.reader.read_field(input, &mut self.buffer);
         let ReadFieldResult::Field { record_end } = result else {
             return Err(Problem::new(line, OPEN_QUOTE));
         };
         let (raw, end) = self.rest.split_at(read - 1);
         // The line end stays in `rest`, because `skip_line_ends` counts it.
         self.rest = if record_end { end } else { &end[1..] };
-        self.line += line_ends(raw.as_bytes());
-        let value = std::str::from_utf8(&self.buffer[..written])
-            .expect("separators and quotes do not cut characters");
         let Some(quoted) = raw.strip_prefix('"') else {
-            return Ok((value.trim().to_owned(), record_end));
+            return Ok((raw.trim().into(), record_end));
         };
-        let padding = quoted.len() - quoted.trim_end().len();
+        // Only a quoted value can have line ends, or differ from its text in the file.
+        self.line += line_ends(quoted);
         match quoted.trim_end().strip_suffix('"') {
+            Some(inner) if !inner.contains('"') => Ok((inner.into(), record_end)),
             Some(inner) if !inner.replace("\"\"", "").contains('"') => {
-                Ok((value[..value.len() - padding].to_owned(), record_end))
+                Ok((inner.replace("\"\"", "\"").into(), record_end))
             }
             _ => {
                 let detail = "text follows a closing quote. Write a quote within a value twice";
@@ -327,12 +310,12 @@ impl<'a> Records<'a> {
     fn skip_line_ends(&mut self) {
         let rest = self.rest.trim_start_matches(['\n', '\r']);
         let ends = &self.rest[..self.rest.len() - rest.len()];
-        self.line += line_ends(ends.as_bytes());
+        self.line += line_ends(ends);
         self.rest = rest;
     }
 
     /// Returns the next record, even if it is blank.
-    fn record(&mut self) -> Result<Record, Problem> {
+    fn record(&mut self) -> Result<Record<'a>, Problem> {
         let (line, mut cells) = (self.line, Vec::new());
         loop {
             let (cell, is_last) = self.cell()?;
@@ -344,10 +327,10 @@ impl<'a> Records<'a> {
     }
 }
 
-impl Iterator for Records<'_> {
-    type Item = Result<Record, Problem>;
+impl<'a> Iterator for Records<'a> {
+    type Item = Result<Record<'a>, Problem>;
 
-    fn next(&mut self) -> Option<Result<Record, Problem>> {
+    fn next(&mut self) -> Option<Self::Item> {
         loop {
             self.skip_line_ends();
             if self.rest.is_empty() {
@@ -355,7 +338,7 @@ impl Iterator for Records<'_> {
             }
             let record = self.record();
             match &record {
-                Ok(record) if record.cells.iter().all(String::is_empty) => {}
+                Ok(record) if record.cells.iter().all(|cell| cell.is_empty()) => {}
                 Ok(_) => return Some(record),
                 Err(_) => {
                     self.rest = "";

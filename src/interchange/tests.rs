@@ -6,12 +6,17 @@ const PLAIN: &str = "id,debit_account,credit_account,amount,code,linked,metadata
     t1,bank,alice,1250,7,true,\"Coffee, large\"\n\
     t2,bank,shop,99,,,\n";
 
+/// Reads a file in minor units.
 fn read(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, Unreadable> {
-    if options.major_units {
-        read_transfers(bytes, options)
-    } else {
-        read_transfers_in_minor_units(bytes, options)
-    }
+    let unit = NamedUnit::Minor;
+    read_transfers(bytes, &Options { unit, ..*options })
+}
+
+fn read_accounts(text: &str) -> Result<Vec<Account>, String> {
+    let mut reader = RowReader::new(text.as_bytes(), Options::default()).unwrap();
+    let accounts = reader.next_rows().unwrap().unwrap();
+    reader.finish().map_err(|why| why.to_string())?;
+    Ok(accounts)
 }
 
 fn read_as(bytes: &[u8], options: &Options<'_>) -> Result<Vec<Transfer>, String> {
@@ -275,29 +280,33 @@ fn an_empty_file_has_no_transfers_in_any_format() {
 }
 
 #[test]
-fn a_packed_file_is_refused_with_its_kind() {
-    let workbook = b"PK\x03\x04\x14\0\0\0\x08\0xl/workbook.xml";
-    for (bytes, kind) in [
-        (
-            &workbook[..],
-            "a workbook of a spreadsheet program: save it as CSV",
-        ),
-        (
-            b"PK\x03\x04\x14\0payments.csv",
-            "a ZIP archive: unpack it first",
-        ),
-        (b"\x1f\x8b\x08\0", "compressed: unpack it with gunzip first"),
+fn a_binary_file_is_refused_with_its_cause_in_any_encoding() {
+    for bytes in [
+        &b"PK\x03\x04\x14\0\0\0\x08\0xl/workbook.xml"[..],
+        b"\x1f\x8b\x08\0",
     ] {
         for encoding in [None, Some("windows-1252")] {
             let options = Options {
                 encoding,
                 ..Options::default()
             };
-            let refused = read(bytes, &options).unwrap_err();
-            assert_eq!(refused.to_string(), format!("line 1: the file is {kind}"));
-            assert_eq!(refused.problems[0].remedy, None);
+            let refused = read_as(bytes, &options).unwrap_err();
+            assert!(
+                refused.contains("a workbook as CSV, an archive unpacked"),
+                "{refused}"
+            );
         }
     }
+}
+
+#[test]
+fn rows_after_a_whole_piece_of_blank_lines_are_read() {
+    let options = Options {
+        format: Some(Format::Csv),
+        ..Options::default()
+    };
+    let text = "\n".repeat(300_000) + PLAIN;
+    assert_eq!(read_as(text.as_bytes(), &options).unwrap()[0].line, 300_002);
 }
 
 #[test]
@@ -306,15 +315,7 @@ fn accounts_are_read_from_both_formats_and_from_exports() {
         users:alice;usd;7;true;2025-03-04;1.00\nbank;usd;;;;\n";
     let lines = "{\"id\":\"users:alice\",\"ledger\":\"usd\",\"code\":7,\"limits\":{\"debits_must_not_exceed_credits\":true,\
         \"credits_must_not_exceed_debits\":false},\"created_at\":\"2025-03-04\",\"balance\":{\"display\":\"1.00\"}}\n\n{\"id\":\"bank\",\"ledger\":\"usd\"}\n";
-    let read = |text: &str| {
-        read_accounts(
-            text.as_bytes(),
-            &Options::default(),
-            WholeNumbers::Unnamed,
-            &mut Dropped::default(),
-        )
-        .map_err(|why| why.to_string())
-    };
+    let read = read_accounts;
     let account = |line, id: &str, code, debits_must_not_exceed_credits| Account {
         line,
         id: id.to_owned(),
@@ -381,6 +382,15 @@ fn metadata_have_the_limits_of_the_ledger() {
 }
 
 #[test]
+fn the_length_of_metadata_is_that_of_its_json() {
+    let mut metadata = std::collections::BTreeMap::new();
+    for value in ["plain", "caf\u{e9}\u{7f}", "a\nb", "end"] {
+        assert_eq!(metadata_len(&metadata), metadata_json(&metadata).len());
+        metadata.insert(value.len().to_string(), value.to_owned());
+    }
+}
+
+#[test]
 fn a_record_is_quoted_where_it_must_be() {
     let cells = ["a", "", "{\"k\":\"x, y\n\"}"];
     assert_eq!(record(cells), "a,,\"{\"\"k\"\":\"\"x, y\n\"\"}\"\r\n");
@@ -433,14 +443,7 @@ fn decimal_points_need_no_option_if_every_amount_has_one() {
 
 #[test]
 fn a_credit_limit_is_read() {
-    let text = b"id,ledger,credit_limit\na,usd,50.00\nb,usd,0.5\nc,usd,\n";
-    let rows = read_accounts(
-        text,
-        &Options::default(),
-        WholeNumbers::Unnamed,
-        &mut Dropped::default(),
-    )
-    .unwrap();
+    let rows = read_accounts("id,ledger,credit_limit\na,usd,50.00\nb,usd,0.5\nc,usd,\n").unwrap();
     let limits = rows.into_iter().map(|row| row.credit_limit?.minor(2).ok());
     assert_eq!(limits.collect::<Vec<_>>(), [Some(5000), Some(50), None]);
 }

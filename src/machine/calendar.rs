@@ -31,8 +31,9 @@ pub(crate) fn nanos_of(time: Timestamp) -> u64 {
 /// Parses a time in the format of RFC 3339, or a date, which stands for midnight UTC. Returns the time in nanoseconds since 1970.
 /// Times before 1970 or after 2554 are invalid.
 pub fn parse_time(text: &str) -> Option<u64> {
-    let midnight = format!("{text}T00:00:00Z");
-    let text = if text.len() == 10 { &midnight } else { text };
+    if text.len() == 10 {
+        return parse_time(&format!("{text}T00:00:00Z"));
+    }
     if !has_form_of_rfc3339(text) {
         return None;
     }
@@ -41,7 +42,10 @@ pub fn parse_time(text: &str) -> Option<u64> {
 
 /// Jiff also reads many other forms of ISO 8601, leap seconds, and offsets of a day or more.
 fn has_form_of_rfc3339(text: &str) -> bool {
-    let form = text.replace(|character: char| character.is_ascii_digit(), "0");
+    let form = String::from_iter(text.bytes().map(|byte| match byte {
+        b'0'..=b'9' => '0',
+        other => char::from(other),
+    }));
     let Some(rest) = form.strip_prefix("0000-00-00T00:00:00") else {
         return false;
     };

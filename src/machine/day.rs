@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{id, metadata};
 
 /// A day in the years 0 to 9999, without a time zone. Its number has the digits of `2026-01-31`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Day(u32);
 
 /// The beginning of a day in a time zone.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::cli::{Ran, fading, file, prepared, quorate};
+use crate::cli::{Ran, expect, fading, file, prepared, quorate};
 use crate::nodes::{Nodes, run};
 
 const HEADING: &str = "id,debit_account,credit_account,amount_minor\n";
@@ -137,6 +137,22 @@ fn a_dry_run_tells_what_the_same_command_then_does() {
             told["ledgers"][0],
             json!({ "ledger": "usd", "asset": "USD", "transfers": 3, "amount": "66" })
         );
+        nodes.end().await;
+    });
+}
+
+#[test]
+fn a_dry_run_counts_the_holds_of_an_account_beyond_its_limit() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let hold = "transfer hold --id h --debit users:alice --credit bank --amount 1.00 --force";
+        expect(&url, 0, hold).await;
+        let rows = "in,bank,users:alice,100\nout,users:alice,bank,50\n";
+        let (_dir, path) = file("t.csv", format!("{HEADING}{rows}"));
+        for options in [&["-o", "json", "--dry-run"][..], &["-o", "json"]] {
+            let ran = batch(&url, &path, options).await;
+            assert_eq!(ran.json()["refused"][0]["id"], "out", "{ran:?}");
+        }
         nodes.end().await;
     });
 }
@@ -455,9 +471,9 @@ fn a_packed_file_is_named_by_each_command_that_reads_one() {
             "1=127.0.0.1:1,http://127.0.0.1:2",
         ];
         for (args, cause) in [
-            (&["transfer", "batch", &path][..], "unpack it with gunzip"),
-            (&["account", "batch", &path], "unpack it with gunzip"),
-            (&["config", "check", &path], "unpack it with gunzip"),
+            (&["transfer", "batch", &path][..], "an archive unpacked"),
+            (&["account", "batch", &path], "an archive unpacked"),
+            (&["config", "check", &path], "an archive unpacked"),
             (
                 &["backup", "inspect", &path],
                 "If it is compressed, unpack it",

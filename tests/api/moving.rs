@@ -1,7 +1,9 @@
 //! Tests `quorate books import` with the files of another database.
 
 mod forms;
+mod large;
 mod late_request;
+mod other_clock;
 mod random;
 mod whole;
 
@@ -253,6 +255,17 @@ fn a_wrong_last_row_changes_nothing() {
                 2,
                 "x,2025-03-01,refund,h1,,,1.00,,,,,",
                 "h1 has moved no money",
+            ),
+            (2, "x,2025-03-01,capture,p2,,,1.00,,,,,", "p2 is no hold"),
+            (
+                2,
+                "x,2025-03-01,refund,c1/2,,,1.00,,,,open,",
+                "c1/2 is no payment",
+            ),
+            (
+                2,
+                "x,2025-03-01,refund,c1,,,1.00,1.61,,,,",
+                "the fee: only 1.60 is left of c1/2",
             ),
             (
                 2,

@@ -18,11 +18,9 @@ use quorate_storage::directory::{self, keep_private};
 use serde::Serialize;
 use serde_json::json;
 
-use super::chart::{CREDIT, DEBIT};
-use super::files::{ACCOUNTS, LEDGERS, Meter, TRANSFERS};
 use crate::cli::Global;
 use crate::cli::format::{decode, record_lines, tell};
-use crate::cli::import::{Pages, whole_list};
+use crate::cli::import::{ACCOUNTS, CREDIT, DEBIT, LEDGERS, Meter, Pages, TRANSFERS, whole_list};
 use crate::cli::new_file::NewFile;
 use crate::cli::output::{Exit, Failure, Result, at, note};
 use crate::cli::past::read_close;
@@ -104,7 +102,7 @@ impl Totals {
 impl ExportBooks {
     pub async fn run(self, global: &Global) -> Result {
         let client = global.client()?;
-        let (all, index) = whole_list::<Ledger>(global, &client, "/v1/ledgers").await?;
+        let (all, index) = whole_list::<Ledger>(global, "/v1/ledgers").await?;
         keep_private(&self.folder);
         directory::make(&self.folder).map_err(at(&self.folder))?;
         let [ledgers, accounts, transfers] = [LEDGERS, ACCOUNTS, TRANSFERS]

@@ -4,36 +4,45 @@
 //! transaction, it gets another id, and the old one stays in the ledger. The command therefore compares the new transactions with the
 //! posted ones that the file lacks.
 
+mod accounts;
+mod edits;
+mod known;
+mod units;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::slice;
 
 use clap::{Args, ValueEnum};
-use quorate_client::accounts::{AccountState, AccountTerms, NormalSide};
-use quorate_client::ledgers::{Account, Balance, Ledger, Limits, NewLedger, NewTransfer, Sums};
+use quorate_client::ledgers::{Ledger, NewLedger};
 use quorate_client::transactions::{NewPosting, TransactionTerms};
-use quorate_client::{Amount, Ask, Client, Repeat};
-use quorate_interchange::Dropped;
-use quorate_interchange::Transfer;
+use quorate_client::{Amount, Ask, Repeat};
 use quorate_interchange::journal::{
-    self, CONVERSION, DATE, DESCRIPTION, ID, Journal, NAME, OPENING, Unit, changes, field,
-    full_name, short_id,
+    self, CONVERSION, Converter, DATE, DESCRIPTION, ID, OPENING, PostingReader, Transaction, Unit,
+    changes, field,
 };
-use quorate_machine::{BATCH_LEN_MAX, decimal, id};
+use quorate_interchange::{NamedUnit, Problem, Transfer, Unreadable};
+use quorate_machine::day::Day;
+use quorate_machine::decimal;
 
-use super::accounts::Accounts;
-use super::edits::{Edits, Versions};
-use super::file::{File, LISTED_MAX, SourceFile, message, sent};
-use super::known::Known;
-use super::post::{self, Results, RowResult, create_account};
-use super::preview;
+pub use self::accounts::name_of;
+use self::accounts::{AccountsOfJournal, Scales, amounts};
+use self::edits::{Edits, Extent, Versions};
+use self::known::Known;
+use self::units::Units;
+use super::cluster::whole_list;
+use super::input::{SourceFile, message, send_nothing_if_any, unusable};
+use super::meter::Meter;
+use super::posted::{REVERSED, Transactions};
+use super::preview::{self, Existing};
+use super::scratch::{DiskMap, Stored, Tape, groups};
 use super::selection::Selection;
-use super::transactions::{REVERSED, Sources, Transactions};
-use super::units::Units;
-use super::whole::{each, find, list};
+use super::send::{CREATED_AT_ONCE, Results};
 use crate::cli::Global;
-use crate::cli::format::{Column, Csv, optional, tabulate};
-use crate::cli::output::{Exit, Failure, Result, note, print};
-use crate::cli::past::ZoneOption;
+use crate::cli::format::{Column, optional, tabulate};
+use crate::cli::output::{Exit, Failure, Result, note};
+use crate::cli::past::{ClosedDays, ZoneOption};
+
+/// Maximum number of edited transactions that a message lists.
+const LISTED_MAX: usize = 20;
 
 /// Post the transactions of a journal.
 #[derive(Debug, Args)]
@@ -78,105 +87,72 @@ enum Edited {
     Add,
 }
 
-/// Returns the failure for a file that cannot be posted.
-fn unusable(why: &str) -> Failure {
-    Failure::usage(format!("nothing was sent\n{why}"))
+/// A journal that was read whole.
+struct JournalFile {
+    name: String,
+    /// The ledgers of the cluster, and those of the commodities.
+    ledgers: Vec<Ledger>,
+    units: BTreeMap<String, Unit>,
+    accounts: AccountsOfJournal,
+    known: Known,
+}
+
+/// The transactions of a journal, with their sums.
+#[derive(Default)]
+struct Contents {
+    transactions: Tape<Transaction>,
+    extent: Extent,
+    selected: u64,
+    /// Set if one has the tag of an export.
+    has_ids: bool,
+    has_openings: bool,
+    is_unsorted: bool,
+}
+
+/// The difference between a journal and the ledger.
+struct Delta {
+    /// The transactions to post, by date.
+    new: Tape<Transaction>,
+    /// Number of transactions that were posted earlier.
+    exist: u64,
+    /// Transactions that come from an export, and name the id of a posted one.
+    exported: Tape<Versions>,
+    /// New transactions that look like edited versions of posted ones.
+    edited: Tape<Versions>,
 }
 
 impl ImportJournal {
     /// Reads the journal, posts its new transactions, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let mut file = self.source.read(true, |bytes, options, _| {
-            quorate_interchange::read_postings(bytes, options)
-        })?;
-        let client = global.client()?;
-        let (ledgers, _) = list::<Ledger>(global, &client, "/v1/ledgers").await?;
-        let units = self
-            .units
-            .apply(&file.name, &mut file.rows, &ledgers)
-            .map_err(|why| unusable(&why))?;
-        let journal = Journal::new(&file.rows, &units);
-        let Journal {
-            transactions,
-            names,
-            debit_sides,
-        } = journal.map_err(|why| unusable(&message(&file.name, &why)))?;
-        let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
-        let of_units = units.values().map(|unit| (&*unit.ledger, unit.scale));
-        let scales: Scales<'_> = scales.chain(of_units).collect();
-        self.selection.check(|id| scales.contains_key(id))?;
-        let (plan, known) = self.plan(global, &client, transactions, &names).await?;
-        let changed = plan.exported.iter().filter(|Versions { new, old }| {
-            !is_export(
-                &amounts(new, &scales),
-                &amounts(old, &scales),
-                &names,
-                &known,
-            )
-        });
-        let changed = File {
-            dropped: Dropped::default(),
-            name: file.name.clone(),
-            rows: changed.map(|versions| versions.new[0].clone()).collect(),
+        let (mut file, contents) = self.read(global).await?;
+        let delta = self.compare(global, &mut file, contents).await?;
+        let reversals = self.decide(&file, &delta)?;
+        // An old version is reversed first. The accounts may have too little money for both versions.
+        let chains = || {
+            reversals
+                .iter()
+                .chain(delta.new.iter().map(|new| Ok(new?.chain)))
         };
-        let refuse = |transfer: &Transfer| {
-            let id = &transfer.metadata[ID];
-            Err(format!(
-                "{id} was posted with other amounts or accounts: restore them, or remove the tag {ID} to post this transaction too"
-            ))
-        };
-        changed.check(refuse).map_err(|why| unusable(&why))?;
-        if !plan.edited.is_empty() && self.edited != Some(Edited::Add) {
-            let edits = plan.describe_edits(&scales);
-            if self.edited.is_none() {
-                let message = format!(
-                    "nothing was sent: {edits}--edited replace reverses the old versions, and --edited add keeps them too"
-                );
-                return Err(Failure::new(Exit::Conflict, message));
-            }
-            note(&format!(
-                "{edits}--edited replace reverses the old versions"
-            ));
+        let (mut remarks, mut wrong) = (Remarks::default(), Unreadable::default());
+        for chain in reversals.iter() {
+            file.accounts.need(&chain?, &mut wrong);
         }
-        plan.explain(&file.rows);
-        let edited = plan.edited.iter();
-        let old = edited.map(|Versions { new, old }| reversal(old, new[0].line));
-        let reversed: Vec<_> = old
-            .filter(|_| self.edited == Some(Edited::Replace))
-            .collect();
-        let file = File {
-            dropped: Dropped::default(),
-            name: file.name,
-            rows: [&reversed[..], &plan.new].concat().concat(),
-        };
-        check_names(&known, &names)?;
-        let closed = known.values().filter(|known| known.closed);
-        let closed: BTreeSet<String> = closed.map(|known| known.account.id.clone()).collect();
-        let (accounts, new) = with_missing(known, &file.rows, &units, &names, &debit_sides);
-        file.check(|transfer| {
-            let sides = [&transfer.debit_account, &transfer.credit_account];
-            match sides.into_iter().find(|id| closed.contains(*id)) {
-                None => accounts.check_ledger(transfer),
-                Some(id) => Err(format!(
-                    "the account {id} is closed. Open it again: quorate account reopen {id}"
-                )),
-            }
-        })
-        .map_err(|why| unusable(&why))?;
-        let is_new = |unit: &&Unit| {
-            let is_used = accounts.all().any(|account| account.ledger == unit.ledger);
-            is_used && ledgers.iter().all(|ledger| ledger.id != unit.ledger)
-        };
-        let new_ledgers = units
-            .values()
-            .filter(is_new)
-            .map(|unit| (&unit.ledger, unit));
-        let new_ledgers: BTreeMap<_, _> = new_ledgers.collect();
+        for transaction in delta.new.iter() {
+            let transaction = transaction?;
+            remarks.add(&transaction);
+            file.accounts.need(&transaction.chain, &mut wrong);
+        }
+        remarks.tell();
+        file.accounts.check_names()?;
+        send_nothing_if_any(&file.name, wrong, Exit::Usage)?;
+        let units = BTreeMap::from_iter(file.units.values().map(|unit| (&*unit.ledger, unit)));
+        let mut new_ledgers = file.accounts.ledgers();
+        new_ledgers.retain(|id| file.ledgers.iter().all(|ledger| ledger.id != *id));
         for Unit {
             ledger,
             asset,
             scale,
-        } in new_ledgers.values()
+        } in new_ledgers.iter().map(|id| units[id])
         {
             let minor = decimal::format(1, *scale);
             note(&format!(
@@ -184,178 +160,278 @@ impl ImportJournal {
             ));
         }
         if self.dry_run {
-            let minor = |transfer: &Transfer| transfer.amount.minor(0).unwrap_or_default();
-            let transfers = file
-                .rows
-                .iter()
-                .map(|transfer| sent(transfer, minor(transfer)));
-            let transfers: Vec<NewTransfer> = transfers.collect();
-            let ends = post::ends(&transfers, BATCH_LEN_MAX).map_err(Failure::usage)?;
-            // Only a dry run needs the holds and the credit limits of the existing accounts.
-            let existing = Accounts::of(&file.rows, global, &client).await?;
-            let accounts = Accounts(accounts.0.into_iter().chain(existing.0).collect());
-            let (known, exist) = (BTreeMap::new(), plan.exist);
-            return preview::run(&file, &transfers, &ends, &accounts, &known, exist, global).await;
+            return preview::run(
+                global,
+                file.accounts.copy(&units)?,
+                chains(),
+                Existing::LeftOut(delta.exist),
+            )
+            .await;
         }
         // An old version must not be reversed if the new one can never be posted.
-        if !reversed.is_empty() {
-            accounts.check_dates(&file, global).await?;
+        if reversals.len() > 0 {
+            check_dates(global, &file, chains()).await?;
         }
-        for unit in new_ledgers.values() {
-            let ledger = NewLedger {
-                id: unit.ledger.clone(),
-                asset: unit.asset.clone(),
-                scale: unit.scale,
-            };
-            global.ask_of(&client, &ledger.ask()).await?;
+        for Unit {
+            ledger,
+            asset,
+            scale,
+        } in new_ledgers.iter().map(|id| units[id].clone())
+        {
+            global
+                .ask(
+                    &NewLedger {
+                        id: ledger,
+                        asset,
+                        scale,
+                    }
+                    .ask(),
+                )
+                .await?;
         }
-        let mut created = Results::default();
-        let asks = new
-            .iter()
-            .map(|(id, terms)| (id.clone(), create_account(terms)));
-        created
-            .collect(&client, "accounts", post::AT_ONCE, asks, |_, _| ())
+        let (asks, mut created) = (file.accounts.creations(), Results::new(global.output, 0));
+        let meter = Meter::new("accounts", asks.len() as u64);
+        let sent = created
+            .create_all(
+                global,
+                meter,
+                CREATED_AT_ONCE,
+                asks.into_iter().map(Ok),
+                |_| (),
+            )
             .await;
-        if !created.is_good() {
-            return created.end(global, &client, "accounts");
+        if sent.is_err() || created.summary.refused > 0 {
+            return created.end(sent, "accounts", "");
         }
         // A payment must not arrive before the deposit that it needs: it would stay refused.
-        let mut limits = accounts.all().map(|account| account.limits);
-        let at_once = match limits.any(|limits| limits != Limits::default()) {
-            true => 1,
-            false => post::AT_ONCE,
+        let at_once = if file.accounts.have_limits() {
+            1
+        } else {
+            CREATED_AT_ONCE
         };
-        let mut results = Results::after(plan.exist);
-        // An old version is reversed first. The accounts may have too little money for both versions.
-        for chains in [&reversed, &plan.new] {
-            if results.is_good() {
-                let asks = chains.iter().map(|chain| ask_for(chain));
-                let tell = |row: &RowResult, csv: &mut Csv| {
-                    print(&post::lines(global.output, csv, slice::from_ref(row)));
-                };
-                results
-                    .collect(&client, "posting", at_once, asks, tell)
-                    .await;
-            }
+        let mut results = Results::new(global.output, delta.exist);
+        let (meter, asks) = (
+            Meter::new("posting", reversals.len()),
+            reversals.iter().map(|chain| Ok(ask_for(&chain?))),
+        );
+        let mut sent = results
+            .create_all(global, meter, at_once, asks, Results::print_lines)
+            .await;
+        if sent.is_ok() && results.summary.refused == 0 {
+            let (meter, asks) = (
+                Meter::new("posting", delta.new.len()),
+                delta.new.iter().map(|new| Ok(ask_for(&new?.chain))),
+            );
+            sent = results
+                .create_all(global, meter, at_once, asks, Results::print_lines)
+                .await;
         }
-        results.end(global, &client, "transactions")
+        results.end(sent, "transactions", "")
     }
 
-    /// Compares the `transactions` of a journal with the posted ones. `names` has the accounts of the journal. Also returns the existing
-    /// accounts that the plan refers to.
-    async fn plan(
+    async fn read(&self, global: &Global) -> Result<(JournalFile, Contents)> {
+        let mut input = self.source.open(NamedUnit::Major)?;
+        let (mut reader, mut postings) = (PostingReader::new(&input.reader), Tape::default());
+        let (mut numbers, mut last, mut is_unsorted) =
+            (DiskMap::<Option<u64>>::default(), 0, false);
+        while let Some(piece) = input.next_with(|rows| reader.next_postings(rows))? {
+            for mut posting in piece {
+                if let Some(hash) = posting.hash.take() {
+                    posting.transaction =
+                        numbers.upsert(hash, |number| *number.get_or_insert(postings.len()))?;
+                }
+                is_unsorted |=
+                    posting.transaction < std::mem::replace(&mut last, posting.transaction);
+                postings.push(posting)?;
+            }
+        }
+        let name = input.finish()?;
+        // The file can join several journals, or a spreadsheet can have sorted it by account.
+        if is_unsorted {
+            postings = postings.sorted_by(|posting| posting.transaction.to_be_bytes().to_vec())?;
+        }
+        let (ledgers, _) = whole_list::<Ledger>(global, "/v1/ledgers").await?;
+        let units = self
+            .units
+            .choose(&name, &reader.commodities, &ledgers)
+            .map_err(|why| unusable(&why))?;
+        let (mut converter, mut contents, mut known) = (
+            Converter::new(&reader, &units),
+            Contents::default(),
+            Known::default(),
+        );
+        for postings in groups(postings.iter(), |same, next| {
+            next.transaction == same[0].transaction
+        }) {
+            for transaction in converter.add(&postings?) {
+                let chain = &transaction.chain;
+                contents.is_unsorted |= contents.extent.add(chain);
+                contents.selected += u64::from(self.selection.has(chain));
+                contents.has_ids |= known.expect(chain)?;
+                contents.has_openings |= !field(chain, OPENING).is_empty();
+                contents.transactions.push(transaction)?;
+            }
+        }
+        let rounded = converter.rounded;
+        let accounts = converter
+            .finish()
+            .map_err(|wrong| unusable(&message(&name, wrong)))?;
+        if let Some((count, line)) = rounded {
+            note(&format!(
+                "{count} amounts are rounded to the scale of their ledger, the first in line {line}"
+            ));
+        }
+        let accounts = AccountsOfJournal::new(accounts);
+        let file = JournalFile {
+            name,
+            ledgers,
+            units,
+            accounts,
+            known,
+        };
+        let scales = file.scales();
+        self.selection.check(|id| scales.contains_key(id))?;
+        Ok((file, contents))
+    }
+
+    /// Compares the transactions of a journal with the posted ones.
+    async fn compare(
         &self,
         global: &Global,
-        client: &Client,
-        transactions: Vec<Vec<Transfer>>,
-        names: &BTreeMap<String, String>,
-    ) -> Result<(Plan, Existing)> {
-        let has_ids = transactions
-            .iter()
-            .any(|chain| !field(chain, ID).is_empty());
-        let (mut existing, mut sources, mut used) =
-            (Existing::new(), Sources::default(), BTreeSet::new());
-        let look = |state: AccountState| {
-            let account = &state.account;
-            let (asset, sums) = (&account.balance.asset, account.balance.sums);
-            let short = short_id(&account.id, asset);
-            // An edit can change all accounts of a transaction, so those of the file are not enough.
-            if sums.debits_posted > 0 && (has_ids || short != account.id) {
-                sources.add(account);
-            }
-            let in_journal = format!("{short}@{asset}");
-            if sums != Default::default() && names.contains_key(&in_journal) {
-                used.insert(in_journal);
-            }
-            if names.contains_key(&account.id) {
-                existing.insert(account.id.clone(), state);
+        file: &mut JournalFile,
+        contents: Contents,
+    ) -> Result<Delta> {
+        let JournalFile {
+            accounts, known, ..
+        } = file;
+        let (sources, index) = accounts.read(global, contents.has_ids).await?;
+        known
+            .read(global, &sources, index, &contents.transactions)
+            .await?;
+        let (mut new, exported) = known.divide(&contents.transactions)?;
+        if contents.has_openings {
+            new = without_known_openings(&new, &accounts.used)?;
+        }
+        if contents.is_unsorted {
+            new = new.sorted_by(|new| field(&new.chain, DATE).into())?;
+        }
+        let selected = |new: Tape<Transaction>| {
+            if self.selection.has_all() {
+                Ok(new)
+            } else {
+                new.only(|new| Ok(self.selection.has(&new.chain)))
             }
         };
-        let index = each(global, client, "/v1/accounts", look).await?;
-        let mut known = Known::read(global, client, &sources, index, &transactions).await?;
-        let mut edits = Edits::new(&transactions, &self.selection);
-        let selected = transactions
-            .iter()
-            .filter(|chain| self.selection.has(chain))
-            .count();
-        let (mut new, exported) = known.divide(transactions);
-        new = without_known_openings(new, &used)?;
-        new.sort_by(|a, b| field(a, DATE).cmp(field(b, DATE)));
-        let mut edited = Vec::new();
+        let mut edited = Tape::default();
         if known.has_others() {
-            edits.look_for(&new);
-            let mut lists =
-                Transactions::open(global, client, &sources, ZoneOption::default()).await?;
+            let mut edits = Edits::new(
+                new,
+                contents.transactions.len(),
+                contents.extent,
+                &self.selection,
+            )?;
+            let mut lists = Transactions::open(global, &sources, ZoneOption::default()).await?;
             while let Some(posted) = lists.next().await? {
-                if posted.index() <= index && known.is_other(&posted) {
-                    edits.compare(posted.chain());
+                if posted.index() <= index && known.is_other(&posted)? {
+                    edits.compare(posted.chain())?;
                 }
             }
-            if self.edited != Some(Edited::Add) {
-                edits.remove_regrouped(&mut new);
+            let adds_all = self.edited == Some(Edited::Add);
+            if !adds_all {
+                edits.remove_regrouped()?;
             }
             // A transaction that is not imported must not take the old version of one that is.
-            new.retain(|chain| self.selection.has(chain));
-            if let Some(day) = edits
-                .later_opening(&new)
-                .filter(|_| self.edited != Some(Edited::Add))
-            {
-                return Err(Failure::new(
-                    Exit::Conflict,
-                    format!(
-                        "nothing was sent: opening balances of {day} are posted, so the earlier transactions of this file would count twice. Leave them out with --from {day}, or post them with --edited add"
-                    ),
-                ));
+            edits.new = selected(edits.new)?;
+            if let (false, Some(day)) = (adds_all, edits.later_opening()?) {
+                let why = format!(
+                    "nothing was sent: opening balances of {day} are posted, so the earlier transactions of this file would count twice. Leave them out with --from {day}, or post them with --edited add"
+                );
+                return Err(Failure::new(Exit::Conflict, why));
             }
-            edited = edits.finish(&new);
+            (edited, new) = (edits.finish()?, edits.new);
+        } else {
+            new = selected(new)?;
         }
-        new.retain(|chain| self.selection.has(chain));
-        if let Some(gap) = known.gap.filter(|_| !new.is_empty()) {
+        if let Some(gap) = known.gap.as_ref().filter(|_| new.len() > 0) {
             note(&format!(
                 "warning: {gap}. An edited version of such a transaction counts as a new one"
             ));
         }
         let old = edited
             .iter()
-            .chain(&exported)
-            .flat_map(|versions| &versions.old);
-        let ids = old.flat_map(|transfer| [&*transfer.debit_account, &*transfer.credit_account]);
-        let others: Existing = find(
-            global,
-            client,
-            "accounts",
-            ids.filter(|id| !existing.contains_key(*id)),
-        )
-        .await?;
-        existing.extend(others);
-        let exist = selected - new.len();
-        Ok((
-            Plan {
-                new,
-                exist,
-                exported,
-                edited,
-            },
-            existing,
-        ))
+            .chain(exported.iter())
+            .map(|versions| Ok(versions?.old));
+        accounts.read_others(global, old).await?;
+        let exist = contents.selected - new.len();
+        Ok(Delta {
+            new,
+            exist,
+            exported,
+            edited,
+        })
+    }
+
+    /// Fails if a posted transaction has changed, unless `--edited` says what to do. Returns the reversals that it asks for.
+    fn decide(&self, file: &JournalFile, delta: &Delta) -> Result<Tape<Vec<Transfer>>> {
+        let (scales, mut changed) = (file.scales(), Unreadable::default());
+        for versions in delta.exported.iter() {
+            let Versions { new, old } = versions?;
+            if !file
+                .accounts
+                .is_export(&amounts(&new, &scales), &amounts(&old, &scales))
+            {
+                let id = field(&new, ID);
+                let why = format!(
+                    "{id} was posted with other amounts or accounts: restore them, or remove the tag {ID} to post this transaction too"
+                );
+                changed.add(Problem::new(new[0].line, why));
+            }
+        }
+        send_nothing_if_any(&file.name, changed, Exit::Usage)?;
+        if delta.edited.len() == 0 || self.edited == Some(Edited::Add) {
+            return Ok(Tape::default());
+        }
+        let edits = describe_edits(&delta.edited, &scales)?;
+        if self.edited.is_none() {
+            let why = format!(
+                "nothing was sent: {edits}--edited replace reverses the old versions, and --edited add keeps them too"
+            );
+            return Err(Failure::new(Exit::Conflict, why));
+        }
+        note(&format!(
+            "{edits}--edited replace reverses the old versions"
+        ));
+        let reverse = |Versions { new, old }| reversal(&old, new[0].line);
+        Ok(Tape::of(
+            delta.edited.iter().map(|versions| versions.map(reverse)),
+        )?)
     }
 }
 
-/// Accounts of the cluster, by their ids.
-type Existing = BTreeMap<String, AccountState>;
+impl JournalFile {
+    fn scales(&self) -> Scales<'_> {
+        let of_units = self.units.values().map(|unit| (&*unit.ledger, unit.scale));
+        self.ledgers
+            .iter()
+            .map(|ledger| (&*ledger.id, ledger.scale))
+            .chain(of_units)
+            .collect()
+    }
+}
 
 /// Removes the opening balances of an export from `new` if the cluster has the earlier transfers that they sum up. `used` contains the
 /// accounts of the journal that have transfers.
 fn without_known_openings(
-    new: Vec<Vec<Transfer>>,
+    new: &Tape<Transaction>,
     used: &BTreeSet<String>,
-) -> Result<Vec<Vec<Transfer>>> {
-    let mut kept = Vec::new();
-    for chain in new {
-        let (line, changes) = (chain[0].line, changes(&chain));
+) -> Result<Tape<Transaction>> {
+    let mut kept = Tape::default();
+    for transaction in new.iter() {
+        let transaction = transaction?;
+        let (line, changes) = (transaction.chain[0].line, changes(&transaction.chain));
         let count = changes.keys().filter(|id| used.contains(**id)).count();
-        if field(&chain, OPENING).is_empty() || count == 0 {
-            kept.push(chain);
+        if field(&transaction.chain, OPENING).is_empty() || count == 0 {
+            kept.push(transaction)?;
         } else if count == changes.len() {
             note(&format!(
                 "the opening balances in line {line} are left out, because all their accounts have transfers. To post them, remove the tag {OPENING}"
@@ -369,166 +445,42 @@ fn without_known_openings(
     Ok(kept)
 }
 
-/// Fails if an existing account has another full name than in the journal. Its id then belongs to two accounts.
-fn check_names(known: &Existing, names: &BTreeMap<String, String>) -> Result {
-    for state in known.values() {
-        let account = &state.account;
-        let old = full_name(&account.id, &account.balance.asset, &state.metadata);
-        if let (Some(old), Some(new)) = (old, names.get(&account.id))
-            && old != new
-            && name_of(state) != *new
-        {
-            let id = &account.id;
-            return Err(unusable(&format!(
-                "the account {id} has the name {old:?}, and not {new:?}: rename the one in the journal, for example with the option --alias of hledger"
-            )));
-        }
+/// Fails if one of the `chains` has a closed date.
+async fn check_dates(
+    global: &Global,
+    file: &JournalFile,
+    chains: impl Iterator<Item = Stored<Vec<Transfer>>>,
+) -> Result {
+    let (mut first_open, mut closed) = (BTreeMap::new(), Unreadable::default());
+    for ledger in file.accounts.ledgers() {
+        first_open.insert(
+            ledger,
+            ClosedDays::read(global, ledger)
+                .await?
+                .map(|closed| closed.before),
+        );
     }
-    Ok(())
-}
-
-/// Returns the name of an account in a journal, in a form that hledger and ledger read as nothing but a name.
-pub fn name_of(state: &AccountState) -> String {
-    let (id, asset) = (&state.id, &state.balance.asset);
-    let is_plain = |name: &&str| {
-        let is_virtual = name.starts_with(['(', '[', '<']) && name.ends_with([')', ']', '>']);
-        let is_word = |word: &str| {
-            !word.is_empty() && !word.contains(|c: char| c.is_whitespace() || c.is_control())
+    for chain in chains {
+        let chain = chain?;
+        let Some(date) = Day::parse(field(&chain, DATE)) else {
+            continue;
         };
-        !is_virtual && !name.starts_with(['*', '!', ';', ':']) && name.split(' ').all(is_word)
-    };
-    let name = full_name(id, asset, &state.metadata).filter(is_plain);
-    let mut name = name.unwrap_or_else(|| short_id(id, asset)).to_owned();
-    // ledger drops empty parts of a name, and reads these first words as directives.
-    while name.contains("::") {
-        name = name.replace("::", ":_:");
-    }
-    if matches!(name.split(' ').next(), Some("assert" | "check" | "expr")) {
-        name.insert_str(0, "x-");
-    }
-    name
-}
-
-/// The number of decimal places of each ledger.
-type Scales<'a> = BTreeMap<&'a str, u8>;
-
-/// Returns the amounts by which a transaction changes the balances of its accounts, as decimal numbers.
-fn amounts<'a>(chain: &'a [Transfer], scales: &Scales<'_>) -> BTreeMap<&'a str, String> {
-    let mut of_accounts: BTreeMap<&str, u8> = BTreeMap::new();
-    for transfer in chain {
-        let ledger = transfer.ledger.as_deref().unwrap_or_default();
-        let scale = scales.get(ledger).copied().unwrap_or_default();
-        of_accounts.insert(&transfer.debit_account, scale);
-        of_accounts.insert(&transfer.credit_account, scale);
-    }
-    let changes = changes(chain).into_iter();
-    changes
-        .map(|(id, change)| (id, decimal::format_signed(change, of_accounts[id])))
-        .collect()
-}
-
-/// Returns true if the amounts `new` in a journal are an export of the posted amounts `old`. An export calls the account `bank` by its id,
-/// but the account `bank` of a journal has the id `bank@USD`. The accounts are therefore compared by their names.
-fn is_export(
-    new: &BTreeMap<&str, String>,
-    old: &BTreeMap<&str, String>,
-    names: &BTreeMap<String, String>,
-    known: &Existing,
-) -> bool {
-    // Ledgers with the same asset can have different scales.
-    let short = |amount: &str| match amount.contains('.') {
-        true => amount
-            .trim_end_matches('0')
-            .trim_end_matches('.')
-            .to_owned(),
-        false => amount.to_owned(),
-    };
-    let is_in_new = |(id, amount): (&&str, &String)| {
-        let Some(known) = known.get(*id) else {
-            return false;
-        };
-        let name = name_of(known);
-        let end = format!("@{}", known.account.balance.asset);
-        new.iter().any(|(new_id, new_amount)| {
-            // If several accounts have the same name, an export adds numbers to it.
-            let number = names[*new_id].strip_prefix(&name);
-            let is_number = |text: &str| text.strip_prefix('-').is_some_and(id::is_digits);
-            number.is_some_and(|number| number.is_empty() || is_number(number))
-                && new_id.ends_with(&end)
-                && short(new_amount) == short(amount)
-        })
-    };
-    new.len() == old.len() && old.iter().all(is_in_new)
-}
-
-/// Returns the accounts of `rows`, and the terms of those that must be created, by id. `known` contains the existing accounts.
-fn with_missing(
-    mut known: Existing,
-    rows: &[Transfer],
-    units: &BTreeMap<String, Unit>,
-    names: &BTreeMap<String, String>,
-    debit_sides: &BTreeSet<String>,
-) -> (Accounts, Vec<(String, AccountTerms)>) {
-    let (mut accounts, mut new) = (Accounts(BTreeMap::new()), Vec::new());
-    for transfer in rows {
-        for id in [&transfer.debit_account, &transfer.credit_account] {
-            if accounts.0.contains_key(id) {
-                continue;
+        for transfer in &chain {
+            if first_open.get(transfer.ledger.as_deref().unwrap_or_default()) > Some(&Some(date)) {
+                closed.add(Problem::new(
+                    transfer.line,
+                    format!("the date {date} is closed"),
+                ));
             }
-            let account = known.remove(id).map(|state| state.account);
-            let account = account.unwrap_or_else(|| {
-                let ledger = transfer.ledger.clone().unwrap_or_default();
-                let unit = units.values().find(|unit| unit.ledger == ledger);
-                let unit = unit.expect("the ledger belongs to a commodity of the file");
-                let limits = Limits::default();
-                let side = debit_sides.contains(id).then_some(NormalSide::Debit);
-                let empty = Account {
-                    id: id.clone(),
-                    ledger: ledger.clone(),
-                    code: 0,
-                    normal_side: side.unwrap_or(NormalSide::Credit).name().to_owned(),
-                    limits,
-                    balance: Balance {
-                        sums: Sums::default(),
-                        balance: "0".to_owned(),
-                        display: decimal::format(0, unit.scale),
-                        asset: unit.asset.clone(),
-                    },
-                    created_at: String::new(),
-                    created_index: 0,
-                };
-                let mut terms = AccountTerms::new(id, &ledger);
-                if let Some(side) = side {
-                    terms = terms.normal_side(side);
-                }
-                if let Some(name) = names.get(id) {
-                    terms = terms.metadata(NAME, name);
-                }
-                new.push((id.clone(), terms));
-                empty
-            });
-            let body = AccountState {
-                account,
-                metadata: BTreeMap::new(),
-                closed: false,
-                frozen: None,
-                debits_pending: None,
-                credits_pending: None,
-                available: None,
-                credit_limit: None,
-                spendable: None,
-                is_final: None,
-            };
-            accounts.0.insert(id.clone(), body);
         }
     }
-    (accounts, new)
+    send_nothing_if_any(&file.name, closed, Exit::Refused)
 }
 
 /// Builds the request to post a chain as a transaction. Returns it with the id of the transaction.
 fn ask_for(chain: &[Transfer]) -> (String, Ask) {
     let posting = |transfer: &Transfer| {
-        let amount = Amount::minor_units(transfer.amount.minor(0).unwrap_or_default());
+        let amount = Amount::minor_units(transfer.minor_units());
         NewPosting::transfer(&transfer.debit_account, &transfer.credit_account, amount)
             .code(transfer.code)
     };
@@ -572,80 +524,85 @@ struct EditRow<'a> {
     old_amount: Option<String>,
 }
 
-/// The difference between a journal and the ledger.
-struct Plan {
-    /// The transactions to post, by date.
-    new: Vec<Vec<Transfer>>,
-    /// Number of transactions that were posted earlier.
-    exist: usize,
-    /// Transactions that come from an export, and name the id of a posted one.
-    exported: Vec<Versions>,
-    /// New transactions that look like edited versions of posted ones.
-    edited: Vec<Versions>,
+/// Returns a sentence and a table about the `edited` transactions.
+fn describe_edits(edited: &Tape<Versions>, scales: &Scales<'_>) -> Stored<String> {
+    let listed = edited.iter().take(LISTED_MAX).collect::<Stored<Vec<_>>>()?;
+    let rows = listed.iter().map(|Versions { new, old }| {
+        let (now, before) = (amounts(new, scales), amounts(old, scales));
+        let mut accounts = now.keys().chain(before.keys()).copied();
+        let account = accounts.find(|id| now.get(*id) != before.get(*id));
+        let [amount, old_amount] = [&now, &before].map(|amounts| amounts.get(account?).cloned());
+        EditRow {
+            new,
+            old,
+            account,
+            amount,
+            old_amount,
+        }
+    });
+    let columns: &[Column<EditRow<'_>>] = &[
+        ("LINE", |row| row.new[0].line.to_string()),
+        ("DATE", |row| field(row.new, DATE).to_owned()),
+        ("DESCRIPTION", |row| field(row.new, DESCRIPTION).to_owned()),
+        ("OLD DATE", |row| field(row.old, DATE).to_owned()),
+        ("OLD DESCRIPTION", |row| {
+            field(row.old, DESCRIPTION).to_owned()
+        }),
+        ("ACCOUNT", |row| optional(row.account)),
+        ("AMOUNT", |row| optional(row.amount.as_ref())),
+        ("OLD AMOUNT", |row| optional(row.old_amount.as_ref())),
+        ("OLD ID", |row| row.old[0].id.clone()),
+    ];
+    let (count, table) = (edited.len(), tabulate(columns, &Vec::from_iter(rows)));
+    Ok(format!(
+        "{count} transactions look like edited versions of posted ones\n{table}"
+    ))
 }
 
-impl Plan {
-    /// Returns a sentence and a table about the edited transactions.
-    fn describe_edits(&self, scales: &Scales<'_>) -> String {
-        let rows = self.edited.iter().map(|Versions { new, old }| {
-            let (now, before) = (amounts(new, scales), amounts(old, scales));
-            let mut accounts = now.keys().chain(before.keys()).copied();
-            let account = accounts.find(|id| now.get(*id) != before.get(*id));
-            let [amount, old_amount] =
-                [&now, &before].map(|amounts| amounts.get(account?).cloned());
-            EditRow {
-                new,
-                old,
-                account,
-                amount,
-                old_amount,
-            }
-        });
-        let rows: Vec<_> = rows.take(LISTED_MAX).collect();
-        let columns: &[Column<EditRow<'_>>] = &[
-            ("LINE", |row| row.new[0].line.to_string()),
-            ("DATE", |row| field(row.new, DATE).to_owned()),
-            ("DESCRIPTION", |row| field(row.new, DESCRIPTION).to_owned()),
-            ("OLD DATE", |row| field(row.old, DATE).to_owned()),
-            ("OLD DESCRIPTION", |row| {
-                field(row.old, DESCRIPTION).to_owned()
-            }),
-            ("ACCOUNT", |row| optional(row.account)),
-            ("AMOUNT", |row| optional(row.amount.as_ref())),
-            ("OLD AMOUNT", |row| optional(row.old_amount.as_ref())),
-            ("OLD ID", |row| row.old[0].id.clone()),
-        ];
-        let (count, table) = (self.edited.len(), tabulate(columns, &rows));
-        format!("{count} transactions look like edited versions of posted ones\n{table}")
+/// The parts of new transactions that the ledger does not show. The first two have their number and their first line.
+#[derive(Default)]
+struct Remarks {
+    own_dates: Option<(usize, usize)>,
+    long_comments: Option<(usize, usize)>,
+    exchanges: usize,
+}
+
+impl Remarks {
+    fn add(
+        &mut self,
+        Transaction {
+            chain,
+            dated_lines,
+            has_long_comment,
+        }: &Transaction,
+    ) {
+        let count = |lines: &mut Option<(usize, usize)>, line: usize| {
+            let (count, first) = lines.unwrap_or((0, line));
+            *lines = Some((count + 1, first.min(line)));
+        };
+        dated_lines
+            .iter()
+            .for_each(|line| count(&mut self.own_dates, *line));
+        if *has_long_comment {
+            count(&mut self.long_comments, chain[0].line);
+        }
+        self.exchanges += usize::from(changes(chain).keys().any(|id| journal::is_conversion(id)));
     }
 
-    /// Tells the user what the ledger does not show of the new transactions among `postings`.
-    fn explain(&self, postings: &[journal::Posting]) {
-        let lines: BTreeSet<usize> = self.new.iter().map(|chain| chain[0].line).collect();
-        let mut new = journal::by_transaction(postings);
-        new.retain(|postings| lines.contains(&postings[0].line));
-        let mut dated = new.iter().flatten().filter(|posting| posting.has_date);
-        if let Some(first) = dated.next() {
-            let (line, count) = (first.line, 1 + dated.count());
+    fn tell(&self) {
+        if let Some((count, line)) = self.own_dates {
             note(&format!(
                 "{count} postings have a date of their own, the first in line {line}: they count on the date of their transaction"
             ));
         }
-        let mut long = new.iter().filter(|postings| postings[0].has_long_comment());
-        if let Some(first) = long.next() {
-            let (line, count) = (first[0].line, 1 + long.count());
+        if let Some((count, line)) = self.long_comments {
             note(&format!(
                 "{count} comments are too long for one value of metadata, the first in line {line}: they are divided into tags and other text"
             ));
         }
-        let is_exchange = |chain: &&Vec<Transfer>| {
-            let changes = changes(chain);
-            changes.keys().any(|id| journal::is_conversion(id))
-        };
-        let exchanges = self.new.iter().filter(is_exchange).count();
-        if exchanges > 0 {
+        if let count @ 1.. = self.exchanges {
             note(&format!(
-                "{exchanges} transactions do not balance in each commodity: {CONVERSION} takes the difference, and prices are not kept"
+                "{count} transactions do not balance in each commodity: {CONVERSION} takes the difference, and prices are not kept"
             ));
         }
     }

@@ -1,18 +1,20 @@
 //! The command `quorate account batch`.
 
 use std::collections::BTreeMap;
-use std::slice;
 
 use clap::Args;
 use quorate_client::accounts::AccountTerms;
 use quorate_client::ledgers::Limits;
-use quorate_interchange::{Account, Amount, WholeNumbers, read_accounts};
+use quorate_interchange::{Account, Amount};
+use serde_json::value::RawValue;
 
-use super::file::SourceFile;
-use super::post::{AT_ONCE, Results, create_account, lines};
+use super::input::{SourceFile, message, named_unit, unusable};
+use super::meter::Meter;
+use super::scratch::Tape;
+use super::send::{CREATED_AT_ONCE, Results, create_account};
 use crate::cli::Global;
 use crate::cli::amount::Number;
-use crate::cli::output::{Failure, Result, print};
+use crate::cli::output::{Failure, Result, note};
 use crate::cli::unit::{Unit, ledger_unit};
 
 /// Create the accounts in a file.
@@ -41,36 +43,47 @@ pub struct CreateAll {
 impl CreateAll {
     /// Reads the file, creates its accounts, and prints the results.
     pub async fn run(self, global: &Global) -> Result {
-        let unit = match (self.decimal, self.minor_units) {
-            (true, _) => WholeNumbers::Major,
-            (_, true) => WholeNumbers::Minor,
-            _ => WholeNumbers::Unnamed,
-        };
-        let file = self.source.read(self.decimal, |bytes, options, dropped| {
-            read_accounts(bytes, options, unit, dropped)
-        })?;
-        let (mut accounts, mut units) = (Vec::with_capacity(file.rows.len()), BTreeMap::new());
-        for row in &file.rows {
-            let terms = terms(global, &mut units, row).await;
-            let place = |failure: Failure| {
-                failure.within(&format!(
-                    "nothing was sent\n{}, line {}",
-                    file.name, row.line
-                ))
-            };
-            accounts.push((row.id.clone(), terms.map_err(place)?));
+        let mut input = self
+            .source
+            .open(named_unit(self.decimal, self.minor_units))?;
+        let (list, mut rows) = (
+            input.reader.check_account_list(),
+            Tape::<Account>::default(),
+        );
+        while let Some(piece) = input.next_rows()? {
+            piece.into_iter().try_for_each(|row| rows.push(row))?;
         }
-        file.warn(file.dropped.of_accounts());
-        let (client, mut results) = (global.client()?, Results::default());
+        let left_out = input.reader.left_out_of_accounts();
+        let name = input.finish()?;
+        let warning = left_out.and_then(|warning| list.and(Ok(warning)));
+        let warning = warning.map_err(|wrong| unusable(&message(&name, wrong)))?;
+        let (mut accounts, mut units) = (Tape::default(), BTreeMap::new());
+        for row in rows.iter() {
+            let row = row?;
+            let place = |failure: Failure| {
+                failure.within(&format!("nothing was sent\n{name}, line {}", row.line))
+            };
+            let terms = terms(global, &mut units, &row).await.map_err(place)?;
+            accounts.push((
+                row.id,
+                serde_json::to_string(&terms).expect("our own types are JSON"),
+            ))?;
+        }
+        if let Some(warning) = warning {
+            note(&format!("warning: {name}: {warning}"));
+        }
+        let ask = |json| create_account(&RawValue::from_string(json).expect("it was just encoded"));
         let asks = accounts
-            .into_iter()
-            .map(|(id, terms)| (id, create_account(&terms)));
-        results
-            .collect(&client, "creating", AT_ONCE, asks, |row, csv| {
-                print(&lines(global.output, csv, slice::from_ref(row)));
-            })
+            .iter()
+            .map(|account| account.map(|(id, json)| (id, ask(json))));
+        let (meter, mut results) = (
+            Meter::new("creating", accounts.len()),
+            Results::new(global.output, 0),
+        );
+        let sent = results
+            .create_all(global, meter, CREATED_AT_ONCE, asks, Results::print_lines)
             .await;
-        results.end(global, &client, "accounts")
+        results.end(sent, "accounts", "")
     }
 }
 

@@ -56,6 +56,11 @@ impl Selection {
         self.ledgers.is_empty() || self.ledgers.iter().any(|ledger| ledger == id)
     }
 
+    /// Returns true if no option limits the selection.
+    pub fn has_all(&self) -> bool {
+        self.from.is_none() && self.to.is_none() && self.ledgers.is_empty()
+    }
+
     /// Returns true if the transaction `chain` is selected.
     pub fn has(&self, chain: &[Transfer]) -> bool {
         let date = field(chain, DATE);

@@ -12,14 +12,13 @@ use quorate_interchange::journal::{DATE, changes, field, is_day};
 use quorate_machine::day::Day;
 
 use super::reversals::{Decided, Reversals};
-use super::spool::Spool;
 use super::writer::{Form, Writer, author_line};
 use crate::cli::Global;
 use crate::cli::format::decode;
 use crate::cli::import::{
-    Gap, Posted, Selection, Sources, Transactions, each, set_date, whole_list,
+    DiskMap, Gap, Posted, Selection, Sources, Transactions, each, set_date, whole_list,
 };
-use crate::cli::output::{Failure, Result, at, make_output_private, print};
+use crate::cli::output::{Failure, Result, is_lost, make_output_private, print, print_bytes};
 use crate::cli::past::{Calendars, ZoneOption};
 use crate::cli::unit::Unit;
 
@@ -56,7 +55,7 @@ impl Export {
     pub async fn run(self, global: &Global) -> Result {
         make_output_private()?;
         let (client, selection) = (global.client()?, &self.selection);
-        let (ledgers, _) = whole_list::<Ledger>(global, &client, "/v1/ledgers").await?;
+        let (ledgers, _) = whole_list::<Ledger>(global, "/v1/ledgers").await?;
         let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
         let scales: BTreeMap<_, _> = scales.collect();
         selection.check(|id| scales.contains_key(id))?;
@@ -86,10 +85,10 @@ impl Export {
                 );
             }
         };
-        let index = each(global, &client, "/v1/accounts", add).await?;
+        let index = each(global, "/v1/accounts", add).await?;
         writer.name_accounts();
-        let (mut spool, temporary) = (Spool::default(), std::env::temp_dir());
-        let mut transactions = Transactions::open(global, &client, &sources, self.zone).await?;
+        let mut spool = Spool::default();
+        let mut transactions = Transactions::open(global, &sources, self.zone).await?;
         let mut entries = Entries {
             export: &self,
             calendars: &calendars,
@@ -107,17 +106,18 @@ impl Export {
                 let balances = balances(ledger, accounts)?;
                 if !balances.is_empty() {
                     let entry = writer.opening(ledger, date, &balances)?;
-                    spool.add(date, &entry).map_err(at(&temporary))?;
+                    spool.add(date, entry)?;
                 }
             }
         }
         print("; Exported from Quorate. Prices and balance assertions are not kept.\n");
-        if let Some(date) = spool.first_date() {
+        if let Some(date) = &spool.first_date {
             print(&writer.declarations(date));
         }
-        spool
-            .print()
-            .map_err(|error| at(&temporary)(error).after_a_part())?;
+        for entry in spool.entries.iter().take_while(|_| !is_lost()) {
+            let (_, entry) = entry.map_err(|fault| Failure::from(fault).after_a_part())?;
+            print_bytes(entry.as_bytes());
+        }
         writer.explain();
         Ok(())
     }
@@ -147,6 +147,26 @@ impl Export {
             }
         }
         Ok(())
+    }
+}
+
+/// Sorts the entries of a journal by date. They arrive with the last posted one first.
+#[derive(Default)]
+struct Spool {
+    entries: DiskMap<String>,
+    count: u64,
+    first_date: Option<String>,
+}
+
+impl Spool {
+    /// Adds an entry before the others of its date.
+    fn add(&mut self, date: &str, entry: String) -> Result {
+        self.count += 1;
+        if self.first_date.as_deref().is_none_or(|first| date < first) {
+            self.first_date = Some(date.to_owned());
+        }
+        let key = [date.as_bytes(), &(u64::MAX - self.count).to_be_bytes()].concat();
+        Ok(self.entries.put(key, entry)?)
     }
 }
 
@@ -220,9 +240,7 @@ impl Entries<'_> {
             set_date(&mut metadata, date);
             let entry = self.writer.entry(&chain[0].id, &metadata, &changes)?;
             let entry = author.as_deref().map(author_line).unwrap_or_default() + &entry;
-            self.spool
-                .add(date, &entry)
-                .map_err(|error| at(&std::env::temp_dir())(error))?;
+            self.spool.add(date, entry)?;
         }
         Ok(())
     }

@@ -1,15 +1,12 @@
 use quorate_machine::calendar::parse_time;
 
 use super::*;
-use crate::Options;
+use crate::{Options, RowReader};
 
 /// Returns the line, the id and the note of each row, and the problems.
 fn read(bytes: &[u8]) -> (Vec<(usize, String, String)>, String) {
-    let options = Options {
-        major_units: true,
-        ..Options::default()
-    };
-    let (mut reader, mut all) = (RowReader::<PostingRow, _>::new(bytes, options), Vec::new());
+    let mut reader = RowReader::new(bytes, Options::default()).unwrap();
+    let mut all = Vec::new();
     while let Some(rows) = reader.next_rows().unwrap() {
         let short = |row: PostingRow| (row.line, row.id, row.metadata["note"].clone());
         all.extend(rows.into_iter().map(short));
@@ -72,7 +69,7 @@ fn a_fault_far_into_a_file_is_named_with_its_line() {
 
 #[test]
 fn times_have_the_order_of_iso_8601() {
-    let instant = parse_time("2025-03-04T23:30:00Z").map(Moment::Instant);
+    let instant = parse_time("2025-03-04T23:30:00Z").map(Dated::Moment);
     for text in [
         "2025-03-04T23:30:00Z",
         "2025-03-04 23:30:00+00",
@@ -80,12 +77,12 @@ fn times_have_the_order_of_iso_8601() {
         "2025-03-05 05:00+05:30",
         "2025-03-04 18:30:00 -0500",
     ] {
-        assert_eq!(Moment::parse(text), instant, "{text}");
+        assert_eq!(Dated::parse(text), instant, "{text}");
     }
     for text in ["2025-03-04", "2025-03-04 23:30", "2025-03-04T00:00:00.5"] {
         assert_eq!(
-            Moment::parse(text),
-            Day::parse("2025-03-04").map(Moment::Day),
+            Dated::parse(text),
+            Day::parse("2025-03-04").map(Dated::Day),
             "{text}"
         );
     }
@@ -98,6 +95,6 @@ fn times_have_the_order_of_iso_8601() {
         "2025-03-04 11:30 PM",
         "2025-03-04 10:00 EST",
     ] {
-        assert_eq!(Moment::parse(text), None, "{text}");
+        assert_eq!(Dated::parse(text), None, "{text}");
     }
 }

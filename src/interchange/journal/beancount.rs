@@ -3,38 +3,21 @@
 //! The amount must be `str(number)`, because version 2 rounds the column `number`. Tags and links get the form that they have in
 //! `bean-report FILE hledger`, so that a transaction has the same id on both ways.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use super::Posting;
-use crate::problem::Unreadable;
+use super::posting::Posting;
 use crate::row::{Draft, Row, shown};
-use crate::table;
 
-/// Returns true if the heading of `text` has a column that only `bean-query` writes.
-pub fn is_report(text: &str) -> bool {
-    let heading = text.trim_start().lines().next().unwrap_or_default();
+/// Returns true if the `heading` of a file has a column that only `bean-query` writes.
+pub fn is_report(heading: &str) -> bool {
     heading
         .split(',')
         .any(|name| ["currency", "narration", "position"].contains(&name.trim()))
 }
 
-/// Reads the postings.
-pub fn read(text: &str) -> Result<Vec<Posting>, Unreadable> {
-    let mut numbers = HashMap::new();
-    let numbered = |Selected { id, mut posting }| {
-        let next = numbers.len() as u64;
-        posting.transaction = *numbers.entry(id).or_insert(next);
-        posting
-    };
-    Ok(table::read(text, true)?.into_iter().map(numbered).collect())
-}
-
 /// A row of the query.
-struct Selected {
-    /// The hash that beancount gives to the transaction.
-    id: String,
-    posting: Posting,
-}
+#[derive(Default)]
+pub struct Selected(pub Posting);
 
 impl Row for Selected {
     const VALID: &'static str = "id, date, description, tags, links, account, str(number) as amount, currency, entry.meta as meta";
@@ -50,19 +33,15 @@ impl Row for Selected {
         "meta",
     ];
     const NEEDED: &'static [&'static str] = &["id", "date", "account", "amount", "currency"];
-    const EXPORTED: &'static [&'static str] = &[];
 
-    fn new(line: usize) -> Selected {
-        Selected {
-            id: String::new(),
-            posting: Posting::new(line),
-        }
+    fn line_mut(&mut self) -> &mut usize {
+        &mut self.0.line
     }
 
     fn set(draft: &mut Draft<'_, Selected>, name: &'static str, text: &str) {
-        let posting = &mut draft.row.posting;
+        let posting = &mut draft.row.0;
         match name {
-            "id" => text.clone_into(&mut draft.row.id),
+            "id" => posting.hash = Some(text.to_owned()),
             "date" => posting
                 .set_date(text)
                 .unwrap_or_else(|why| draft.refuse(why)),

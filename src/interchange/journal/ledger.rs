@@ -1,51 +1,64 @@
 //! Reads the output of `ledger csv`. It has no heading, writes a quote as `\"`, and does not show where a transaction ends.
 
 use std::collections::BTreeMap;
+use std::io;
 
-use super::{ID, OPENING, Posting, date, real};
-use crate::problem::{Problem, Unreadable};
-use crate::row::Row as _;
+use super::posting::{ID, OPENING, Posting, date, real};
+use crate::stream::RowReader;
 
-/// Returns true if `text` begins like the output of `ledger csv`.
-pub fn is_report(text: &str) -> bool {
-    let first = text.trim_start().lines().next().and_then(cells);
-    first.is_some_and(|[day, ..]| date(&day).is_some())
+/// Returns true if the first `line` of a file is a row of `ledger csv`.
+pub fn is_report(line: &str) -> bool {
+    cells(line).is_some_and(|[day, ..]| date(&day).is_some())
 }
 
-/// Reads the postings. A transaction ends where the date, the code or the payee changes, or where its postings add up to zero.
-pub fn read(text: &str) -> Result<Vec<Posting>, Unreadable> {
-    let (mut postings, mut wrong) = (Vec::<Posting>::new(), Unreadable::default());
-    let mut sums = Sums::default();
-    for (line, row) in (1..)
-        .zip(text.lines())
-        .filter(|(_, row)| !row.trim().is_empty())
-    {
-        let mut posting = match posting(line, row) {
-            Ok(posting) => posting,
-            Err(why) => {
-                wrong.add(Problem::new(line, why));
-                continue;
+/// The transaction whose end has not come yet. It ends where the date, the code or the payee changes, or where its postings add up to zero.
+#[derive(Default)]
+pub struct OpenTransaction {
+    number: u64,
+    postings: Vec<Posting>,
+    sums: Sums,
+}
+
+impl OpenTransaction {
+    /// Returns the postings of the next whole transactions, or `None` at the end.
+    pub fn next_postings(&mut self, rows: &mut RowReader<'_>) -> io::Result<Option<Vec<Posting>>> {
+        rows.next_with(true, |piece, _, found, whole| {
+            let mut next_line = piece.line;
+            for (line, row) in (piece.line..).zip(piece.text.lines()) {
+                next_line = line + 1;
+                if !row.trim().is_empty()
+                    && let Some(next) = found.wrong.note(line, posting(line, row))
+                {
+                    if !self
+                        .postings
+                        .last()
+                        .is_none_or(|last| continues(last, &next, &self.sums))
+                    {
+                        self.end(whole);
+                    }
+                    self.sums.add(&next);
+                    self.postings.push(next);
+                }
             }
-        };
-        if let Some(last) = postings.last() {
-            posting.transaction = last.transaction;
-            if !continues(last, &posting, &sums) {
-                posting.transaction += 1;
-                sums = Sums::default();
+            if piece.is_last && !self.postings.is_empty() {
+                self.end(whole);
             }
-        }
-        sums.add(&posting);
-        postings.push(posting);
+            Some(piece.rest("", next_line))
+        })
     }
-    for postings in postings.chunk_by_mut(|a, b| a.transaction == b.transaction) {
-        let comment = shared_comment(postings);
-        for posting in postings {
+
+    /// Moves the postings to `whole`, and begins the next transaction.
+    fn end(&mut self, whole: &mut Vec<Posting>) {
+        let comment = shared_comment(&self.postings);
+        for mut posting in self.postings.drain(..) {
+            posting.transaction = self.number;
             posting.head.comment.clone_from(&comment);
             let marked = std::mem::take(&mut posting.account);
             posting.set_account(&marked);
+            whole.push(posting);
         }
+        (self.number, self.sums) = (self.number + 1, Sums::default());
     }
-    wrong.unless(postings)
 }
 
 /// Returns the values of a row. A CSV parser cannot read them, because ledger does not escape the backslash itself.
@@ -68,10 +81,13 @@ fn cells(row: &str) -> Option<[String; 8]> {
 fn posting(line: usize, row: &str) -> Result<Posting, String> {
     let [date, code, payee, account, commodity, amount, _status, note] =
         cells(row).ok_or("the row does not have the 8 quoted values that `ledger csv` writes")?;
-    let mut posting = Posting::new(line);
+    let mut posting = Posting {
+        line,
+        account,
+        ..Posting::default()
+    };
     posting.set_date(&date)?;
     posting.set_amount(&amount)?;
-    posting.account = account;
     posting.commodity = commodity.trim_matches('"').to_owned();
     posting.head.code = code;
     posting.head.comment = note;

@@ -2,7 +2,7 @@
 //!
 //! A journal has only signed amounts. Without these tags, a positive amount is a credit, and a new account has the credit side.
 
-use super::Posting;
+use super::posting::Posting;
 
 /// Name of the tag that says which side is positive in a transaction. An export writes it only for [`DEBIT`].
 pub const POSITIVE: &str = "quorate-positive";
@@ -22,8 +22,11 @@ pub fn account_in_tag(name: &str, commodity: &str) -> String {
 }
 
 /// Applies these tags to `posting`, and removes them, because they are not part of its transaction.
-pub fn apply(posting: &mut Posting) {
+pub(super) fn apply(posting: &mut Posting) {
     let head = &mut posting.head;
+    if head.pairs.is_empty() && !head.comment.contains("quorate-") {
+        return;
+    }
     let mut tags = Vec::from_iter(head.pairs.extract_if(.., |name, _| is_tag(name)));
     let mut others = Vec::new();
     for line in head.comment.lines() {

@@ -1,7 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::{Options, read_postings};
+use crate::{Options, RowReader};
 
 const HEADING: &str = "txnidx,date,date2,status,code,description,comment,account,amount,commodity,credit,debit,posting-status,posting-comment\n";
 
@@ -18,10 +18,26 @@ fn units() -> BTreeMap<String, Unit> {
     .into()
 }
 
+#[derive(Debug)]
+struct Journal {
+    transactions: Vec<Vec<Transfer>>,
+}
+
 fn journal(text: &str) -> Result<Journal, String> {
-    let postings = read_postings(text.as_bytes(), &Options::default());
-    let postings = postings.map_err(|why| why.to_string())?;
-    Journal::new(&postings, &units()).map_err(|why| why.to_string())
+    let mut rows = RowReader::new(text.as_bytes(), Options::default()).unwrap();
+    let (mut reader, mut postings) = (PostingReader::new(&rows), Vec::new());
+    while let Some(next) = reader.next_postings(&mut rows).unwrap() {
+        postings.extend(next);
+    }
+    rows.finish().map_err(|why| why.to_string())?;
+    let units = units();
+    let mut converter = Converter::new(&reader, &units);
+    postings.sort_by_key(|posting| (posting.transaction, posting.hash.clone()));
+    let numbered = postings.chunk_by(|a, b| (a.transaction, &a.hash) == (b.transaction, &b.hash));
+    let transactions = numbered.flat_map(|postings| converter.add(postings));
+    let transactions = transactions.map(|transaction| transaction.chain).collect();
+    converter.finish().map_err(|why| why.to_string())?;
+    Ok(Journal { transactions })
 }
 
 /// The transactions in rows of number, account, amount and commodity.
@@ -158,11 +174,7 @@ fn amounts_that_balance_only_before_rounding_are_whole() {
     let rows = ["0.333", "0.333", "0.334", "-1"]
         .map(|amount| format!("1,2026-01-31,,,,x,,a{amount},{amount},EUR,,,,\n"));
     let text = format!("{HEADING}{}", rows.concat());
-    let mut postings = read_postings(text.as_bytes(), &Options::default()).unwrap();
-    postings
-        .iter_mut()
-        .for_each(|posting| posting.amount.round(2));
-    let rounded = Journal::new(&postings, &units()).unwrap();
+    let rounded = journal(&text).unwrap();
     assert_eq!(
         changes(&rounded.transactions[0])["equity:conversion@EUR"],
         1
@@ -247,23 +259,9 @@ fn account_names_become_ids() {
 
 #[test]
 fn a_contradiction_names_its_line() {
-    for (rows, wanted) in [
-        (
-            [(1, "a b", "5", "EUR"), (1, "a_b", "-5", "EUR")],
-            "line 3: the accounts \"a b\" and \"a_b\" would both have the id a_b@EUR",
-        ),
-        (
-            [(1, "a", "5.005", "EUR"), (1, "b", "-5.005", "EUR")],
-            "line 2: \"5.005\" has 3 decimal places, the ledger has 2",
-        ),
-        (
-            [(1, "a", "1,234", "EUR"), (1, "b", "-1,234", "EUR")],
-            "line 2: \"1,234\" has 3 decimal places, the ledger has 2",
-        ),
-    ] {
-        let why = short(&rows).unwrap_err();
-        assert!(why.starts_with(wanted), "{why}");
-    }
+    let why = short(&[(1, "a b", "5", "EUR"), (1, "a_b", "-5", "EUR")]).unwrap_err();
+    let wanted = "line 3: the accounts \"a b\" and \"a_b\" would both have the id a_b@EUR";
+    assert!(why.starts_with(wanted), "{why}");
     let native = journal("2026-01-31 * Rent\n    a  5 EUR\n    b\n").unwrap_err();
     assert!(
         native.contains("commodity, as hledger -f FILE print -x -O csv writes them"),

@@ -179,7 +179,10 @@ fn each_form_gives_the_same_books_or_names_its_cause() {
                 transfers(&TRANSFERS[..TRANSFERS.len() - 30]),
                 "line 12: 7 values under 12 columns",
             ),
-            (transfers(&b"PK\x03\x04xl/workbook"[..]), "save it as CSV"),
+            (
+                transfers(&b"PK\x03\x04\x14\0xl/workbook"[..]),
+                "a workbook as CSV",
+            ),
         ] {
             assert_says(
                 &cluster.import(2, &folder(accounts, transfers), "").await,

@@ -41,7 +41,7 @@ pub fn file_options(headers: &HeaderMap) -> Option<Options<'_>> {
     Some(Options {
         format: Some(*format),
         encoding,
-        major_units: false,
+        ..Options::default()
     })
 }
 

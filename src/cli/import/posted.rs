@@ -8,14 +8,14 @@ use std::fmt;
 
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::{Account, path};
-use quorate_client::{Ask, Client, Error, Level, Page};
+use quorate_client::{Ask, Error, Level, Page};
 use quorate_interchange::journal::{DATE, PREFIX, add_pair};
 use quorate_interchange::{Amount, Transfer};
 use quorate_machine::day::Day;
 use quorate_machine::id;
 use serde::Deserialize;
 
-use super::whole::GROUP_LEN_MAX;
+use super::cluster::GROUP_LEN_MAX;
 use crate::cli::Global;
 use crate::cli::output::{Failure, Result};
 use crate::cli::past::{Calendars, ZoneOption};
@@ -150,17 +150,14 @@ impl Posted {
 /// Converts `postings` to a transaction of a file, in which only the first row has metadata.
 fn chain(id: String, date: Day, postings: &[&TransferBody]) -> Vec<Transfer> {
     let row = |transfer: &&TransferBody| Transfer {
-        line: 0,
         id: transfer.id.clone(),
         debit_account: transfer.debit_account.clone(),
         credit_account: transfer.credit_account.clone(),
         amount: Amount::Minor(transfer.amount),
         code: transfer.code,
         linked: transfer.linked,
-        metadata: BTreeMap::new(),
         ledger: transfer.ledger.clone(),
-        dated: None,
-        position: Some((transfer.created_index, transfer.seq)),
+        ..Transfer::default()
     };
     let mut rows = Vec::from_iter(postings.iter().map(row));
     rows[0].id = id;
@@ -198,7 +195,6 @@ struct List {
 /// The transactions of some accounts, the newest first. Those that were posted after [`Transactions::open`] began can be incomplete.
 pub struct Transactions<'a> {
     global: &'a Global,
-    client: &'a Client,
     zone: ZoneOption,
     lists: Vec<List>,
     /// The position of the next transfer of each list, and the number of the list.
@@ -213,7 +209,6 @@ impl<'a> Transactions<'a> {
     /// Reads the first page of each list. The node dates the transfers in `zone`.
     pub async fn open(
         global: &'a Global,
-        client: &'a Client,
         sources: &Sources,
         zone: ZoneOption,
     ) -> Result<Transactions<'a>> {
@@ -223,7 +218,6 @@ impl<'a> Transactions<'a> {
         };
         let mut transactions = Transactions {
             global,
-            client,
             zone,
             lists: sources.targets().into_iter().map(list).collect(),
             heads: BinaryHeap::new(),
@@ -271,7 +265,7 @@ impl<'a> Transactions<'a> {
     /// Adds the next transfer of a list to the heads, if there is one.
     async fn advance(&mut self, number: usize) -> Result {
         let limit = (BUFFERED / self.lists.len()).clamp(PAGE_LEN_MIN, GROUP_LEN_MAX);
-        let list = &mut self.lists[number];
+        let (client, list) = (self.global.client()?, &mut self.lists[number]);
         while list.page.is_empty() && !list.is_last_page {
             let ask = Ask::read(&list.target, Level::Leader)
                 .header("prefer", "authors, dates")
@@ -279,7 +273,7 @@ impl<'a> Transactions<'a> {
                 .param("limit", Some(&limit.to_string()))
                 .param("to", list.before.as_deref())
                 .param("cursor", list.cursor.as_deref());
-            match self.global.try_ask(self.client, &self.zone.of(ask)).await {
+            match self.global.try_ask(&client, &self.zone.of(ask)).await {
                 Ok(answer) => {
                     let wrong =
                         |error| Failure::refused(format!("the list {}: {error}", list.target));
@@ -292,7 +286,7 @@ impl<'a> Transactions<'a> {
                     let is_further =
                         |gap: &Gap| list.before.as_ref().is_none_or(|time| gap.from < *time);
                     let gap = Gap::of(&error).filter(is_further);
-                    let gap = gap.ok_or_else(|| Failure::of(error, self.client))?;
+                    let gap = gap.ok_or_else(|| Failure::of(error, &client))?;
                     (list.before, list.cursor) = (Some(gap.from.clone()), None);
                     self.gap = Some(match self.gap.take() {
                         Some(other) => Gap {

@@ -2,38 +2,39 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_client::api::ledgers::AccountState;
 use quorate_client::{Ask, Client, Level, Page};
 use serde::de::DeserializeOwned;
 
+use super::meter::Meter;
+use super::send::{AT_ONCE, concurrently};
 use crate::cli::Global;
-use crate::cli::output::{Failure, Progress, Result};
+use crate::cli::format::decode;
+use crate::cli::output::{Failure, Result};
 
-/// Maximum number of concurrent reads.
-pub const AT_ONCE: usize = 32;
 /// Maximum number of accounts that are read in one request. A page of a list cannot have more rows.
 pub const GROUP_LEN_MAX: usize = 1000;
+/// Maximum length of the ids in one request. Nodes and proxies accept URLs of 8 KiB.
+const GROUP_BYTES_MAX: usize = 6000;
 
 /// Reads all rows of the list at `target`. Returns them with the log index of the first page. Later pages can be newer.
-pub async fn list<T: DeserializeOwned>(
+pub async fn whole_list<T: DeserializeOwned>(
     global: &Global,
-    client: &Client,
     target: &str,
 ) -> Result<(Vec<T>, u64)> {
     let mut rows = Vec::new();
-    let index = each(global, client, target, |row| rows.push(row)).await?;
+    let index = each(global, target, |row| rows.push(row)).await?;
     Ok((rows, index))
 }
 
-/// Like [`list`], but passes each row to `visit`, so that only one page is in memory.
+/// Like [`whole_list`], but passes each row to `visit`, so that only one page is in memory.
 pub async fn each<T: DeserializeOwned>(
     global: &Global,
-    client: &Client,
     target: &str,
     mut visit: impl FnMut(T),
 ) -> Result<u64> {
-    let (mut pages, mut index) = (Pages::of(target), None);
-    while let Some(page) = pages.next(global, client).await? {
+    let (client, mut pages, mut index) = (global.client()?, Pages::of(target), None);
+    while let Some(page) = pages.next(global, &client).await? {
         page.data.into_iter().for_each(&mut visit);
         index.get_or_insert(page.index);
     }
@@ -83,20 +84,15 @@ impl Pages<'_> {
 /// The read level is `leader`, because another node may not know a new object yet.
 pub async fn find<'a, T: DeserializeOwned>(
     global: &Global,
-    client: &Client,
     kind: &'static str,
     ids: impl Iterator<Item = &'a str>,
 ) -> Result<BTreeMap<String, T>> {
-    let ids: BTreeSet<&str> = ids.collect();
-    let read = |id: &'a str| async move {
+    let (client, ids, mut found) = (global.client()?, BTreeSet::from_iter(ids), BTreeMap::new());
+    let read = async |id: &'a str| {
         let ask = Ask::read(format!("/v1/{kind}/{id}"), Level::Leader);
         global.explain(&client.endpoints()[0], &ask);
         match client.ask(&ask).await {
-            Ok(answer) => {
-                let value = serde_json::from_slice(&answer.body);
-                let wrong = |error| Failure::refused(format!("the answer on {id}: {error}"));
-                Ok(Some((id.to_owned(), value.map_err(wrong)?)))
-            }
+            Ok(answer) => Ok(Some((id.to_owned(), decode(&answer)?))),
             Err(error)
                 if error
                     .code()
@@ -104,18 +100,55 @@ pub async fn find<'a, T: DeserializeOwned>(
             {
                 Ok(None)
             }
-            Err(error) => Err(Failure::of(error, client)),
+            Err(error) => Err(Failure::of(error, &client)),
         }
     };
-    let (mut progress, mut done) = (Progress::new(kind, ids.len() as u64), 0);
-    stream::iter(ids)
-        .map(read)
-        .buffer_unordered(AT_ONCE)
-        .inspect(|_| {
-            done += 1;
-            progress.at(done);
-        })
-        .try_filter_map(|found| async move { Ok(found) })
-        .try_collect()
-        .await
+    let meter = Meter::new(kind, ids.len() as u64).without_log();
+    concurrently(meter, AT_ONCE, ids.into_iter().map(Ok), read, |object| {
+        found.extend(object)
+    })
+    .await?;
+    Ok(found)
+}
+
+/// Reads the accounts with these `ids`, as far as they exist. Many of them take one request.
+pub async fn find_accounts(
+    global: &Global,
+    mut ids: &[&str],
+) -> Result<BTreeMap<String, AccountState>> {
+    let mut accounts = BTreeMap::new();
+    while !ids.is_empty() {
+        let group;
+        (group, ids) = ids.split_at(group_len(ids));
+        let target = format!("/v1/accounts?ids={}&limit={GROUP_LEN_MAX}", group.join(","));
+        let page: Page<AccountState> =
+            decode(&global.ask(&Ask::read(target, Level::Leader)).await?)?;
+        accounts.extend(
+            page.data
+                .into_iter()
+                .map(|account| (account.id.clone(), account)),
+        );
+    }
+    Ok(accounts)
+}
+
+/// Returns how many of the first `ids` fit into the URL of one request.
+fn group_len(ids: &[&str]) -> usize {
+    let mut bytes = 0;
+    let fitting = ids.iter().take(GROUP_LEN_MAX).take_while(|id| {
+        bytes += id.len() + 1;
+        bytes <= GROUP_BYTES_MAX
+    });
+    fitting.count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ids_of_a_group_fit_into_a_page_and_into_a_url() {
+        assert_eq!(group_len(&["a"; 2500]), 1000);
+        assert_eq!(group_len(&[&*"a".repeat(119); 100]), 50);
+    }
 }

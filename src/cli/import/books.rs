@@ -1,14 +1,35 @@
-//! The command `quorate books import`.
+//! The command `quorate books import`, which moves whole books into a cluster.
+//!
+//! | step | file |
+//! |---|---|
+//! | find the files | `folder` |
+//! | ledgers and accounts, beside those of the cluster, and their stated sums | `chart`, `held` |
+//! | rows to transactions, and those to requests | `transfers`, `transaction`, `request` |
+//! | find the transactions that the cluster has already | `presence` |
+//! | let the state machine play each one, and compare the end of the books | `play`, `plan` |
+//! | send them, give the accounts their state, and compare again | `post` |
+
+mod chart;
+mod folder;
+mod held;
+mod plan;
+mod play;
+mod post;
+mod presence;
+mod request;
+mod transaction;
+mod transfers;
 
 use clap::Args;
 use serde_json::json;
 
-use super::bookings::Bookings;
-use super::chart::Chart;
-use super::files::Folder;
-use super::plan::{Agenda, Tally};
-use super::presence;
-use super::send::{Sender, Sent};
+use self::chart::Chart;
+use self::folder::Folder;
+pub use self::folder::{ACCOUNTS, LEDGERS, TRANSFERS};
+use self::plan::{BooksPlan, Tally};
+use self::post::{Sender, Sent};
+pub use self::transaction::{CREDIT, DEBIT};
+use self::transfers::Transfers;
 use crate::cli::Global;
 use crate::cli::format::{record_lines, tell};
 use crate::cli::output::{Exit, Failure, Result, note, warn_once};
@@ -71,24 +92,27 @@ impl ImportBooks {
         let mut cause = String::new();
         for _ in 0..PLANS_MAX {
             let mut chart = Chart::read(global, &self.folder).await?;
-            let mut bookings = Bookings::read(&self.folder, &mut chart)?;
-            warn_of_losses(&chart);
+            let mut transfers = Transfers::read(&self.folder, &mut chart)?;
+            if let count @ 1.. = chart.unkept {
+                warn_once(&format!(
+                    "{count} values of created_at or author are not kept, because the metadata of their rows is full or has that name. The dates are kept"
+                ));
+            }
             // The last request of a killed import can still arrive. The sums of the accounts may or may not include it.
-            if presence::mark(global, &mut bookings).await? > chart.index {
+            if presence::mark(global, &mut transfers).await? > chart.index {
                 cause = "another import is posting the same books".to_owned();
                 continue;
             }
-            let mut agenda = Agenda::plan(&mut chart, &mut bookings)?;
-            drop(bookings);
+            let plan = BooksPlan::make(&mut chart, transfers)?;
             if self.dry_run {
-                return Ok(agenda.tally);
+                return Ok(plan.tally);
             }
             note(&format!(
                 "the books are checked; {} transactions to post",
-                agenda.tally.transactions - agenda.tally.exists
+                plan.tally.transactions - plan.tally.exists
             ));
-            match sender.send(&mut chart, &mut agenda).await? {
-                Sent::All => return Ok(agenda.tally),
+            match sender.send(&mut chart, &plan).await? {
+                Sent::All => return Ok(plan.tally),
                 Sent::Outdated(refusal) => cause = refusal,
             }
             note(&format!("{cause}; checking the books again"));
@@ -97,38 +121,23 @@ impl ImportBooks {
     }
 
     fn summary(&self, tally: &Tally) -> String {
-        let Tally {
-            accounts,
-            transactions,
-            exists,
-            forced,
-            first_forced,
-            balances_compared,
-        } = tally;
         let posted = if self.dry_run { "to post" } else { "posted" };
-        let forced = first_forced
+        let forced = tally
+            .first_forced
             .as_ref()
-            .map(|id| format!("{forced}, first {id}"));
+            .map(|id| format!("{}, first {id}", tally.forced));
+        let (new, exists) = (tally.transactions - tally.exists, tally.exists);
         record_lines(&[
-            ("accounts", accounts.to_string()),
+            ("accounts", tally.accounts.to_string()),
             (
                 "transactions",
-                format!(
-                    "{} {posted}, {exists} posted earlier",
-                    transactions - exists
-                ),
+                format!("{new} {posted}, {exists} posted earlier"),
             ),
             ("forced past a limit", forced.unwrap_or_default()),
-            ("balances", format!("{balances_compared} as expected")),
+            (
+                "balances",
+                format!("{} as expected", tally.balances_compared),
+            ),
         ])
-    }
-}
-
-fn warn_of_losses(chart: &Chart) {
-    if chart.unkept > 0 {
-        warn_once(&format!(
-            "{} values of created_at or author are not kept, because the metadata of their rows is full or has that name. The dates are kept",
-            chart.unkept
-        ));
     }
 }

@@ -4,24 +4,28 @@ use std::collections::BTreeMap;
 
 use quorate_client::api::ledgers::{AccountState, Ledger, Limits};
 use quorate_interchange::books::{AccountRow, LedgerRow, Metadata, check_metadata};
+use quorate_interchange::{Problem, Unreadable};
 use quorate_machine::day::Day;
+use quorate_machine::id::AccountNumber;
 use quorate_machine::zone::Zone;
-use quorate_machine::{Freeze, NormalSide, decimal};
+use quorate_machine::{Freeze, NormalSide, Store as _, decimal};
+use quorate_storage::clock::now_ns;
 use serde::{Deserialize, Serialize};
 
-use super::files::{ACCOUNTS, Folder, LEDGERS, now_ns};
-use super::held::{Held, PENDING};
-use super::scratch::{DiskMap, Tape};
+use super::folder::{self, ACCOUNTS, Folder, LEDGERS};
+use super::held::{self, Held, PENDING};
+use super::transaction::{CREDIT, DEBIT};
 use crate::cli::Global;
-use crate::cli::import::{find_accounts, whole_list};
-use crate::cli::output::{Failure, Result};
+use crate::cli::import::cluster::{find_accounts, whole_list};
+use crate::cli::import::input::fail_if_any;
+use crate::cli::import::rehearsal::Rehearsal;
+use crate::cli::import::scratch::{DiskMap, Tape};
+use crate::cli::output::{Exit, Failure, Result};
 use crate::cli::past::read_close;
-
-/// The places of the two sides in each pair.
-pub const DEBIT: usize = 0;
-pub const CREDIT: usize = 1;
+use crate::cli::unit::Unit;
 
 /// A ledger that the books use.
+#[derive(Default)]
 pub struct ChartLedger {
     /// What it must be at the end.
     pub row: LedgerRow,
@@ -29,8 +33,6 @@ pub struct ChartLedger {
     /// The time zone and the first open day that it has in the cluster.
     pub present_zone: Option<Zone>,
     pub first_open: Option<Day>,
-    /// The sum of all its debits.
-    pub total: u128,
     /// The numbers of its rows that were read.
     pub account_rows: u64,
     pub transfer_rows: u64,
@@ -43,15 +45,16 @@ impl ChartLedger {
 }
 
 /// An account of the file, with what the cluster lacks of it.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct ChartAccount {
     pub line: usize,
     pub id: String,
+    /// Its number in the rehearsal, and the place of its ledger.
+    number: AccountNumber,
     pub ledger: usize,
     pub code: u32,
     pub limits: Limits,
-    /// The normal side, unless the limits imply it.
-    pub named_side: Option<NormalSide>,
+    pub normal_side: NormalSide,
     pub is_new: bool,
     /// This field and the next four have only what must be set.
     pub adds_limits: bool,
@@ -63,41 +66,6 @@ pub struct ChartAccount {
     pub balance: Option<String>,
     /// The pending sums that the user expects.
     pub pending: [Option<u128>; 2],
-}
-
-/// All that decides whether an account accepts a posting.
-#[derive(Serialize, Deserialize)]
-pub struct Funds {
-    pub ledger: usize,
-    /// For each side, whether it must not exceed the other one.
-    pub is_limited: [bool; 2],
-    pub normal_side: NormalSide,
-    pub credit_limit: u128,
-    pub posted: [u128; 2],
-    pub pending: [u128; 2],
-    /// Its open holds in the files.
-    pub held: [Held; 2],
-    /// Its state in the cluster.
-    pub is_closed: bool,
-    pub is_frozen: [bool; 2],
-}
-
-impl Funds {
-    /// Returns true if `side` is beyond its limit.
-    pub fn exceeds(&self, side: usize) -> bool {
-        let counted = self.posted[side].saturating_add(self.pending[side]);
-        self.is_limited[side] && counted > self.posted[1 - side].saturating_add(self.credit_limit)
-    }
-
-    /// Returns the balance on the normal side, as the API displays it.
-    pub fn balance(&self, scale: u8) -> String {
-        let side = match self.normal_side {
-            NormalSide::Debit => DEBIT,
-            NormalSide::Credit => CREDIT,
-        };
-        let (more, less) = (self.posted[side], self.posted[1 - side]);
-        signed(more < less, more.abs_diff(less), scale)
-    }
 }
 
 fn signed(is_negative: bool, units: u128, scale: u8) -> String {
@@ -124,11 +92,13 @@ pub struct Chart {
     /// A log index from before the accounts were read.
     pub index: u64,
     pub ledgers: Vec<ChartLedger>,
-    places: BTreeMap<String, usize>,
     /// The ledgers of the cluster that the books have not named so far.
     others: BTreeMap<String, Ledger>,
     pub accounts: Tape<ChartAccount>,
-    pub funds: DiskMap<Funds>,
+    /// The same ledgers at the same places, and the accounts with their sums.
+    pub rehearsal: Rehearsal,
+    /// The holds on the two sides of each account that are open at the end of the books.
+    pub held: DiskMap<[Held; 2]>,
     /// Number of values that found no room in the metadata of their rows.
     pub unkept: u64,
     pub has_all_balances: bool,
@@ -136,64 +106,114 @@ pub struct Chart {
 
 impl Chart {
     pub async fn read(global: &Global, folder: &Folder) -> Result<Chart> {
-        let mut file = folder.open::<AccountRow>(ACCOUNTS)?;
-        let (present, index) =
-            whole_list::<Ledger>(global, &global.client()?, "/v1/ledgers").await?;
+        let mut file = folder.open(ACCOUNTS)?;
+        let (present, index) = whole_list::<Ledger>(global, "/v1/ledgers").await?;
         let mut chart = Chart {
             name: file.name.clone(),
             index,
             ledgers: Vec::new(),
-            places: BTreeMap::new(),
-            others: BTreeMap::from_iter(
-                present
-                    .into_iter()
-                    .map(|ledger| (ledger.id.clone(), ledger)),
-            ),
-            accounts: Tape::new()?,
-            funds: DiskMap::new()?,
+            others: present
+                .into_iter()
+                .map(|ledger| (ledger.id.clone(), ledger))
+                .collect(),
+            accounts: Tape::default(),
+            rehearsal: Rehearsal::new()?,
+            held: DiskMap::default(),
             unkept: 0,
             has_all_balances: true,
         };
         chart.read_ledgers(global, folder).await?;
-        while let Some(rows) = file.next_rows()? {
+        while let Some(rows) = file.next_rows::<AccountRow>()? {
             let present =
                 find_accounts(global, &Vec::from_iter(rows.iter().map(|row| &*row.id))).await?;
             for row in rows {
-                let (line, body) = (row.line, present.get(&row.id));
-                if chart.funds.get(&row.id)?.is_some() {
-                    file.refuse(
-                        line,
-                        format!("the account {} stands in an earlier row too", row.id),
-                    );
-                    continue;
-                }
-                let Some(ledger) = chart.find_ledger(global, &row.ledger).await? else {
-                    file.refuse(
-                        line,
-                        format!(
-                            "the ledger {} is neither in {LEDGERS}.csv nor in the cluster",
-                            row.ledger
-                        ),
-                    );
+                let (line, state) = (row.line, present.get(&row.id));
+                let account = if chart.rehearsal.handles.get(&row.id)?.is_some() {
+                    Err(format!(
+                        "the account {} stands in an earlier row too",
+                        row.id
+                    ))
+                } else if let Some(ledger) = chart.find_ledger(global, &row.ledger).await? {
+                    chart.account(folder, row, ledger, state)
+                } else {
+                    Err(format!(
+                        "the ledger {} is neither in {LEDGERS}.csv nor in the cluster",
+                        row.ledger
+                    ))
+                };
+                let Some(mut account) = file.reader.problems().note(line, account) else {
                     continue;
                 };
-                match chart.account(folder, row, ledger, body) {
-                    Ok((account, funds)) => {
-                        chart.accounts.push(&account)?;
-                        chart.funds.insert(account.id, funds)?;
-                    }
-                    Err(why) => file.refuse(line, why),
-                }
+                // An account that exists gets its new limits only after its transfers.
+                account.number = match state {
+                    Some(state) => chart.rehearsal.add_present(state)?,
+                    None => chart.rehearsal.add_account(
+                        &account.id,
+                        account.ledger,
+                        account.limits.into(),
+                        account.credit_limit,
+                    )?,
+                };
+                chart.accounts.push(account)?;
             }
         }
-        let name = file.finish()?;
+        folder::finish(file, false)?;
         if chart.accounts.len() == 0 {
-            return Err(Failure::usage(format!("{name} has no accounts")));
+            return Err(Failure::usage(format!("{} has no accounts", chart.name)));
         }
-        chart.check_rows(&name, "account_rows", |ledger| {
+        chart.check_rows(&chart.name, "account_rows", |ledger| {
             [ledger.account_rows, ledger.row.account_rows]
         })?;
         Ok(chart)
+    }
+
+    /// Fails unless the accounts of the rehearsal have the balances and the pending sums that their rows state. Returns the number of
+    /// rows that prove both.
+    pub fn check_sums(&mut self, are_exported: bool, now_ns: u64) -> Result<u64> {
+        let (mut problems, mut count) = (Unreadable::default(), 0);
+        for account in self.accounts.iter() {
+            let account = account?;
+            let (id, scale) = (&account.id, self.ledgers[account.ledger].row.scale);
+            let mut refuse = |why| problems.add(Problem::new(account.line, why));
+            let (held, pending) = (
+                self.held.get(id)?.unwrap_or_default(),
+                self.rehearsal.pending(account.number)?,
+            );
+            let pending = [pending.debits, pending.credits];
+            if let Some(why) = held::difference(id, account.pending, held, pending, (scale, now_ns))
+            {
+                refuse(why);
+            }
+            let Some(expected) = &account.balance else {
+                continue;
+            };
+            // The sum of the payer shows each missing hold, so the payee needs none.
+            if held[DEBIT].sum == 0 || account.pending[DEBIT].is_some() {
+                count += 1;
+            } else if !are_exported {
+                let column = PENDING[DEBIT];
+                refuse(format!(
+                    "{id} has open holds, so its balance cannot show that one is missing: state their sum in {column}"
+                ));
+            }
+            let sums = self.rehearsal.account(account.number)?.balance;
+            let (more, less) = match account.normal_side {
+                NormalSide::Debit => (sums.debits, sums.credits),
+                NormalSide::Credit => (sums.credits, sums.debits),
+            };
+            let balance = signed(more < less, more.abs_diff(less), scale);
+            if balance != *expected {
+                let others = if account.is_new {
+                    ""
+                } else {
+                    " together with those in the cluster"
+                };
+                refuse(format!(
+                    "{id} should have {expected}, but its transfers{others} give {balance}"
+                ));
+            }
+        }
+        fail_if_any(&self.name, problems, Exit::Refused).map(|()| count)
     }
 
     /// Fails if the file `name` has fewer rows of a ledger than its `column` states. `counts` returns these two numbers.
@@ -216,12 +236,12 @@ impl Chart {
     }
 
     async fn read_ledgers(&mut self, global: &Global, folder: &Folder) -> Result {
-        let Some(mut file) = folder.open_if_present::<LedgerRow>(LEDGERS)? else {
+        let Some(mut file) = folder.open_if_present(LEDGERS)? else {
             return Ok(());
         };
-        while let Some(rows) = file.next_rows()? {
+        while let Some(rows) = file.next_rows::<LedgerRow>()? {
             for row in rows {
-                if self.places.contains_key(&row.id) {
+                if self.rehearsal.ledger_place(&row.id).is_some() {
                     file.refuse(
                         row.line,
                         format!("the ledger {} stands in an earlier row too", row.id),
@@ -230,58 +250,57 @@ impl Chart {
                 }
                 let place = match self.find_ledger(global, &row.id).await? {
                     Some(place) => place,
-                    None => self.add_ledger(ChartLedger {
-                        row: row.clone(),
-                        exists: false,
-                        present_zone: None,
-                        first_open: None,
-                        total: 0,
-                        account_rows: 0,
-                        transfer_rows: 0,
-                    }),
+                    None => self.add_ledger(row.clone(), 0),
                 };
                 let ledger = &mut self.ledgers[place];
-                if let Err(why) = check_ledger(&row, ledger) {
-                    file.refuse(row.line, why);
-                }
+                file.reader
+                    .problems()
+                    .note(row.line, check_ledger(&row, ledger));
                 ledger.row = row;
             }
         }
-        file.finish().map(drop)
+        folder::finish(file, false)
     }
 
     /// Returns the place of the ledger `id`, if the books or the cluster have it.
     async fn find_ledger(&mut self, global: &Global, id: &str) -> Result<Option<usize>> {
         let Some(present) = self.others.remove(id) else {
-            return Ok(self.places.get(id).copied());
+            return Ok(self.rehearsal.ledger_place(id));
         };
         let close = read_close(global, id).await?;
         let close = close.filter(|close| close.has_time_zone);
-        Ok(Some(
-            self.add_ledger(ChartLedger {
-                row: LedgerRow {
-                    id: present.id,
-                    asset: present.asset,
-                    scale: present.scale,
-                    ..LedgerRow::default()
-                },
-                exists: true,
-                present_zone: close
-                    .as_ref()
-                    .and_then(|close| Zone::parse(&close.time_zone)),
-                first_open: close.and_then(|close| Day::parse(&close.before?)),
-                total: present.totals.debits_posted,
-                account_rows: 0,
-                transfer_rows: 0,
-            }),
-        ))
+        let row = LedgerRow {
+            id: present.id,
+            asset: present.asset,
+            scale: present.scale,
+            ..LedgerRow::default()
+        };
+        let place = self.add_ledger(row, present.totals.debits_posted);
+        let ledger = &mut self.ledgers[place];
+        ledger.exists = true;
+        ledger.present_zone = close
+            .as_ref()
+            .and_then(|close| Zone::parse(&close.time_zone));
+        ledger.first_open = close.and_then(|close| Day::parse(&close.before?));
+        Ok(Some(place))
     }
 
-    fn add_ledger(&mut self, ledger: ChartLedger) -> usize {
-        self.places
-            .insert(ledger.row.id.clone(), self.ledgers.len());
-        self.ledgers.push(ledger);
-        self.ledgers.len() - 1
+    /// Returns the place of a further ledger, whose debits have the sum `total`.
+    fn add_ledger(&mut self, row: LedgerRow, total: u128) -> usize {
+        let (scale, asset) = (row.scale, row.asset.clone());
+        let place = self
+            .rehearsal
+            .add_ledger(&row.id, || Unit { scale, asset }, total);
+        assert_eq!(
+            place,
+            self.ledgers.len(),
+            "the rehearsal has the ledgers of the chart"
+        );
+        self.ledgers.push(ChartLedger {
+            row,
+            ..ChartLedger::default()
+        });
+        place
     }
 
     /// Checks the `row` of an account in the ledger at this place. `present` is the account with its id in the cluster.
@@ -291,7 +310,7 @@ impl Chart {
         mut row: AccountRow,
         ledger: usize,
         present: Option<&AccountState>,
-    ) -> Result<(ChartAccount, Funds), String> {
+    ) -> Result<ChartAccount, String> {
         let scale = self.ledgers[ledger].row.scale;
         let credit_limit = folder.minor("credit_limit", row.credit_limit.as_ref(), scale)?;
         let balance = folder.minor("balance", row.balance.as_ref(), scale)?;
@@ -314,10 +333,11 @@ impl Chart {
         let mut account = ChartAccount {
             line: row.line,
             id: row.id,
+            number: 0,
             ledger,
             code: row.code,
             limits: limits.into(),
-            named_side: limits.is_side_reversed.then(|| limits.normal_side()),
+            normal_side: limits.normal_side(),
             is_new: present.is_none(),
             adds_limits: false,
             credit_limit,
@@ -327,40 +347,11 @@ impl Chart {
             balance: balance.map(|units| signed(row.is_negative, units, scale)),
             pending,
         };
-        let mut funds = Funds {
-            ledger,
-            is_limited: limited_sides(account.limits),
-            normal_side: limits.normal_side(),
-            credit_limit: credit_limit.unwrap_or(0),
-            posted: [0; 2],
-            pending: [0; 2],
-            held: Default::default(),
-            is_closed: false,
-            is_frozen: [false; 2],
-        };
         if let Some(present) = present {
-            account.leave_out_present(present, &row.ledger, funds.normal_side)?;
-            funds.is_limited = limited_sides(present.limits);
-            let sums = present.account.balance.sums;
-            funds.credit_limit = present.credit_limit.unwrap_or(0);
-            funds.posted = [sums.debits_posted, sums.credits_posted];
-            funds.pending =
-                [present.debits_pending, present.credits_pending].map(Option::unwrap_or_default);
-            funds.is_closed = present.closed;
-            // A freeze that only a newer node knows counts for both sides.
-            let is_frozen_unless =
-                |other: Freeze| present.frozen.is_some_and(|sides| sides != other.into());
-            funds.is_frozen = [Freeze::Credits, Freeze::Debits].map(is_frozen_unless);
+            account.leave_out_present(present, &row.ledger)?;
         }
-        Ok((account, funds))
+        Ok(account)
     }
-}
-
-fn limited_sides(limits: Limits) -> [bool; 2] {
-    [
-        limits.debits_must_not_exceed_credits,
-        limits.credits_must_not_exceed_debits,
-    ]
 }
 
 /// Checks that `ledger` can become the ledger in `row`.
@@ -393,13 +384,8 @@ fn check_ledger(row: &LedgerRow, ledger: &ChartLedger) -> Result<(), String> {
 
 impl ChartAccount {
     /// Removes what the account in the cluster has already. Fails if it cannot become this one.
-    fn leave_out_present(
-        &mut self,
-        present: &AccountState,
-        ledger: &str,
-        side: NormalSide,
-    ) -> Result<(), String> {
-        let (id, fixed) = (&self.id, &present.account);
+    fn leave_out_present(&mut self, present: &AccountState, ledger: &str) -> Result<(), String> {
+        let (id, side, fixed) = (&self.id, self.normal_side, &present.account);
         let limits = quorate_machine::Limits::from(fixed.limits).changed_to(self.limits.into());
         let fits_credit_limit = |limits: quorate_machine::Limits| {
             present.credit_limit.is_none() || limits.on_side(side).allow_credit_limit()

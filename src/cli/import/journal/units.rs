@@ -1,13 +1,11 @@
 //! Chooses the ledger of each commodity in a journal, and the scale of new ledgers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use clap::Args;
 use quorate_client::ledgers::Ledger;
-use quorate_interchange::journal::{Posting, Unit};
+use quorate_interchange::journal::{Commodity, Unit};
 use quorate_machine::{ASSET_LEN_MAX, SCALE_MAX, id};
-
-use crate::cli::output::note;
 
 /// Common currencies that have cents. Only a user knows the scale of any other asset: all amounts in the first file can be whole.
 const WITH_CENTS: &str = "AED ARS AUD BDT BGN BRL CAD CHF CNY COP CZK DKK EGP EUR GBP HKD HUF IDR ILS INR KES KZT MAD MXN MYR NGN NOK \
@@ -57,15 +55,14 @@ fn code_option(name: &str) -> String {
 }
 
 impl Units {
-    /// Returns the ledger of each commodity in the `postings` of `file`, and rounds their amounts if the user allows that. The error names
-    /// every commodity that needs an option.
-    pub fn apply(
+    /// Returns the ledger of each of the `commodities` in `file`. The error names every commodity that needs an option.
+    pub fn choose(
         &self,
         file: &str,
-        postings: &mut [Posting],
+        commodities: &BTreeMap<String, Commodity>,
         ledgers: &[Ledger],
     ) -> Result<BTreeMap<String, Unit>, String> {
-        let mut units = self.assets(file, postings, ledgers)?;
+        let mut units = self.assets(file, commodities, ledgers)?;
         let existing: BTreeMap<_, _> = ledgers
             .iter()
             .map(|ledger| (ledger.id.clone(), ledger.scale))
@@ -84,61 +81,56 @@ impl Units {
                 ));
             }
         }
-        let mut unknown = Vec::new();
-        for (commodity, unit) in &mut units {
-            let has_cents = WITH_CENTS.split(' ').any(|code| code == unit.asset);
-            match fixed.get(&unit.ledger).copied().or(has_cents.then_some(2)) {
-                Some(scale) => unit.scale = scale,
-                None => unknown.push(ask_for_scale(file, commodity, unit, postings)),
-            }
-        }
-        if !unknown.is_empty() {
-            return Err(unknown.join("\n"));
-        }
-        let is_too_precise = |posting: &&mut Posting| {
-            posting.amount.needed_places() > units[&posting.commodity].scale
-        };
-        let mut precise: Vec<&mut Posting> = postings.iter_mut().filter(is_too_precise).collect();
-        let Some(first) = precise.first() else {
-            return Ok(units);
-        };
-        if self.round {
-            let (count, line) = (precise.len(), first.line);
-            note(&format!(
-                "{count} amounts are rounded to the scale of their ledger, the first in line {line}"
-            ));
-            for posting in precise {
-                posting.amount.round(units[&posting.commodity].scale);
-            }
-            return Ok(units);
-        }
-        // The amount with the most places shows which scale is enough.
-        precise.sort_by_key(|posting| {
-            (
-                posting.commodity.clone(),
-                std::cmp::Reverse(posting.amount.needed_places()),
-            )
-        });
-        precise.dedup_by(|a, b| a.commodity == b.commodity);
-        let problems = precise.iter().map(|posting| {
-            let Unit { ledger, asset, scale } = &units[&posting.commodity];
-            let (line, amount, places) = (posting.line, &posting.amount, posting.amount.needed_places());
-            let remedy = if existing.contains_key(ledger) {
-                let option = code_option(&posting.commodity);
-                format!("the ledger has {scale}: use --round, or move {asset} to a new ledger with {option}")
-            } else {
-                format!("the new ledger {ledger} would have {scale}: use --round, or --scale {asset}={places}")
+        let (mut unknown, mut too_fine) = (Vec::new(), Vec::new());
+        for (
+            name,
+            Unit {
+                ledger,
+                asset,
+                scale,
+            },
+        ) in &mut units
+        {
+            let Commodity {
+                places,
+                finest: (amount, line),
+                ..
+            } = &commodities[name];
+            let has_cents = WITH_CENTS.split(' ').any(|code| code == asset);
+            let Some(known) = fixed.get(ledger).copied().or(has_cents.then_some(2)) else {
+                unknown.push(format!(
+                    "{file}: the new ledger {ledger} needs its number of decimal places, which never changes. For this file, --scale {asset}={} is enough",
+                    places.min(&SCALE_MAX)
+                ));
+                continue;
             };
-            format!("{file}, line {line}: \"{amount}\" has {places} decimal places, {remedy}")
-        });
-        Err(problems.collect::<Vec<_>>().join("\n"))
+            *scale = known;
+            let places = amount.needed_places();
+            if places > known && !self.round {
+                let remedy = if existing.contains_key(ledger) {
+                    let option = code_option(name);
+                    format!(
+                        "the ledger has {scale}: use --round, or move {asset} to a new ledger with {option}"
+                    )
+                } else {
+                    format!(
+                        "the new ledger {ledger} would have {scale}: use --round, or --scale {asset}={places}"
+                    )
+                };
+                too_fine.push(format!(
+                    "{file}, line {line}: \"{amount}\" has {places} decimal places, {remedy}"
+                ));
+            }
+        }
+        unless_any(&unknown)?;
+        unless_any(&too_fine).map(|()| units)
     }
 
     /// Returns the ledger and the asset of each commodity, still without a scale.
     fn assets(
         &self,
         file: &str,
-        postings: &[Posting],
+        commodities: &BTreeMap<String, Commodity>,
         ledgers: &[Ledger],
     ) -> Result<BTreeMap<String, Unit>, String> {
         let codes: BTreeMap<_, _> = self.commodities.iter().cloned().collect();
@@ -146,16 +138,10 @@ impl Units {
             .iter()
             .map(|ledger| (ledger.id.clone(), &ledger.asset))
             .collect();
-        let (mut units, mut seen, mut problems) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
-        for Posting {
-            line,
-            commodity: name,
-            ..
-        } in postings
-        {
-            if !seen.insert(name) {
-                continue;
-            }
+        let (mut units, mut problems) = (BTreeMap::new(), Vec::new());
+        let mut in_order = Vec::from_iter(commodities);
+        in_order.sort_by_key(|(_, commodity)| commodity.line);
+        for (name, Commodity { line, .. }) in in_order {
             let asset = codes.get(name).unwrap_or(name);
             let ledger = asset.to_lowercase();
             let known = *assets.entry(ledger.clone()).or_insert(asset);
@@ -178,26 +164,13 @@ impl Units {
             };
             problems.push(format!("{file}, line {line}: {why} {}", code_option(name)));
         }
-        if problems.is_empty() {
-            Ok(units)
-        } else {
-            Err(problems.join("\n"))
-        }
+        unless_any(&problems).map(|()| units)
     }
 }
 
-/// Says that the new ledger `unit` of `commodity` needs a scale, and which one its `postings` need.
-fn ask_for_scale(file: &str, commodity: &str, unit: &Unit, postings: &[Posting]) -> String {
-    let own = postings
-        .iter()
-        .filter(|posting| posting.commodity == commodity);
-    let places = own
-        .map(|posting| posting.amount.places())
-        .max()
-        .unwrap_or(0);
-    let Unit { ledger, asset, .. } = unit;
-    format!(
-        "{file}: the new ledger {ledger} needs its number of decimal places, which never changes. For this file, --scale {asset}={} is enough",
-        places.min(SCALE_MAX)
-    )
+fn unless_any(problems: &[String]) -> Result<(), String> {
+    problems
+        .is_empty()
+        .then_some(())
+        .ok_or_else(|| problems.join("\n"))
 }

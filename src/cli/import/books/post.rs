@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::collections::HashSet;
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::accounts::{AccountTerms, Freeze, freeze_ask};
 use quorate_client::api::batch::{BatchFate, BatchResults};
 use quorate_client::api::transfers::TransferBody;
@@ -13,42 +12,46 @@ use quorate_client::ledgers::{Change, Limits, NewLedger, path};
 use quorate_client::transactions::{TransactionTerms, lose_ask};
 use quorate_client::{Amount, Answer, Ask, Level, Repeat};
 use quorate_interchange::books::Metadata;
-use quorate_interchange::{Problem, Unreadable, metadata_json};
+use quorate_interchange::{Problem, Unreadable, metadata_len};
 use quorate_machine::decimal;
+use quorate_machine::id::AccountNumber;
 use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::zone::Zone;
+use quorate_storage::clock::now_ns;
 use serde::Serialize;
 
-use super::booking::Booking;
 use super::chart::{Chart, ChartAccount};
-use super::files::{Meter, fail_if_any, now_ns};
-use super::held;
-use super::plan::{Agenda, Amendment, Dispatch};
-use super::request;
+use super::plan::{Amendment, BooksPlan};
+use super::transaction::{BookTransaction, CREDIT, DEBIT};
+use super::{held, request};
 use crate::cli::Global;
 use crate::cli::format::decode;
-use crate::cli::import::{AT_ONCE, create_account, find_accounts};
+use crate::cli::import::cluster::{GROUP_LEN_MAX, find_accounts};
+use crate::cli::import::input::fail_if_any;
+use crate::cli::import::meter::Meter;
+use crate::cli::import::rehearsal::Rehearsal;
+use crate::cli::import::scratch::{Storable, Stored, Tape, chunks};
+use crate::cli::import::send::{AT_ONCE, concurrently, create_account};
 use crate::cli::output::{Exit, Failure, Result};
 
 /// Maximum size of a batch. Proxies refuse bodies above 1 MiB by default.
 const BATCH_BYTES_MAX: usize = 900 << 10;
 /// The most that a posting adds to a request, without its ids and its metadata.
 const POSTING_BYTES: usize = 250;
-/// Number of balances that are compared together.
-const BALANCES_AT_ONCE: usize = 1000;
 /// Time between two reads of a hold that is about to expire.
 const POLL: Duration = Duration::from_millis(20);
 
 /// Transactions that wait for their request.
 #[derive(Default)]
 struct Batch {
-    bookings: Vec<Booking>,
-    ids: HashSet<String>,
-    accounts: HashSet<String>,
+    transactions: Vec<BookTransaction>,
+    /// The numbers that they and their accounts have in the rehearsal.
+    numbers: HashSet<u64>,
+    accounts: HashSet<AccountNumber>,
     weight: Weight,
 }
 
-/// What the limits of a request count.
+/// The sizes that the limits of a request count.
 #[derive(Clone, Copy, Default)]
 struct Weight {
     /// A node also reads the transactions that the steps refer to, and may expand a step to all their postings.
@@ -57,34 +60,61 @@ struct Weight {
 }
 
 impl Weight {
-    fn plus(mut self, booking: &Booking) -> Weight {
-        let metadata = metadata_json(&booking.legs[0].metadata).len();
-        for leg in &booking.legs {
-            let ids = leg
-                .of
-                .as_ref()
-                .map_or(leg.accounts[0].len() + leg.accounts[1].len(), |link| {
-                    link.id.len()
-                });
-            self.postings += leg.of.as_ref().map_or(1, |link| link.leg_count);
-            self.bytes += POSTING_BYTES + booking.id.len() + ids + metadata;
+    fn of(transaction: &BookTransaction) -> Weight {
+        let shared =
+            POSTING_BYTES + transaction.id.len() + metadata_len(&transaction.postings[0].metadata);
+        let mut weight = Weight::default();
+        for posting in &transaction.postings {
+            let (count, ids) = match &posting.of {
+                Some(of) => (of.posting_count, of.transaction.len()),
+                None => (
+                    1,
+                    posting.accounts[DEBIT].len() + posting.accounts[CREDIT].len(),
+                ),
+            };
+            weight.postings += count;
+            weight.bytes += shared + ids;
         }
-        self
+        weight
     }
 }
 
 impl Batch {
-    fn add(&mut self, booking: Booking) {
-        self.weight = self.weight.plus(&booking);
-        self.ids.insert(booking.id.clone());
-        self.accounts
-            .extend(booking.legs.iter().flat_map(|leg| leg.accounts.clone()));
-        self.bookings.push(booking);
+    fn add(&mut self, transaction: BookTransaction, weight: Weight) {
+        self.weight.postings += weight.postings;
+        self.weight.bytes += weight.bytes;
+        self.numbers.insert(transaction.number);
+        self.accounts.extend(
+            transaction
+                .postings
+                .iter()
+                .flat_map(|posting| posting.numbers),
+        );
+        self.transactions.push(transaction);
     }
 
-    fn has_room(&self, booking: &Booking, postings_max: usize) -> bool {
-        let weight = self.weight.plus(booking);
-        weight.postings <= postings_max && weight.bytes <= BATCH_BYTES_MAX
+    fn has_room(&self, weight: Weight, postings_max: usize) -> bool {
+        self.weight.postings + weight.postings <= postings_max
+            && self.weight.bytes + weight.bytes <= BATCH_BYTES_MAX
+    }
+
+    /// Returns true if `transaction` has only holds, and this batch cannot change what the limits of their accounts allow.
+    fn can_be_passed(&self, transaction: &BookTransaction, rehearsal: &Rehearsal) -> Stored<bool> {
+        for hold in &transaction.postings {
+            let limits = |side: usize| {
+                rehearsal
+                    .account(hold.numbers[side])
+                    .map(|account| account.limits)
+            };
+            let is_changed = |side: usize| self.accounts.contains(&hold.numbers[side]);
+            if hold.kind != Kind::Hold
+                || is_changed(DEBIT) && limits(DEBIT)?.debits_must_not_exceed_credits
+                || is_changed(CREDIT) && limits(CREDIT)?.credits_must_not_exceed_debits
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }
 
@@ -111,31 +141,26 @@ impl<'a> Sender<'a> {
         }
     }
 
-    pub async fn send(&self, chart: &mut Chart, agenda: &mut Agenda) -> Result<Sent> {
+    pub async fn send(&self, chart: &mut Chart, plan: &BooksPlan) -> Result<Sent> {
         self.create_ledgers(chart).await?;
-        let count = chart.accounts.len();
-        let accounts = chart
-            .accounts
-            .read()?
-            .map(|account| Ok(Vec::from_iter(creation(account?, chart))));
-        self.write_all("creating accounts", count, accounts).await?;
-        if let Some(refusal) = self.post(agenda).await? {
+        self.write_all("creating accounts", &chart.accounts, |account| {
+            creation(account, chart)
+        })
+        .await?;
+        if let Some(refusal) = self.post(plan, &mut chart.rehearsal).await? {
             return Ok(Sent::Outdated(refusal));
         }
-        let amendments = agenda
-            .amendments
-            .read()?
-            .map(|amendment| Ok(vec![amend(amendment?)]));
-        self.write_all("amending transfers", agenda.amendments.len(), amendments)
-            .await?;
-        if let Some(id) = &agenda.last_lapsed {
+        self.write_all("amending transfers", &plan.amendments, |amendment| {
+            [amend(amendment)]
+        })
+        .await?;
+        if let Some(id) = &plan.last_lapsed {
             self.wait_for_expiry(id).await?;
         }
-        let states = chart
-            .accounts
-            .read()?
-            .map(|account| Ok(last_changes(account?, chart)));
-        self.write_all("changing accounts", count, states).await?;
+        self.write_all("changing accounts", &chart.accounts, |account| {
+            last_changes(account, chart)
+        })
+        .await?;
         self.compare(chart).await?;
         self.close_ledgers(chart).await?;
         Ok(Sent::All)
@@ -147,26 +172,27 @@ impl<'a> Sender<'a> {
         Ok(answer)
     }
 
-    /// Sends the requests for `count` objects, several at once.
-    async fn write_all(
+    /// Sends the requests that `asks` returns for each of the `objects`, for several objects at once.
+    async fn write_all<T: Storable, A: IntoIterator<Item = Ask>>(
         &self,
         label: &'static str,
-        count: u64,
-        asks: impl Iterator<Item = Result<Vec<Ask>>>,
+        objects: &Tape<T>,
+        asks: impl Fn(T) -> A,
     ) -> Result {
-        let write = |asks: Result<Vec<Ask>>| async move {
-            for ask in asks? {
+        let write = async |object| {
+            for ask in asks(object) {
                 self.write(&ask).await?;
             }
-            Ok::<_, Failure>(())
+            Ok(())
         };
-        let mut results = stream::iter(asks).map(write).buffer_unordered(AT_ONCE);
-        let (mut meter, mut done) = (Meter::new(label, count), 0);
-        while results.try_next().await?.is_some() {
-            done += 1;
-            meter.at(done);
-        }
-        Ok(())
+        concurrently(
+            Meter::new(label, objects.len()),
+            AT_ONCE,
+            objects.iter(),
+            write,
+            drop,
+        )
+        .await
     }
 
     async fn create_ledgers(&self, chart: &Chart) -> Result {
@@ -190,16 +216,35 @@ impl<'a> Sender<'a> {
     ///
     /// A step needs a later request than the transfer that it refers to, and most captures follow their holds closely. A hold moves
     /// no money, so it goes ahead of its batch unless that batch could change what its limits allow.
-    async fn post(&self, agenda: &mut Agenda) -> Result<Option<String>> {
-        let mut meter = Meter::new("posting", agenda.dispatches.len());
-        let mut batches: [Batch; 2] = Default::default();
-        for (done, dispatch) in (0..).zip(agenda.dispatches.read()?) {
-            let Dispatch { booking, limited } = dispatch?;
-            let mut links = booking.legs.iter().filter_map(|leg| leg.of.as_ref());
-            if links.any(|link| batches[1].ids.contains(&link.id))
+    async fn post(&self, plan: &BooksPlan, rehearsal: &mut Rehearsal) -> Result<Option<String>> {
+        let (mut meter, mut batches) = (
+            Meter::new("posting", plan.transactions.len()),
+            <[Batch; 2]>::default(),
+        );
+        for (done, transaction) in (0..).zip(plan.transactions.iter()) {
+            let mut transaction = transaction?;
+            for place in 0..transaction.postings.len() {
+                // A hold that a row ends must wait for that row, however long the import takes.
+                let (at, hold) = (
+                    transaction.position(place),
+                    &mut transaction.postings[place],
+                );
+                if hold.expires_ns.is_some()
+                    && hold.last_step.is_some()
+                    && rehearsal.left(at)? == Some(0)
+                {
+                    hold.expires_ns = None;
+                }
+            }
+            let weight = Weight::of(&transaction);
+            let mut referred = transaction
+                .postings
+                .iter()
+                .filter_map(|posting| posting.of.as_ref());
+            if referred.any(|of| batches[1].numbers.contains(&of.at.index))
                 || !batches
                     .iter()
-                    .all(|batch| batch.has_room(&booking, self.postings_max))
+                    .all(|batch| batch.has_room(weight, self.postings_max))
             {
                 if let refusal @ Some(_) = self.post_batches(std::mem::take(&mut batches)).await? {
                     return Ok(refusal);
@@ -207,16 +252,12 @@ impl<'a> Sender<'a> {
                 meter.at(done);
             }
             let [ahead, rest] = &mut batches;
-            let only_holds = booking.legs.iter().all(|leg| leg.kind == Kind::Hold);
-            if only_holds
-                && !limited
-                    .iter()
-                    .any(|account| rest.accounts.contains(account))
-            {
-                ahead.add(booking);
+            let batch = if rest.can_be_passed(&transaction, rehearsal)? {
+                ahead
             } else {
-                rest.add(booking);
-            }
+                rest
+            };
+            batch.add(transaction, weight);
         }
         self.post_batches(batches).await
     }
@@ -226,30 +267,24 @@ impl<'a> Sender<'a> {
         struct Body {
             transactions: Vec<TransactionTerms>,
         }
-        for batch in batches.iter().filter(|batch| !batch.bookings.is_empty()) {
+        for batch in batches
+            .iter()
+            .filter(|batch| !batch.transactions.is_empty())
+        {
             let now_ns = now_ns();
             let transactions = batch
-                .bookings
+                .transactions
                 .iter()
-                .map(|booking| request::terms(booking, now_ns))
+                .map(|transaction| request::terms(transaction, now_ns))
                 .collect();
-            let answer = self
-                .write(&Ask::batch(
-                    "transactions",
-                    &Body { transactions },
-                    Repeat::ById,
-                ))
-                .await?;
-            let results = decode::<BatchResults>(&answer)?.results;
+            let ask = Ask::batch("transactions", &Body { transactions }, Repeat::ById);
+            let results = decode::<BatchResults>(&self.write(&ask).await?)?.results;
             if let Some(refused) = results
                 .into_iter()
                 .find(|row| row.result == BatchFate::Refused)
             {
-                return Ok(Some(format!(
-                    "{} was refused: {}",
-                    refused.id,
-                    refused.detail.unwrap_or_default()
-                )));
+                let detail = refused.detail.unwrap_or_default();
+                return Ok(Some(format!("{} was refused: {detail}", refused.id)));
             }
         }
         Ok(None)
@@ -264,50 +299,38 @@ impl<'a> Sender<'a> {
     }
 
     /// Fails unless the cluster has the balances and the pending sums that the file of accounts states.
-    async fn compare(&self, chart: &mut Chart) -> Result {
-        let (mut accounts, mut problems) = (chart.accounts.read()?, Unreadable::default());
-        let (mut meter, mut done) = (Meter::new("comparing balances", chart.accounts.len()), 0);
-        while done < chart.accounts.len() {
-            let mut some = accounts
-                .by_ref()
-                .take(BALANCES_AT_ONCE)
-                .collect::<Result<Vec<_>>>()?;
-            done += some.len() as u64;
+    async fn compare(&self, chart: &Chart) -> Result {
+        let (mut meter, mut problems) = (
+            Meter::new("comparing balances", chart.accounts.len()),
+            Unreadable::default(),
+        );
+        for some in chunks(chart.accounts.iter(), GROUP_LEN_MAX) {
+            let mut some = some?;
+            meter.add(some.len());
             some.retain(|account| account.balance.is_some() || account.pending != [None; 2]);
-            let found = find_accounts(
-                self.global,
-                &Vec::from_iter(some.iter().map(|account| &*account.id)),
-            )
-            .await?;
-            for ChartAccount {
-                line,
-                id,
-                ledger,
-                balance,
-                pending,
-                ..
-            } in some
-            {
-                let held = chart.funds.get(&id)?.expect("each account has funds").held;
-                let sums = found
-                    .get(&id)
-                    .map(|body| [body.debits_pending, body.credits_pending]);
-                let sums = sums.unwrap_or_default().map(Option::unwrap_or_default);
-                let scale = chart.ledgers[ledger].row.scale;
-                if let Some(why) = held::difference(&id, pending, held, sums, (scale, now_ns())) {
-                    problems.add(Problem::new(line, why));
+            let ids = Vec::from_iter(some.iter().map(|account| &*account.id));
+            let found = find_accounts(self.global, &ids).await?;
+            for account in &some {
+                let (id, scale) = (&account.id, chart.ledgers[account.ledger].row.scale);
+                let (held, state) = (chart.held.get(id)?.unwrap_or_default(), found.get(id));
+                let pending = state.map(|state| [state.debits_pending, state.credits_pending]);
+                let pending = pending.unwrap_or_default().map(Option::unwrap_or_default);
+                if let Some(why) =
+                    held::difference(id, account.pending, held, pending, (scale, now_ns()))
+                {
+                    problems.add(Problem::new(account.line, why));
                 }
-                let present = found
-                    .get(&id)
-                    .map_or("no balance", |body| &body.account.balance.display);
-                if let Some(expected) = balance.filter(|expected| expected != present) {
-                    problems.add(Problem::new(
-                        line,
-                        format!("{id} should have {expected}, but has {present} in the cluster"),
-                    ));
+                let present = state.map_or("no balance", |state| &state.balance.display);
+                if let Some(expected) = account
+                    .balance
+                    .as_ref()
+                    .filter(|expected| *expected != present)
+                {
+                    let why =
+                        format!("{id} should have {expected}, but has {present} in the cluster");
+                    problems.add(Problem::new(account.line, why));
                 }
             }
-            meter.at(done);
         }
         fail_if_any(&chart.name, problems, Exit::Refused)
     }
@@ -340,8 +363,9 @@ fn creation(account: ChartAccount, chart: &Chart) -> Option<Ask> {
     let mut terms = AccountTerms::new(&account.id, &chart.ledgers[account.ledger].row.id)
         .code(account.code)
         .limits(account.limits);
-    if let Some(side) = account.named_side {
-        terms = terms.normal_side(side);
+    // A node of 0.1.7 knows only the side that the limits imply.
+    if account.normal_side != quorate_machine::Limits::from(account.limits).normal_side() {
+        terms = terms.normal_side(account.normal_side);
     }
     if let Some(limit) = account.credit_limit {
         terms = terms.credit_limit(Amount::minor_units(limit));

@@ -1,0 +1,390 @@
+//! Plays the transactions through in the rehearsal, beginning with the present sums of their accounts. This shows which ones a node
+//! would refuse, so that they are forced before a refusal uses up their ids, and what the end of the books will be.
+
+use quorate_interchange::books::{DisputeState, Metadata};
+use quorate_interchange::journal::DATE;
+use quorate_interchange::{Problem, Unreadable};
+use quorate_machine::kinds::{Dispute, Kind, Status};
+use quorate_machine::{Position, decimal, id};
+use quorate_storage::clock::now_ns;
+use serde::{Deserialize, Serialize};
+
+use super::chart::Chart;
+use super::play::{Unplayable, play};
+use super::presence::conflict;
+use super::transaction::{BookPosting, BookTransaction, CREDIT, DEBIT, PostingRef, Stated};
+use super::transfers::Transfers;
+use crate::cli::import::input::fail_if_any;
+use crate::cli::import::meter::Meter;
+use crate::cli::import::rehearsal::UNREFERRED;
+use crate::cli::import::scratch::{Stored, Tape};
+use crate::cli::output::{Exit, Failure, Result};
+
+/// A change that follows the transactions. Each names a posting.
+#[derive(Clone, Serialize, Deserialize)]
+pub enum Amendment {
+    Lose(String),
+    /// Sets these pairs, and removes those names.
+    Metadata(String, Metadata, Vec<String>),
+}
+
+/// The numbers that an import reports.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Tally {
+    pub accounts: u64,
+    pub transactions: u64,
+    /// Transactions that an earlier run has posted.
+    pub exists: u64,
+    /// Transactions that only the import forces, and the id of the first one.
+    pub forced: u64,
+    pub first_forced: Option<String>,
+    /// Accounts whose rows prove their balance and the money that they have on hold.
+    pub balances_compared: u64,
+}
+
+/// All that an import will send for the file of transfers.
+#[derive(Default)]
+pub struct BooksPlan {
+    pub transactions: Tape<BookTransaction>,
+    pub amendments: Tape<Amendment>,
+    /// The last of the holds that expire as soon as they are posted.
+    pub last_lapsed: Option<String>,
+    pub tally: Tally,
+}
+
+impl BooksPlan {
+    /// Fails if the books contradict themselves, or if the cluster would refuse a part of them.
+    pub fn make(chart: &mut Chart, mut transfers: Transfers) -> Result<BooksPlan> {
+        let ids = std::mem::take(&mut transfers.ids);
+        let mut planner = Planner {
+            chart,
+            transfers,
+            plan: BooksPlan::default(),
+            refunded: Tape::default(),
+            wrong: Unreadable::default(),
+            conflicts: Unreadable::default(),
+            refused: Unreadable::default(),
+            now_ns: now_ns(),
+        };
+        let (mut meter, mut lapsed) = (Meter::new("checking", ids.len()), Tape::default());
+        for id in ids.iter() {
+            meter.add(1);
+            let transaction = planner
+                .transfers
+                .by_id
+                .get(id?)?
+                .expect("each id has its transaction");
+            let is_untouched =
+                |hold: &BookPosting| hold.is_due(planner.now_ns) && hold.last_step.is_none();
+            if !transaction.is_posted() && transaction.postings.iter().all(is_untouched) {
+                lapsed.push(transaction)?;
+                continue;
+            }
+            // A hold that has expired cannot be given a time that lets its captures and the other postings of its transaction come
+            // first. It gets none, and a void after the last of them ends it.
+            for void in planner.add(transaction, None)? {
+                planner.add_void(void)?;
+            }
+        }
+        // A hold counts for the limits until a later log entry ends it. As the last ones, these holds get in the way of no payment.
+        let mut expiries = Tape::default();
+        for transaction in lapsed.iter() {
+            let transaction = transaction?;
+            planner.plan.last_lapsed = Some(transaction.id.clone());
+            planner
+                .add(transaction, Some(0))?
+                .into_iter()
+                .try_for_each(|void| expiries.push(void))?;
+        }
+        for void in expiries.iter() {
+            planner.play(&mut void?, false)?;
+        }
+        planner.finish(ids.len())
+    }
+}
+
+struct Planner<'a> {
+    chart: &'a mut Chart,
+    transfers: Transfers,
+    plan: BooksPlan,
+    /// The postings with refunds whose rows state their end, which only the last row shows.
+    refunded: Tape<(Position, BookPosting)>,
+    /// The rows that no node would accept, that differ from the cluster, and that contradict other rows or a close.
+    wrong: Unreadable,
+    conflicts: Unreadable,
+    refused: Unreadable,
+    now_ns: u64,
+}
+
+impl Planner<'_> {
+    /// Adds `transaction` to the plan, unless the cluster has it. Its holds that are due get the time `expires_ns`. Returns a void for
+    /// each hold that is due, and of which this was the last row.
+    fn add(
+        &mut self,
+        mut transaction: BookTransaction,
+        expires_ns: Option<u64>,
+    ) -> Result<Vec<BookTransaction>> {
+        let mut holds = Vec::new();
+        for (place, step) in transaction.postings.iter().enumerate() {
+            if let (Kind::Capture | Kind::Void, Some(of)) = (step.kind, &step.of) {
+                holds.push((place, of.clone(), self.transfers.posting(of)?));
+            }
+        }
+        let mut is_counted = transaction.is_posted();
+        for (place, of, _) in holds
+            .iter()
+            .filter(|(.., hold)| has_ended(hold) && !transaction.is_posted())
+        {
+            // A lone void has nothing left to do.
+            is_counted = true;
+            let step = &transaction.postings[*place];
+            if step.kind == Kind::Capture || transaction.postings.len() > 1 {
+                let why = format!(
+                    "the hold {} has ended in the cluster: make this row an ordinary transfer",
+                    of.id()
+                );
+                self.refused.add(Problem::new(step.line, why));
+            }
+        }
+        if !self.play(&mut transaction, is_counted)? {
+            return Ok(Vec::new());
+        }
+        self.amend(&transaction)?;
+        let mut voids = Vec::new();
+        for (place, posting) in transaction.postings.iter().enumerate() {
+            if posting.last_step.is_none() {
+                let left = if posting.kind == Kind::Void || posting.label.is_reversal {
+                    0
+                } else {
+                    posting.amount
+                };
+                voids.extend(
+                    self.settle(posting, left)?
+                        .then(|| void_of(posting, transaction.reference(place))),
+                );
+            } else if posting.kind != Kind::Hold && posting.stated != Stated::default() {
+                self.refunded
+                    .push((transaction.position(place), posting.clone()))?;
+            }
+            let is_last_step = |(step, _, hold): &&(usize, _, BookPosting)| {
+                *step == place && hold.last_step == Some(transaction.position(place))
+            };
+            if let Some((_, of, hold)) = holds.iter().find(is_last_step) {
+                let left = self
+                    .chart
+                    .rehearsal
+                    .left(of.at)?
+                    .expect("a hold with a step is kept");
+                voids.extend(self.settle(hold, left)?.then(|| void_of(hold, of.clone())));
+            }
+        }
+        if is_counted {
+            self.plan.tally.exists += 1;
+            return Ok(voids);
+        }
+        let first_date = transaction.postings[0].date;
+        for posting in &mut transaction.postings {
+            // A posting gets the date of the first one, and its own by an amendment. Both must be open.
+            let (ledger, date) = (
+                &self.chart.ledgers[posting.ledger],
+                posting.date.min(first_date),
+            );
+            if posting.moves() && ledger.first_open > Some(date) {
+                let why = format!("the date {date} is closed in the ledger {}", ledger.row.id);
+                self.refused.add(Problem::new(posting.line, why));
+            }
+            if posting.is_due(self.now_ns) {
+                posting.expires_ns = expires_ns;
+            }
+        }
+        self.plan.transactions.push(transaction)?;
+        Ok(voids)
+    }
+
+    fn add_void(&mut self, mut void: BookTransaction) -> Result {
+        if !id::is_valid(&void.id) || self.transfers.by_id.get(&void.id)?.is_some() {
+            let why = format!(
+                "the void that ends this expired hold cannot have the id {}: add a row for it",
+                void.id
+            );
+            self.refused.add(Problem::new(void.postings[0].line, why));
+        }
+        self.play(&mut void, false)?;
+        Ok(self.plan.transactions.push(void)?)
+    }
+
+    /// Plays `transaction`, and compares the result with the cluster. Returns false if no node would accept it.
+    fn play(&mut self, transaction: &mut BookTransaction, is_counted: bool) -> Result<bool> {
+        let line = transaction.postings[0].line;
+        match play(self.chart, &mut self.transfers, transaction, is_counted) {
+            Ok(false) => {}
+            Ok(true) => {
+                self.plan.tally.forced += 1;
+                self.plan
+                    .tally
+                    .first_forced
+                    .get_or_insert_with(|| transaction.id.clone());
+            }
+            Err(unplayable) => {
+                match unplayable {
+                    Unplayable::Wrong(problem) => self.wrong.add(problem),
+                    Unplayable::Overflows => self.refused.add(Problem::new(
+                        line,
+                        "the sums of the ledger would exceed 2^128 - 1",
+                    )),
+                    Unplayable::FollowsWrongRow => {}
+                    Unplayable::Failed(fault) => {
+                        return Err(Failure::from(fault)
+                            .within(&format!("{}, line {line}", self.transfers.name)));
+                    }
+                }
+                return Ok(false);
+            }
+        }
+        let how = transaction
+            .postings
+            .iter()
+            .find_map(|posting| match posting.in_cluster? {
+                present if present.amount != posting.amount => Some("with another amount"),
+                present if present.is_part != posting.part_of.is_some() => {
+                    Some("with other fees or splits")
+                }
+                _ => None,
+            });
+        if let Some(how) = how {
+            self.conflicts.add(conflict(transaction, how));
+        }
+        Ok(true)
+    }
+
+    /// Plans the changes that the postings of `transaction` need after it.
+    fn amend(&mut self, transaction: &BookTransaction) -> Stored {
+        let first = &transaction.postings[0].metadata;
+        for (place, posting) in transaction.postings.iter().enumerate() {
+            let id = || transaction.reference(place).numbered();
+            if posting.stated.dispute == Some(DisputeState::Known(Dispute::Lost)) {
+                self.plan.amendments.push(Amendment::Lose(id()))?;
+            }
+            // A node gives each posting the metadata of the first one.
+            if posting.in_cluster.map_or_else(
+                || place > 0 && posting.metadata != *first,
+                |present| present.has_other_metadata,
+            ) {
+                let removed = first
+                    .keys()
+                    .filter(|name| !posting.metadata.contains_key(*name));
+                let change =
+                    Amendment::Metadata(id(), posting.metadata.clone(), removed.cloned().collect());
+                self.plan.amendments.push(change)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the row of `posting` with the amount that the later rows have `left` of it. Returns true for a hold that is due, and
+    /// that neither a row nor the cluster has ended.
+    fn settle(&mut self, posting: &BookPosting, left: u128) -> Stored<bool> {
+        if let Some(why) =
+            contradiction(posting, left, self.chart.ledgers[posting.ledger].row.scale)
+        {
+            self.refused.add(Problem::new(posting.line, why));
+        }
+        if posting.kind != Kind::Hold || left == 0 {
+            return Ok(false);
+        }
+        let is_due = posting.is_due(self.now_ns);
+        // The stated sums contain a hold that has lapsed since the files were written.
+        if !is_due || posting.stated.status == Some(Status::Held) {
+            for side in [DEBIT, CREDIT] {
+                self.chart.held.upsert(&posting.accounts[side], |held| {
+                    held[side].add(left, posting.expires_ns)
+                })?;
+            }
+        }
+        Ok(is_due && !has_ended(posting))
+    }
+
+    fn finish(mut self, transactions: u64) -> Result<BooksPlan> {
+        for refunded in std::mem::take(&mut self.refunded).iter() {
+            let (at, posting) = refunded?;
+            let left = self
+                .chart
+                .rehearsal
+                .left(at)?
+                .expect("a posting with a refund is kept");
+            self.settle(&posting, left)?;
+        }
+        let Planner {
+            chart,
+            transfers,
+            mut plan,
+            ..
+        } = self;
+        fail_if_any(&transfers.name, self.wrong, Exit::Usage)?;
+        fail_if_any(&transfers.name, self.conflicts, Exit::Conflict)?;
+        fail_if_any(&transfers.name, self.refused, Exit::Refused)?;
+        (plan.tally.accounts, plan.tally.transactions) = (chart.accounts.len(), transactions);
+        plan.tally.balances_compared = chart.check_sums(transfers.are_exported, self.now_ns)?;
+        Ok(plan)
+    }
+}
+
+fn has_ended(hold: &BookPosting) -> bool {
+    hold.in_cluster.is_some_and(|present| present.has_ended)
+}
+
+/// Says how the end of the books, at which this much is `left` of `posting`, differs from what its row states.
+fn contradiction(posting: &BookPosting, left: u128, scale: u8) -> Option<String> {
+    let stated = &posting.stated;
+    let says = |column, stated: Option<u128>, found: u128| {
+        let [stated, found] = [stated.filter(|stated| *stated != found)?, found]
+            .map(|amount| decimal::format(amount, scale));
+        Some(format!(
+            "{column} is {stated}, but the later rows give {found}"
+        ))
+    };
+    let wrong = match (posting.kind, stated.status, stated.dispute) {
+        (Kind::Hold, Some(Status::Expired), _) => return None,
+        (Kind::Hold, Some(Status::Held), _) if left == 0 => {
+            "the hold is held, but a later row ends it"
+        }
+        (Kind::Hold, Some(Status::Captured | Status::Voided), _) if left > 0 => {
+            "the hold has ended, but no capture or void ends it"
+        }
+        (_, _, Some(DisputeState::Known(Dispute::Open | Dispute::Lost))) if left == 0 => {
+            "the dispute is not won, but later rows reverse the chargeback"
+        }
+        (_, _, Some(DisputeState::Known(Dispute::Won) | DisputeState::Withdrawn)) if left > 0 => {
+            "no later row brings the money of this chargeback back: add a refund of it with reversal"
+        }
+        _ => {
+            let refunded = if posting.label.is_reversal || !posting.moves() {
+                0
+            } else {
+                posting.amount - left
+            };
+            return says("refunded", stated.refunded, refunded)
+                .or_else(|| says("the remaining amount", stated.remaining, left));
+        }
+    };
+    Some(wrong.to_owned())
+}
+
+/// Returns the void that ends the expired `hold`, to which `of` refers.
+fn void_of(hold: &BookPosting, of: PostingRef) -> BookTransaction {
+    BookTransaction {
+        id: format!("{}.expired", of.id().replace('/', ".")),
+        number: UNREFERRED.index,
+        postings: vec![BookPosting {
+            kind: Kind::Void,
+            amount: 0,
+            of: Some(of),
+            metadata: [(DATE.to_owned(), hold.date.to_string())].into(),
+            label: Default::default(),
+            own_name: None,
+            last_step: None,
+            in_cluster: None,
+            ..hold.clone()
+        }],
+    }
+}
