@@ -51,8 +51,8 @@ impl Dated {
     /// Parses `2026-01-31`, optionally with a time such as `09:30` or `09:30:00.25`, and an offset such as `Z`, `+01` or `-05:30`, as
     /// databases and spreadsheets write them. Any other order than that of ISO 8601 is ambiguous.
     pub(super) fn parse(text: &str) -> Option<Dated> {
-        let (day, rest) = text.split_at_checked("2026-01-31".len())?;
-        let day = Day::parse(day)?;
+        let (date, rest) = text.split_at_checked("2026-01-31".len())?;
+        let day = Day::parse(date)?;
         if rest.is_empty() {
             return Some(Dated::Day(day));
         }
@@ -77,7 +77,7 @@ impl Dated {
             }
             offset => offset.to_owned(),
         };
-        parse_time(&format!("{day}T{time}{seconds}{offset}")).map(Dated::Moment)
+        parse_time(&[date, "T", time, seconds, &offset].concat()).map(Dated::Moment)
     }
 
     /// Returns the day in a ledger with this time zone.

@@ -50,6 +50,12 @@ impl<'a> DecodedEntry<'a> {
         })
     }
 
+    /// Adds a `command` to an entry that goes to no log, and so needs no bytes.
+    pub fn push(&mut self, command: Command<'a>) {
+        self.entry.count = self.entry.count.saturating_add(1);
+        self.commands.push((None, command));
+    }
+
     /// Calls `each` with each transfer that the entry asks for.
     #[inline]
     pub fn transfers(&self, mut each: impl FnMut(&NewTransfer<'a>)) {

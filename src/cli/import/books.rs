@@ -103,7 +103,7 @@ impl ImportBooks {
                 cause = "another import is posting the same books".to_owned();
                 continue;
             }
-            let plan = BooksPlan::make(&mut chart, transfers)?;
+            let plan = BooksPlan::make(&mut chart, transfers, self.dry_run)?;
             if self.dry_run {
                 return Ok(plan.tally);
             }

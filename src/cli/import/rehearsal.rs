@@ -120,11 +120,8 @@ impl Rehearsal {
     /// Creates an empty copy with the rules of the newest cluster version.
     pub fn new() -> Stored<Rehearsal> {
         let mut rehearsal = Rehearsal::default();
-        let switch = rehearsal.run(
-            &entry::switch(entry::CLUSTER_VERSION),
-            UNREFERRED,
-            Effect::New,
-        )?;
+        let bytes = entry::switch(entry::CLUSTER_VERSION);
+        let switch = rehearsal.run(&DecodedEntry::new(&bytes, UNREFERRED.index)?)?;
         rehearsal.commit(switch, false)?;
         Ok(rehearsal)
     }
@@ -250,13 +247,16 @@ impl Rehearsal {
         first: Position,
         effect: Effect,
     ) -> Stored<Trial> {
-        self.run(&entry::assemble(&[command], 0), first, effect)
+        (self.open.first, self.open.effect) = (Some(first), effect);
+        let header = entry::assemble(&[], 0);
+        let mut entry = DecodedEntry::new(&header, first.index)?;
+        entry.push(command);
+        self.run(&entry)
     }
 
-    fn run(&mut self, entry: &[u8], first: Position, effect: Effect) -> Stored<Trial> {
-        (self.open.first, self.open.effect) = (Some(first), effect);
+    fn run(&mut self, entry: &DecodedEntry<'_>) -> Stored<Trial> {
         // Time stands still, so no hold expires.
-        let outcome = quorate_machine::apply(&DecodedEntry::new(entry, first.index)?, 1, 0, self)?;
+        let outcome = quorate_machine::apply(entry, 1, 0, self)?;
         let mut trial = std::mem::take(&mut self.open);
         if let Some(Reply::Transfers(results)) = outcome.replies.into_iter().next() {
             trial.results = results;
@@ -268,27 +268,10 @@ impl Rehearsal {
     pub fn commit(&mut self, mut trial: Trial, is_referred: bool) -> Stored {
         let is_new = trial.effect == Effect::New;
         if is_new {
-            for (
-                number,
-                Account {
-                    ledger,
-                    limits,
-                    balance,
-                    marks,
-                    ..
-                },
-            ) in trial.accounts.take()
-            {
-                let limit_bits = limits.to_bits();
-                self.accounts.put(
-                    number.to_be_bytes(),
-                    AccountCopy {
-                        ledger,
-                        limit_bits,
-                        marks,
-                        balance,
-                    },
-                )?;
+            for (number, account) in trial.accounts.take() {
+                self.accounts.update(number.to_be_bytes(), |copy| {
+                    (copy.marks, copy.balance) = (account.marks, account.balance)
+                })?;
             }
             for (number, ledger) in &trial.ledgers {
                 self.ledgers[*number as usize - 1].total = ledger.debits;
@@ -337,7 +320,7 @@ impl Rehearsal {
 
     /// Returns what can still be captured or refunded of the transfer at `at`, or `None` if it was not kept.
     pub fn left(&mut self, at: Position) -> Stored<Option<u128>> {
-        if self.rows.get(record_key(at))?.is_none() {
+        if self.rows.inspect(record_key(at), |_| ())?.is_none() {
             return Ok(None);
         }
         Ok(Some(self.referred(at)?.left.amount))

@@ -2,9 +2,8 @@
 //! rest goes to a temporary database of SQLite.
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
-use std::ops::Bound;
 
+use hashbrown::HashMap;
 use quorate_machine::Fault;
 use rusqlite::{Connection, OptionalExtension as _};
 use serde::Serialize;
@@ -46,18 +45,20 @@ impl Disk {
         &self,
         mut rows: impl Iterator<Item = (&'a [u8], &'a T)>,
     ) -> Stored {
-        // Without a name, the database is an unlinked file. Nobody opens it again, so one endless transaction needs no journal.
-        const CREATE: &str = "PRAGMA journal_mode = OFF; PRAGMA cache_size = -1024; BEGIN;
-            CREATE TABLE map (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID";
+        // Without a name, the database is an unlinked file, which is created when the cache is full. Nobody opens it again, so one
+        // endless transaction needs no journal. The table keeps its row ids: the values then lie in the order of their arrival, in
+        // which most are read again, and a search reads only keys.
+        const CREATE: &str = "PRAGMA journal_mode = OFF; BEGIN;
+            CREATE TABLE map (key BLOB PRIMARY KEY, value BLOB)";
+        const PUT: &str =
+            "INSERT INTO map VALUES (?, ?) ON CONFLICT DO UPDATE SET value = excluded.value";
         if self.0.get().is_none() {
             let database = Connection::open("").map_err(failed)?;
             database.execute_batch(CREATE).map_err(failed)?;
             self.0.get_or_init(|| database);
         }
         let database = self.0.get().expect("it was just created");
-        let mut put = database
-            .prepare_cached("REPLACE INTO map VALUES (?, ?)")
-            .map_err(failed)?;
+        let mut put = database.prepare_cached(PUT).map_err(failed)?;
         rows.try_for_each(|(key, value)| {
             let value = postcard::to_stdvec(value).map_err(failed)?;
             put.execute((key, value)).map(drop).map_err(failed)
@@ -172,11 +173,12 @@ impl<T: Storable> Tape<T> {
 /// A map in the order of its keys, with a write-back cache.
 pub struct DiskMap<T> {
     disk: Disk,
-    cache: RefCell<BTreeMap<Vec<u8>, Cached<T>>>,
+    cache: RefCell<HashMap<Vec<u8>, Cached<T>>>,
 }
 
 struct Cached<T> {
-    value: T,
+    /// `None` stands for a key that the map lacks. The state machine asks for the same missing rows at each command.
+    value: Option<T>,
     is_changed: bool,
 }
 
@@ -191,7 +193,16 @@ impl<T> Default for DiskMap<T> {
 
 impl<T: Storable> DiskMap<T> {
     pub fn get(&self, key: impl AsRef<[u8]>) -> Stored<Option<T>> {
-        self.visit(key.as_ref(), |cached| cached.value.clone())
+        self.inspect(key, T::clone)
+    }
+
+    /// Calls `look` with the value of `key`, if there is one.
+    pub fn inspect<R>(
+        &self,
+        key: impl AsRef<[u8]>,
+        look: impl FnOnce(&T) -> R,
+    ) -> Stored<Option<R>> {
+        self.visit(key.as_ref(), |cached| cached.value.as_ref().map(look))
     }
 
     /// Calls `change` with the value of `key`, if there is one.
@@ -202,18 +213,13 @@ impl<T: Storable> DiskMap<T> {
     ) -> Stored<Option<R>> {
         self.visit(key.as_ref(), |cached| {
             cached.is_changed = true;
-            change(&mut cached.value)
+            cached.value.as_mut().map(change)
         })
     }
 
     pub fn put(&mut self, key: impl Into<Vec<u8>>, value: T) -> Stored {
-        self.keep(
-            key.into(),
-            Cached {
-                value,
-                is_changed: true,
-            },
-        )
+        let (value, is_changed) = (Some(value), true);
+        self.keep(key.into(), Cached { value, is_changed })
     }
 
     /// Returns all keys and values. No key may be empty.
@@ -229,15 +235,8 @@ impl<T: Storable> DiskMap<T> {
     }
 
     fn page_after(&self, key: &[u8]) -> Stored<Vec<(Vec<u8>, T)>> {
-        let Some(database) = self.disk.0.get() else {
-            let cache = self.cache.borrow();
-            let later = cache.range::<[u8], _>((Bound::Excluded(key), Bound::Unbounded));
-            return Ok(later
-                .take(PAGE_LEN)
-                .map(|(key, cached)| (key.clone(), cached.value.clone()))
-                .collect());
-        };
         self.flush()?;
+        let database = self.disk.0.get().expect("a flush creates it");
         let list = database.prepare_cached("SELECT key, value FROM map WHERE key > ? ORDER BY key");
         let mut list = list.map_err(failed)?;
         let rows = list.query_map([key], |row| Ok((row.get(0)?, row.get(1)?)));
@@ -248,20 +247,17 @@ impl<T: Storable> DiskMap<T> {
         rows.map_err(failed)?.take(PAGE_LEN).map(decode).collect()
     }
 
-    fn visit<R>(&self, key: &[u8], visit: impl FnOnce(&mut Cached<T>) -> R) -> Stored<Option<R>> {
+    fn visit<R>(&self, key: &[u8], visit: impl FnOnce(&mut Cached<T>) -> R) -> Stored<R> {
         if let Some(cached) = self.cache.borrow_mut().get_mut(key) {
-            return Ok(Some(visit(cached)));
+            return Ok(visit(cached));
         }
-        let Some(value) = self.disk.read(key)? else {
-            return Ok(None);
-        };
         let mut cached = Cached {
-            value,
+            value: self.disk.read(key)?,
             is_changed: false,
         };
         let result = visit(&mut cached);
         self.keep(key.to_vec(), cached)?;
-        Ok(Some(result))
+        Ok(result)
     }
 
     fn keep(&self, key: Vec<u8>, cached: Cached<T>) -> Stored {
@@ -272,12 +268,17 @@ impl<T: Storable> DiskMap<T> {
         Ok(())
     }
 
-    /// Empties the cache. Its keys are in order, so each page of the database is written once.
+    /// Empties the cache. It writes in the order of the keys, so that it passes each page of their index once.
     fn flush(&self) -> Stored {
-        let cache = self.cache.take();
+        let mut cache = self.cache.borrow_mut();
         let changed = cache.iter().filter(|(_, cached)| cached.is_changed);
-        self.disk
-            .write(changed.map(|(key, cached)| (&key[..], &cached.value)))
+        let mut rows = Vec::from_iter(
+            changed.filter_map(|(key, cached)| Some((&key[..], cached.value.as_ref()?))),
+        );
+        rows.sort_unstable_by(|one, other| one.0.cmp(other.0));
+        self.disk.write(rows.into_iter())?;
+        cache.clear();
+        Ok(())
     }
 }
 
@@ -288,10 +289,10 @@ impl<T: Storable + Default> DiskMap<T> {
         key: impl AsRef<[u8]>,
         change: impl FnOnce(&mut T) -> R,
     ) -> Stored<R> {
-        let mut value = self.update(&key, std::mem::take)?.unwrap_or_default();
-        let result = change(&mut value);
-        self.put(key.as_ref(), value)?;
-        Ok(result)
+        self.visit(key.as_ref(), |cached| {
+            cached.is_changed = true;
+            change(cached.value.get_or_insert_default())
+        })
     }
 }
 

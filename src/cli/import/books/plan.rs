@@ -53,8 +53,13 @@ pub struct BooksPlan {
 }
 
 impl BooksPlan {
-    /// Fails if the books contradict themselves, or if the cluster would refuse a part of them.
-    pub fn make(chart: &mut Chart, mut transfers: Transfers) -> Result<BooksPlan> {
+    /// Fails if the books contradict themselves, or if the cluster would refuse a part of them. The plan for a dry run has no
+    /// transactions, which saves their way to the disk.
+    pub fn make(
+        chart: &mut Chart,
+        mut transfers: Transfers,
+        is_dry_run: bool,
+    ) -> Result<BooksPlan> {
         let ids = std::mem::take(&mut transfers.ids);
         let mut planner = Planner {
             chart,
@@ -65,6 +70,7 @@ impl BooksPlan {
             conflicts: Unreadable::default(),
             refused: Unreadable::default(),
             now_ns: now_ns(),
+            is_dry_run,
         };
         let (mut meter, mut lapsed) = (Meter::new("checking", ids.len()), Tape::default());
         for id in ids.iter() {
@@ -114,6 +120,7 @@ struct Planner<'a> {
     conflicts: Unreadable,
     refused: Unreadable,
     now_ns: u64,
+    is_dry_run: bool,
 }
 
 impl Planner<'_> {
@@ -197,7 +204,7 @@ impl Planner<'_> {
                 posting.expires_ns = expires_ns;
             }
         }
-        self.plan.transactions.push(transaction)?;
+        self.queue(transaction)?;
         Ok(voids)
     }
 
@@ -210,7 +217,14 @@ impl Planner<'_> {
             self.refused.add(Problem::new(void.postings[0].line, why));
         }
         self.play(&mut void, false)?;
-        Ok(self.plan.transactions.push(void)?)
+        Ok(self.queue(void)?)
+    }
+
+    fn queue(&mut self, transaction: BookTransaction) -> Stored {
+        if self.is_dry_run {
+            return Ok(());
+        }
+        self.plan.transactions.push(transaction)
     }
 
     /// Plays `transaction`, and compares the result with the cluster. Returns false if no node would accept it.

@@ -1,9 +1,9 @@
 //! Sends what an import has planned. Each request can be repeated, and what cannot be undone comes last.
 
 use std::cell::Cell;
-use std::collections::HashSet;
 use std::time::Duration;
 
+use hashbrown::HashSet;
 use quorate_client::accounts::{AccountTerms, Freeze, freeze_ask};
 use quorate_client::api::batch::{BatchFate, BatchResults};
 use quorate_client::api::transfers::TransferBody;

@@ -89,11 +89,9 @@ impl Transfers {
 
     /// Returns the posting that an earlier check has found.
     pub fn posting(&self, of: &PostingRef) -> Stored<BookPosting> {
-        let mut transaction = self
-            .by_id
-            .get(&of.transaction)?
-            .expect("references are checked");
-        Ok(transaction.postings.swap_remove(of.place()))
+        let copy = |transaction: &BookTransaction| transaction.postings[of.place()].clone();
+        let posting = self.by_id.inspect(&of.transaction, copy)?;
+        Ok(posting.expect("references are checked"))
     }
 }
 
@@ -144,7 +142,7 @@ impl Resolver<'_> {
         let mut transaction = BookTransaction {
             id: first.id.clone(),
             number: self.transfers.ids.len() + 1,
-            postings: Vec::new(),
+            postings: Vec::with_capacity(rows.len()),
         };
         let is_alone = rows.len() == 1;
         for row in rows {
