@@ -314,7 +314,7 @@ async fn add_up(app: &Shared, closes: &Closes, close: &Close) -> Result<()> {
         app.raft
             .write(&Command::Close(command), Instant::now() + WRITE_TIMEOUT)
     };
-    let (mut after, mut open_from) = (None::<String>, end_of(close.index));
+    let (mut after, mut open_from) = (None, end_of(close.index));
     loop {
         let (node, closes, close) = (app.clone(), closes.clone(), close.clone());
         // Only one close is added up at a time. It takes no turn, so that readers cannot delay it for ever.
@@ -328,7 +328,7 @@ async fn add_up(app: &Shared, closes: &Closes, close: &Close) -> Result<()> {
                             ApiError::from(WriteError::NotReady("the node is stopping".to_owned()))
                         })
                 };
-                view.add_up_close(&closes, &close, after.as_deref(), &proceed)
+                view.add_up_close(&closes, &close, after.as_ref(), &proceed)
             })
             .await?;
         for rows in part.rows.chunks(ROWS_AT_ONCE) {

@@ -3,11 +3,11 @@
 //! The header comes before the rows, and a list can be longer than the memory. The node therefore
 //! reads the beginning of a list twice, first for the names. The last column has all other pairs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_client::api::schema;
 use quorate_client::api::transfers::{Column, TransferBody, cell};
-use quorate_interchange::{metadata_json, record};
+use quorate_interchange::{CsvText, metadata_json, record};
 use quorate_machine::decimal;
 use quorate_storage::state::{ReadFault, Reading};
 
@@ -80,17 +80,12 @@ impl MetadataColumns {
         record(fixed.iter().copied().chain(named).chain(["other_metadata"]))
     }
 
-    /// Returns a row with the `fixed` cells and the values in `metadata`.
-    pub fn row(&self, fixed: &[String], metadata: &str) -> String {
-        let mut pairs = metadata_pairs(metadata);
+    /// Appends a row with the `fixed` cells and the values in the metadata `pairs`.
+    pub fn push(&self, text: &mut CsvText, fixed: &[String], mut pairs: BTreeMap<String, String>) {
         let named = self.names.iter().map(|name| pairs.remove(name));
         let mut cells: Vec<String> = named.map(Option::unwrap_or_default).collect();
-        cells.push(if pairs.is_empty() {
-            String::new()
-        } else {
-            serde_json::to_string(&pairs).expect("strings are JSON")
-        });
-        record(fixed.iter().chain(&cells).map(String::as_str))
+        cells.push(metadata_json(&pairs));
+        text.push(fixed.iter().chain(&cells).map(String::as_str));
     }
 }
 
@@ -150,8 +145,13 @@ impl TransferColumns {
         self.metadata.header(&Vec::from_iter(names))
     }
 
-    /// Returns the line for `row`.
-    pub fn line(&self, reading: &Reading<'_>, row: TransferBody) -> Result<String, ReadFault> {
+    /// Appends the line for `row`.
+    pub fn push(
+        &self,
+        text: &mut CsvText,
+        reading: &Reading<'_>,
+        row: TransferBody,
+    ) -> Result<(), ReadFault> {
         // A transfer that was refused for an unknown account has no asset.
         let ledger = reading.ledger(row.ledger.as_deref().unwrap_or_default())?;
         let cells = TRANSFER_COLUMNS.iter().map(|(name, of)| match *name {
@@ -159,9 +159,9 @@ impl TransferColumns {
             _ => of(&row),
         });
         let cells = Vec::from_iter(cells);
-        Ok(self
-            .metadata
-            .row(&cells, &metadata_json(&row.metadata.unwrap_or_default())))
+        self.metadata
+            .push(text, &cells, row.metadata.unwrap_or_default());
+        Ok(())
     }
 }
 
@@ -178,7 +178,12 @@ mod tests {
         let header = columns.header(&["id"]);
         assert!(header.starts_with("id,metadata.n00,"), "{header}");
         assert!(header.ends_with(",metadata.n63,other_metadata\r\n"));
-        let row = columns.row(&["t".to_owned()], r#"{"n00":"=1+1","n99":"x"}"#);
+        let (mut text, pairs) = (
+            CsvText::default(),
+            metadata_pairs(r#"{"n00":"=1+1","n99":"x"}"#),
+        );
+        columns.push(&mut text, &["t".to_owned()], pairs);
+        let row = text.into_string();
         let rest = r#""{""n99"":""x""}""#;
         assert_eq!(row, format!("t,'=1+1{}{rest}\r\n", ",".repeat(NAMES_MAX)));
     }

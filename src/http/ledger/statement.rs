@@ -6,7 +6,7 @@ mod period;
 use quorate_client::api::answer::Page;
 use quorate_client::api::schema;
 use quorate_client::api::transfers::StatementLine;
-use quorate_interchange::record;
+use quorate_interchange::{CsvText, record};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::day::Day;
 use quorate_machine::{Balance, decimal};
@@ -100,14 +100,14 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         let layout = Layout {
             media,
             beginning: match media {
-                CSV => record(StatementLine::NAMES) + &text(&opening, media),
-                _ => text(&opening, media),
+                CSV => record(StatementLine::NAMES) + &text(&[opening], media),
+                _ => text(&[opening], media),
             },
             lines: Box::new(move |reading, scan, rows| {
                 let lines = transfers(reading, scan, &account, rows)?;
-                Ok(lines.iter().map(|line| text(line, media)).collect())
+                Ok(text(&lines, media))
             }),
-            end: text(&closing, media),
+            end: text(&[closing], media),
         };
         let list = List::begin(permit, scan).await?;
         return list.answer(layout, call.needs_length).await;
@@ -219,20 +219,28 @@ fn spreadsheet_layout(
     opening: StatementLine,
     closing: StatementLine,
 ) -> Layout {
+    let beginning = columns.header(&SPREADSHEET_COLUMNS) + &spreadsheet_text(&columns, [opening]);
     Layout {
         media: CSV,
-        beginning: columns.header(&SPREADSHEET_COLUMNS) + &columns.row(&cells(opening), ""),
-        end: columns.row(&cells(closing), ""),
+        beginning,
+        end: spreadsheet_text(&columns, [closing]),
         lines: Box::new(move |reading, scan, rows| {
-            let metadata = Vec::from_iter(rows.iter().map(|row| row.metadata.clone()));
-            let lines = transfers(reading, scan, &account, rows)?
-                .into_iter()
-                .zip(metadata);
-            Ok(lines
-                .map(|(line, metadata)| columns.row(&cells(line), &metadata))
-                .collect())
+            let lines = transfers(reading, scan, &account, rows)?;
+            Ok(spreadsheet_text(&columns, lines))
         }),
     }
+}
+
+fn spreadsheet_text(
+    columns: &MetadataColumns,
+    lines: impl IntoIterator<Item = StatementLine>,
+) -> String {
+    let mut text = CsvText::default();
+    for mut line in lines {
+        let metadata = line.metadata.take().unwrap_or_default();
+        columns.push(&mut text, &cells(line), metadata);
+    }
+    text.into_string()
 }
 
 fn cells(line: StatementLine) -> [String; SPREADSHEET_COLUMNS.len()] {
@@ -251,11 +259,15 @@ fn cells(line: StatementLine) -> [String; SPREADSHEET_COLUMNS.len()] {
     cells.map(Option::unwrap_or_default)
 }
 
-/// Returns the text of a line in the format `media`.
-fn text(line: &StatementLine, media: &str) -> String {
-    if media == CSV {
-        record(line.cells().iter().map(String::as_str))
-    } else {
-        serde_json::to_string(line).expect("our own types are JSON") + "\n"
+/// Returns the text of `lines` in the format `media`.
+fn text(lines: &[StatementLine], media: &str) -> String {
+    if media != CSV {
+        let json = |line| serde_json::to_string(line).expect("our own types are JSON") + "\n";
+        return lines.iter().map(json).collect();
     }
+    let mut text = CsvText::default();
+    for line in lines {
+        text.push(line.cells().iter().map(String::as_str));
+    }
+    text.into_string()
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
+use quorate_machine::day::Day;
 use quorate_machine::id::{named_transfer, posting};
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Intent, Note};
@@ -56,13 +57,23 @@ impl Details {
         reading: &Reading<'_>,
         rows: Vec<TransferRow>,
     ) -> Result<Vec<TransferBody>, ReadFault> {
+        let dates = reading.dates(&rows, self.zone)?;
+        self.dated_bodies(reading, rows, dates)
+    }
+
+    /// Does the same as [`Details::bodies`] for a caller that has the date of each of `rows`.
+    pub fn dated_bodies(
+        &self,
+        reading: &Reading<'_>,
+        rows: Vec<TransferRow>,
+        dates: Vec<Option<Day>>,
+    ) -> Result<Vec<TransferBody>, ReadFault> {
         let refunded = if self.has_refunds {
             reading.refunded(&rows)?
         } else {
             Vec::new()
         };
         let authors = reading.authors(&rows)?;
-        let dates = reading.dates(&rows, self.zone)?;
         let mut bodies = Vec::with_capacity(rows.len());
         for (note, row) in reading.notes(&rows)?.into_iter().zip(rows) {
             let is_forced_refund = note.label.is_forced && row.kind() == Kind::Refund;

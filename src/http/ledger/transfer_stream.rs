@@ -1,13 +1,13 @@
 //! Sends a whole list of transfers as CSV or NDJSON, and reads it meanwhile.
 
-use std::io;
 use std::sync::Arc;
+use std::{io, mem};
 
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use quorate_client::api::transfers::{BalancesAfter, LAST_COLUMNS, TransferBody};
-use quorate_interchange::{metadata_json, record};
+use quorate_client::api::transfers::{LAST_COLUMNS, TransferBody};
+use quorate_interchange::{CsvText, record};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::kinds::Status;
 use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan};
@@ -61,44 +61,58 @@ pub struct Layout {
 impl Layout {
     /// Returns the layout for programs as NDJSON.
     pub fn of_json_lines(details: Details) -> Layout {
-        Layout::of_lines(NDJSON, String::new(), details, |_, body| {
-            Ok(serde_json::to_string(&body).expect("our own types are JSON") + "\n")
+        Layout::of_parts(NDJSON, String::new(), move |reading, scan, rows| {
+            let mut text = Vec::new();
+            for body in details.of_list(scan).bodies(reading, rows)? {
+                serde_json::to_writer(&mut text, &body).expect("our own types are JSON");
+                text.push(b'\n');
+            }
+            Ok(String::from_utf8(text).expect("JSON is text"))
         })
     }
 
     /// Returns the layout for programs as CSV.
     pub fn of_csv(details: Details) -> Layout {
         let last = LAST_COLUMNS.iter().map(|(name, _)| *name);
-        Layout::of_lines(
-            CSV,
-            record(COLUMNS.into_iter().chain(last)),
-            details,
-            |_, body| Ok(csv_line(body)),
-        )
-    }
-
-    fn of_lines(
-        media: &'static str,
-        beginning: String,
-        details: Details,
-        line: impl Fn(&Reading<'_>, TransferBody) -> Result<String, ReadFault> + Send + Sync + 'static,
-    ) -> Layout {
-        Layout {
-            media,
-            beginning,
-            lines: Box::new(move |reading, scan, rows| {
-                let bodies = details.of_list(scan).bodies(reading, rows)?;
-                bodies.into_iter().map(|body| line(reading, body)).collect()
-            }),
-            end: String::new(),
-        }
+        let header = record(COLUMNS.into_iter().chain(last));
+        Layout::of_parts(CSV, header, move |reading, scan, mut rows| {
+            let mut text = CsvText::default();
+            let dates = scan.dates(reading, &rows)?;
+            // The cell has the stored text, which need not be parsed.
+            let metadata = Vec::from_iter(rows.iter_mut().map(|row| mem::take(&mut row.metadata)));
+            let bodies = details.dated_bodies(reading, rows, dates)?;
+            for (body, metadata) in bodies.iter().zip(metadata) {
+                push_record(&mut text, body, &metadata);
+            }
+            Ok(text.into_string())
+        })
     }
 
     /// Returns the layout for people.
     pub fn of_spreadsheet(columns: TransferColumns, details: Details) -> Layout {
-        Layout::of_lines(CSV, columns.header(), details, move |reading, body| {
-            columns.line(reading, body)
+        Layout::of_parts(CSV, columns.header(), move |reading, scan, rows| {
+            let mut text = CsvText::default();
+            for body in details.of_list(scan).bodies(reading, rows)? {
+                columns.push(&mut text, reading, body)?;
+            }
+            Ok(text.into_string())
         })
+    }
+
+    fn of_parts(
+        media: &'static str,
+        beginning: String,
+        lines: impl Fn(&Reading<'_>, &mut TransferScan, Vec<TransferRow>) -> Result<String, ReadFault>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Layout {
+        Layout {
+            media,
+            beginning,
+            lines: Box::new(lines),
+            end: String::new(),
+        }
     }
 }
 
@@ -225,36 +239,44 @@ impl List {
     }
 }
 
-fn csv_line(row: TransferBody) -> String {
-    let last = Vec::from_iter(LAST_COLUMNS.iter().map(|(_, cell)| cell(&row)));
-    let BalancesAfter { debit, credit } = row.balances_after.unwrap_or_default();
-    let [
-        [debit_debits, debit_credits],
-        [credit_debits, credit_credits],
-    ] = [debit, credit].map(|side| {
-        let sums = side.map(|sums| [sums.debits_posted, sums.credits_posted]);
-        sums.map(|sums| sums.map(|sum| sum.to_string()))
-            .unwrap_or_default()
-    });
-    let cells: [String; COLUMNS.len()] = [
-        row.id,
-        row.ledger.unwrap_or_default(),
-        row.debit_account,
-        row.credit_account,
-        row.amount.to_string(),
-        row.code.to_string(),
-        row.linked.to_string(),
-        metadata_json(&row.metadata.unwrap_or_default()),
-        debit_debits,
-        debit_credits,
-        credit_debits,
-        credit_credits,
-        row.created_at,
-        row.created_index.to_string(),
-        row.seq.to_string(),
-        row.status.into_owned(),
+fn push_record(text: &mut CsvText, row: &TransferBody, metadata: &str) {
+    let last = Vec::from_iter(LAST_COLUMNS.iter().map(|(_, cell)| cell(row)));
+    let after = row.balances_after.as_ref();
+    let sides = [
+        after.and_then(|after| after.debit.as_ref()),
+        after.and_then(|after| after.credit.as_ref()),
     ];
-    record(cells.iter().chain(&last).map(String::as_str))
+    let [debit, credit] =
+        sides.map(|side| side.map(|sums| [sums.debits_posted, sums.credits_posted]));
+    let mut buffers = [itoa::Buffer::new(); 8];
+    let mut buffers = buffers.iter_mut();
+    let mut digits = |number: u128| {
+        buffers
+            .next()
+            .expect("a row has eight numbers")
+            .format(number)
+    };
+    let [debit, credit] =
+        [debit, credit].map(|sums| sums.map_or([""; 2], |sums| sums.map(&mut digits)));
+    let cells: [&str; COLUMNS.len()] = [
+        &row.id,
+        row.ledger.as_deref().unwrap_or_default(),
+        &row.debit_account,
+        &row.credit_account,
+        digits(row.amount),
+        digits(row.code.into()),
+        if row.linked { "true" } else { "false" },
+        metadata,
+        debit[0],
+        debit[1],
+        credit[0],
+        credit[1],
+        &row.created_at,
+        digits(row.created_index.into()),
+        digits(row.seq.into()),
+        &row.status,
+    ];
+    text.push(cells.into_iter().chain(last.iter().map(String::as_str)));
 }
 
 /// Adds the header with the time from which on the list is complete, if it does not have all older transfers.

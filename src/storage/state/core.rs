@@ -1,7 +1,6 @@
 //! The database, the live state in memory, and the fault that stops both. Readers need nothing
 //! else. [`engine`](super::engine) gives the order of the locks.
 
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -12,10 +11,11 @@ use quorate_machine::{Fault, Position};
 use super::archive::catalog::Catalog;
 use super::db::Db;
 use super::db::journal::EntryRows;
-use super::db::layout::{AccountFixed, KvCell};
+use super::db::layout::KvCell;
 use super::db::meta::Tallies;
 use super::memory::cache::{BoundedCache, CachedKey, VALUE_BYTES_MAX};
 use super::memory::closes::ClosesCache;
+use super::memory::fixed_accounts::FixedAccounts;
 use super::memory::gaps::{Gaps, OpenPause};
 use super::memory::key_counts::KeyCounts;
 use super::memory::live::Live;
@@ -75,8 +75,8 @@ pub struct Core {
     durable: Mutex<Option<LogId>>,
     /// Numbers of accounts, by account id.
     pub names: Mutex<BoundedCache<u64>>,
-    /// Immutable fields of the accounts that readers have asked for lately, by account number.
-    pub shown: Mutex<HashMap<u64, AccountFixed>>,
+    /// Immutable fields of the accounts that readers have asked for lately.
+    pub fixed_accounts: Mutex<FixedAccounts>,
     /// Numbers of keys in the ranges that readers have counted lately.
     pub key_counts: Mutex<KeyCounts>,
     /// Log indexes of entries without ledger records.
@@ -136,7 +136,7 @@ impl Core {
             ledger_pauses: Mutex::new(Gaps::new()),
             pair_gaps: Mutex::new(Gaps::new()),
             closes: Mutex::default(),
-            shown: Mutex::default(),
+            fixed_accounts: Mutex::new(FixedAccounts::new(tuning.fixed_accounts_max)),
             key_counts: Mutex::new(KeyCounts::new(seed)),
             written: Mutex::new(log_id),
             index: AtomicU64::new(log_id.map_or(0, |id| id.index)),

@@ -1,6 +1,6 @@
 //! Look-ups in the tables that both the state machine and readers need: records,
-//! accounts, stored replies and auxiliary rows. None of them locks the live state, so the caller
-//! may hold that lock.
+//! accounts, stored replies and auxiliary rows. Only [`Core::rows_at`] locks the live state, so the caller
+//! of another one may hold that lock.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -17,6 +17,10 @@ use super::db::layout::{
 };
 use super::db::{Db, Range, Table};
 use super::memory::live::Live;
+
+/// Number of look-ups of auxiliary rows that cost about as much as one seek. A seek opens every
+/// level of the table, whereas most look-ups end in memory or at a Bloom filter.
+const LOOK_UPS_PER_SEEK: usize = 4;
 
 impl Core {
     /// Reads the record at journal position `at` from [`Table::Journal`]. Returns `None` if its
@@ -164,6 +168,36 @@ impl Core {
         }
         let stored = live.stored_rows.get(&self.db, &live.accounts, key)?;
         Ok(stored.map(|value| value.to_vec()))
+    }
+
+    /// Returns the present auxiliary row with this `key` of each transfer at `positions`. The keys must sort as their positions do.
+    pub fn rows_at<K: AsRef<[u8]>>(
+        &self,
+        positions: &[Position],
+        key: impl Fn(Position) -> K,
+    ) -> Result<Vec<Option<Vec<u8>>>, Fault> {
+        // Few transfers have such a row, so one scan usually finds all of them. It ends before it costs more than the look-ups.
+        let (mut scanned, mut is_complete) = (Vec::new(), false);
+        if let Some((first, last)) = positions.iter().min().zip(positions.iter().max())
+            && positions.len() > LOOK_UPS_PER_SEEK
+        {
+            let [from, to] = [*first, next_position(*last)].map(&key);
+            let max = positions.len();
+            scanned = self.auxiliary_rows(&*self.read()?, from.as_ref(), to.as_ref(), max)?;
+            is_complete = scanned.len() < max;
+        }
+        if is_complete && scanned.is_empty() {
+            return Ok(vec![None; positions.len()]);
+        }
+        let row = |at: &Position| {
+            let key = key(*at);
+            match scanned.binary_search_by(|(other, _)| other[..].cmp(key.as_ref())) {
+                Ok(place) => Ok(Some(scanned[place].1.clone())),
+                Err(place) if is_complete || place < scanned.len() => Ok(None),
+                Err(_) => self.auxiliary_row(&*self.read()?, key.as_ref()),
+            }
+        };
+        positions.iter().map(row).collect()
     }
 
     /// Returns each of the sorted `keys` with the value that its auxiliary row has in the table.

@@ -81,7 +81,7 @@ pub use read::lists::scan::{TransferScan, Visibility};
 pub use read::lists::sides::Side;
 pub use read::reading::Reading;
 pub use read::sums::balances::BalanceReader;
-pub use read::sums::closes::ClosedPart;
+pub use read::sums::closes::{ClosePlace, ClosedPart};
 pub use read::sums::selection::{CODES_MAX, Span};
 pub use read::{AccountRow, AccountWithCredit, At, Order, ReplyRow, StepRow, TransferRow, View};
 pub use read_fault::{Archived, ReadFault};

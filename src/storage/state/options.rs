@@ -92,6 +92,10 @@ pub struct Tuning {
     pub scale: Scale,
     /// Maximum number of cached account ids.
     pub names_max: usize,
+    /// Number of accounts whose fixed fields readers keep in memory.
+    pub fixed_accounts_max: usize,
+    /// Number of accounts that a report adds up in one pass through the transfers.
+    pub report_accounts: usize,
     /// Size of the cache for rows of the key-value store, in bytes.
     pub key_cache_bytes: usize,
     /// Maximum size of the copy of the rows of leases, in bytes.
@@ -125,6 +129,8 @@ impl Tuning {
     pub fn new(options: StateOptions) -> Tuning {
         /// Approximate memory that a cached account id takes, in bytes.
         const NAME_BYTES: u64 = 64;
+        /// Approximate memory that an account takes in the cache of fixed fields, and in a report, in bytes.
+        const ACCOUNT_BYTES: u64 = 160;
         /// With less, a single large batch would replace all old values, and no list could be read beside such batches.
         const OLD_VALUES_BYTES_MIN: usize = 32 << 20;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
@@ -132,12 +138,14 @@ impl Tuning {
         let old_values_bytes = options.cache_bytes / 16;
         let amount_cache_bytes = (options.cache_bytes / 32).min(1 << 30);
         let name_cache_bytes = (options.cache_bytes / 8).min(1 << 30);
+        let fixed_cache_bytes = (options.cache_bytes / 16).min(1 << 30);
         // Blocks are read by any thread, and each arena of the allocator keeps the memory of its peak. A block cache that changes all the
         // time therefore takes about twice its size.
         let others_bytes = key_cache_bytes
             + lease_cache_bytes
             + amount_cache_bytes
             + name_cache_bytes
+            + fixed_cache_bytes
             + old_values_bytes;
         let block_cache_bytes = (options.cache_bytes - others_bytes) / 2;
         Tuning {
@@ -158,6 +166,8 @@ impl Tuning {
             slow_id_reads: Duration::from_millis(3),
             scale: Scale::FULL,
             names_max: as_index(name_cache_bytes / NAME_BYTES),
+            fixed_accounts_max: as_index(fixed_cache_bytes / ACCOUNT_BYTES).max(1),
+            report_accounts: as_index(fixed_cache_bytes / ACCOUNT_BYTES).max(1024),
             key_cache_bytes: as_index(key_cache_bytes),
             lease_cache_bytes: as_index(lease_cache_bytes),
             amount_cache_bytes: as_index(amount_cache_bytes),

@@ -2,6 +2,9 @@
 
 use quorate_machine::Fault;
 
+/// Function that a long read calls between its parts. An error ends the read.
+pub type Proceed<'a, E> = &'a dyn Fn() -> Result<(), E>;
+
 /// A period file that a node cannot reach.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archived {

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use quorate_interchange::CsvText;
 use quorate_machine::{Freeze, decimal};
 use quorate_storage::state::{AccountRow, BalanceReader, ReadFault, Reading};
 
 use super::report::Report;
 use crate::core::{ApiError, Permitted, Response, Result, Scan};
 use crate::ledger::ledgers::account_body;
+use crate::ledger::metadata::metadata_pairs;
 use crate::ledger::spreadsheet::{CSV_WITH_HEADER, MetadataColumns, SURVEYED_ROWS};
 
 /// The columns before those of the metadata.
@@ -147,14 +149,21 @@ impl Sheet {
         let freezes = reading.freezes(&page.rows)?;
         let rows = sheet.balances.of(reading, page.rows)?;
         let is_final = sheet.report.is_final(reading);
-        let line = |row: AccountRow| {
+        let mut text = CsvText::default();
+        for row in rows {
             let freeze = freezes.get(&row.id).copied();
-            sheet.line(row, freeze, is_final)
-        };
-        Ok(rows.into_iter().map(line).collect())
+            sheet.push(&mut text, row, freeze, is_final);
+        }
+        Ok(text.into_string())
     }
 
-    fn line(&self, mut row: AccountRow, freeze: Option<Freeze>, is_final: Option<bool>) -> String {
+    fn push(
+        &self,
+        text: &mut CsvText,
+        mut row: AccountRow,
+        freeze: Option<Freeze>,
+        is_final: Option<bool>,
+    ) {
         let metadata = std::mem::take(&mut row.metadata);
         let debits = decimal::format(row.balance.debits, row.scale);
         let credits = decimal::format(row.balance.credits, row.scale);
@@ -176,6 +185,8 @@ impl Sheet {
         if self.columns.has_frozen {
             cells.push(freeze.map_or("", Freeze::name).to_owned());
         }
-        self.columns.metadata.row(&cells, &metadata)
+        self.columns
+            .metadata
+            .push(text, &cells, metadata_pairs(&metadata));
     }
 }

@@ -196,14 +196,15 @@ impl Folders {
     fn search<T: Send + 'static>(
         &self,
         period: &Period,
-        access: impl Fn(&Path) -> io::Result<T> + Copy + Send + 'static,
+        access: impl Fn(&Path) -> io::Result<T> + Clone + Send + 'static,
     ) -> Result<Option<T>, ReadFault> {
         let (others, period) = (self.others.lock().clone(), *period);
-        let local = std::iter::once(if_intact(&self.local(&period), access));
+        let local = std::iter::once(if_intact(&self.local(&period), &access));
         let others = others.iter().map(|folder| {
+            let access = access.clone();
             folder.access(move |folder| {
                 let places = period.places_in(folder);
-                first_found(places.iter().map(|path| if_intact(path, access)))
+                first_found(places.iter().map(|path| if_intact(path, &access)))
             })
         });
         let found = first_found(local.chain(others));
@@ -229,9 +230,16 @@ impl Folders {
         })
     }
 
-    /// Reads a block. Returns `None` if no file has it with the right checksum. The errors are those of [`Folders::find`].
-    pub fn read(&self, period: &Period, place: BlockAt) -> Result<Option<Vec<u8>>, ReadFault> {
-        self.search(period, move |path| place.read(&File::open(path)?))
+    /// Reads blocks. Returns `None` if no file has them with the right checksums. The errors are those of [`Folders::find`].
+    pub fn read(
+        &self,
+        period: &Period,
+        places: Vec<BlockAt>,
+    ) -> Result<Option<Vec<Vec<u8>>>, ReadFault> {
+        self.search(period, move |path| {
+            let file = File::open(path)?;
+            places.iter().map(|place| place.read(&file)).collect()
+        })
     }
 
     /// Puts the selected files of `periods` into the checkpoint `dir`.
@@ -601,9 +609,7 @@ mod tests {
         let folders = Folders::beside(&dir.path().join("state"), Vec::new());
         let mut period = Period::default();
         writer.finish(&mut period, &folders).unwrap();
-        for (place, block) in places.into_iter().zip(blocks) {
-            assert!(folders.read(&period, place).unwrap() == Some(block));
-        }
+        assert!(folders.read(&period, places.into()).unwrap() == Some(blocks.into()));
     }
 
     #[test]

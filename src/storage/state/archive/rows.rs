@@ -152,6 +152,15 @@ impl StubRow {
     }
 }
 
+/// Decodes a `block` of a period file.
+pub fn stored_records<'a>(db: &Db, block: &'a [u8]) -> Result<Vec<Item<Stored<'a>>>, Fault> {
+    db.intact(
+        Table::History,
+        "of a block in a period file",
+        Block::read(block),
+    )
+}
+
 /// Returns the value that consists of `parts` and the checksum.
 pub fn checksummed(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
     let mut value = parts.concat();
@@ -202,6 +211,18 @@ impl<'a> StubRows<'a> {
         self.db
             .intact(Table::History, key.escape_ascii(), row)
             .map(Some)
+    }
+
+    /// Returns the places of the blocks of up to `count` further rows. A reader with the file needs no stubs, which are slow to decode.
+    pub fn next_places(&mut self, count: usize) -> Result<Vec<BlockAt>, Fault> {
+        let mut places = Vec::new();
+        while places.len() < count
+            && let Some((key, value)) = self.rows.next()?
+        {
+            let place = verified(key, value).and_then(|row| postcard::from_bytes(row).ok());
+            places.push(self.db.intact(Table::History, key.escape_ascii(), place)?);
+        }
+        Ok(places)
     }
 }
 
@@ -268,29 +289,46 @@ impl Core {
     ) -> Result<usize, ReadFault> {
         let first = positions[0];
         let what = format_args!("of transfer {first}");
-        let row = self.stub_row(first)?;
-        let row = row.filter(|row| row.find(first).is_some());
-        let row = self.db.intact(Table::History, what, row)?;
         let period = self.catalog.period_from(first.index);
         let period = self.db.intact(Table::Meta, what, period)?;
-        let block = self.catalog.folders.read(&period, row.place)?;
-        let stored = block.as_ref().map(|block| row.records(&self.db, block));
-        let stored = stored.transpose()?;
+        let range = [first, after(period.last)];
+        let place = StubRows::new(&self.db, range, |from| Range::from(from)).next_places(1)?;
         let mut count = 0;
-        for place in positions.iter().map_while(|at| row.find(*at)) {
-            let (at, time_ns, stub) = &row.items[place];
-            let found = match &stored {
-                Some(stored) => stored[place].2.record().map(Found::Whole),
-                None if *stub == PackedStub::Nothing => return Err(period.archived().into()),
-                None => stub
-                    .unpack()
-                    .map(|unpacked| Found::Archived(unpacked, &period)),
-            };
-            each(*at, *time_ns, self.db.intact(Table::History, what, found)?)?;
-            count += 1;
+        if let Some(blocks) = self.catalog.folders.read(&period, place)? {
+            let block = self.db.intact(Table::History, what, blocks.first())?;
+            let records = stored_records(&self.db, block)?;
+            for (at, time_ns, stored) in items_at(&records, positions) {
+                let record = self.db.intact(Table::History, what, stored.record())?;
+                each(*at, *time_ns, Found::Whole(record))?;
+                count += 1;
+            }
+        } else {
+            let row = self
+                .db
+                .intact(Table::History, what, self.stub_row(first)?)?;
+            for (at, time_ns, stub) in items_at(&row.items, positions) {
+                if *stub == PackedStub::Nothing {
+                    return Err(period.archived().into());
+                }
+                let stub = self.db.intact(Table::History, what, stub.unpack())?;
+                each(*at, *time_ns, Found::Archived(stub, &period))?;
+                count += 1;
+            }
         }
-        Ok(count)
+        let count = Some(count).filter(|count| *count > 0);
+        Ok(self.db.intact(Table::History, what, count)?)
     }
+}
+
+/// Returns the items at the first `positions`, as long as `items` has them.
+fn items_at<'a, T>(
+    items: &'a [Item<T>],
+    positions: &'a [Position],
+) -> impl Iterator<Item = &'a Item<T>> {
+    let find = |at| items.binary_search_by_key(at, |item| item.0).ok();
+    positions
+        .iter()
+        .map_while(move |at| Some(&items[find(at)?]))
 }
 
 #[cfg(test)]

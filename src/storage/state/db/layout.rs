@@ -3,6 +3,7 @@
 //! Integers in keys are big-endian, so that keys sort in numerical order. Integers in values are little-endian.
 
 use bytes::Bytes;
+use quorate_machine::position::end_of;
 use quorate_machine::row_write::RowKey;
 use quorate_machine::{
     Account, Balance, KvMeta, Limits, ModIndex, OldReply, Position, Revisions, StoredReply,
@@ -31,6 +32,14 @@ pub fn next_position(at: Position) -> Position {
             index: at.index.saturating_add(1),
             record: 0,
         },
+    }
+}
+
+/// Returns the last position before `at`. The entry at 0 has no records, so any of its positions can stand before it.
+pub fn previous_position(at: Position) -> Position {
+    match at.record.checked_sub(1) {
+        Some(record) => Position { record, ..at },
+        None => end_of(at.index.saturating_sub(1)),
     }
 }
 

@@ -6,6 +6,7 @@
 //! | `derive.rs` | how each record changes it |
 //! | `overlay.rs` | the results that are not in the tables yet |
 //! | `accounts.rs` | the cache of balances |
+//! | `fixed_accounts.rs` | the cache of the ids and the other fixed fields of accounts |
 //! | `bit_sets.rs` | the sets of open holds and of accounts below zero |
 //! | `transfer_index.rs` | the transfers since the last index flush |
 //! | `holds.rs` | the holds in memory |
@@ -27,6 +28,7 @@ pub mod cache;
 pub mod closes;
 pub mod derive;
 pub mod filter;
+pub mod fixed_accounts;
 pub mod gaps;
 pub mod holds;
 pub mod key_counts;

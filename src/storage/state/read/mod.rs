@@ -61,6 +61,7 @@ pub mod ledger;
 pub mod lists;
 mod old_data;
 mod order;
+mod places;
 pub mod reading;
 mod rows;
 pub mod sums;

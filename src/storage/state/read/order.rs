@@ -39,6 +39,16 @@ impl Order {
         }
     }
 
+    /// Returns a number by which positions sort in this order.
+    #[inline]
+    pub(crate) fn rank(self, at: Position) -> u128 {
+        let rank = u128::from(at.index) << 32 | u128::from(at.record);
+        match self {
+            Order::Ascending => rank,
+            Order::Descending => !rank,
+        }
+    }
+
     /// Returns the positions that follow `after` in this order.
     pub(crate) fn beyond(self, after: Option<Position>) -> Range<Position> {
         match self {
@@ -52,6 +62,17 @@ impl Order {
         match self {
             Order::Ascending => entries.start().checked_sub(1).map(end_of),
             Order::Descending => Some(after_entry(*entries.end())),
+        }
+    }
+
+    /// Returns the position after which a list in this order leaves `entries`.
+    pub(crate) fn end_of(self, entries: &RangeInclusive<u64>) -> Position {
+        match self {
+            Order::Ascending => end_of(*entries.end()),
+            Order::Descending => Position {
+                index: *entries.start(),
+                ..FIRST
+            },
         }
     }
 

@@ -104,13 +104,13 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted_or_stored_again() {
         let closes = view.closes(LEDGER).unwrap().unwrap();
         // The first attempt stores only half of the rows of each part.
         for divisor in [2, 1] {
-            let mut after = None::<String>;
+            let mut after = None;
             loop {
                 let mut part = view
                     .add_up_close::<ReadFault>(
                         &closes,
                         closes.all.last().unwrap(),
-                        after.as_deref(),
+                        after.as_ref(),
                         &|| Ok(()),
                     )
                     .unwrap();

@@ -19,7 +19,7 @@ use super::{open, tuning, unsynced_dir};
 use crate::LogEntry;
 use crate::state::db::own_days::DayCoverage;
 use crate::state::db::{ROWS_READ, Table, meta};
-use crate::state::{DatePlace, Dates, ReadFault, Reading, Span, State, TransferQuery};
+use crate::state::{DatePlace, Dates, Order, ReadFault, Reading, Span, State, TransferQuery};
 use crate::testing::commands;
 
 const ACCOUNTS: [&str; 3] = ["ann", "bank", "shop"];
@@ -193,6 +193,36 @@ fn sums(reading: &Reading<'_>, index: u64, span: Option<Span>) -> Result<Vec<Bal
     Ok(found)
 }
 
+fn by_date(days: Range<Day>, zone: Zone) -> TransferQuery {
+    TransferQuery {
+        zone: Some(zone),
+        dates: Some(Dates {
+            from: Some(days.start),
+            to: Some(days.end),
+        }),
+        ..TransferQuery::default()
+    }
+}
+
+/// Returns the ids in all pages of a list. Each page has a new scan, as that of a request has.
+fn list(reading: &Reading<'_>, query: &TransferQuery) -> Result<Vec<String>, ReadFault> {
+    let (mut ids, mut after) = (Vec::new(), None);
+    loop {
+        let mut scan = reading.scan(query.clone(), reading.index(), Arc::new(|_| true))?;
+        scan.after = after;
+        let page = scan.next(reading, PAGE)?;
+        assert!(
+            page.rows.len() == PAGE || page.more.is_none(),
+            "a short page"
+        );
+        ids.extend(page.rows.into_iter().map(|row| row.id));
+        after = page.more;
+        if after.is_none() {
+            return Ok(ids);
+        }
+    }
+}
+
 /// Returns the ids in the first `pages` of a statement by date.
 fn statement(
     reading: &Reading<'_>,
@@ -202,12 +232,7 @@ fn statement(
 ) -> Result<Vec<String>, ReadFault> {
     let query = TransferQuery {
         account: Some(account.to_owned()),
-        zone: Some(zone),
-        dates: Some(Dates {
-            from: Some(days.start),
-            to: Some(days.end),
-        }),
-        ..TransferQuery::default()
+        ..by_date(days.clone(), zone)
     };
     let mut place = DatePlace {
         day: days.start,
@@ -250,6 +275,22 @@ fn check(books: &Books, random: &mut Workload, (index, payments): &(u64, Vec<Pay
         zone: named,
     };
     assert_eq!(found(between), wanted(from..to), "{context}");
+    let is_listed =
+        |payment: &&Payment| (from..to).contains(&payment.own.unwrap_or(zone.day(payment.time_ns)));
+    // A list has the metadata of its reading, so only the present one can be compared.
+    if *index == books.state.view().index() {
+        let mut wanted = Vec::from_iter(payments.iter().filter(is_listed).map(|it| &*it.id));
+        for order in [Order::Ascending, Order::Descending] {
+            let ledger = (random.below(2) == 0).then(|| "usd".to_owned());
+            let query = TransferQuery {
+                order,
+                ledger,
+                ..by_date(from..to, zone)
+            };
+            assert_eq!(books.read(|it| list(it, &query)).0, wanted, "{context}");
+            wanted.reverse();
+        }
+    }
     for id in ACCOUNTS {
         let read =
             |reading: &Reading<'_>| statement(reading, (*index, id), (from..to, zone), usize::MAX);
@@ -361,4 +402,66 @@ fn a_report_by_date_reads_little_more_than_one_by_the_time_of_posting() {
         println!("{report}: {rows:?} rows by time and by date");
         assert!(is_cheap(rows), "{report}: {rows:?}");
     }
+}
+
+/// Number of transfers that each day of [`imported`] has, in one entry.
+const IMPORTED_PER_DAY: u64 = 256;
+
+/// Returns books whose transfers of so many `days` were all posted later. The bank pays to twenty further accounts.
+fn imported(days: u64) -> Books {
+    let books = Books::new();
+    let users = Vec::from_iter((0..20).map(|number| format!("user{number:02}")));
+    let accounts = users.iter().map(|id| account(id, "usd", Limits::default()));
+    books.apply(1, &Vec::from_iter(accounts));
+    for number in 0..days {
+        let metadata = &metadata(Some(day(number)));
+        let ids = Vec::from_iter((0..IMPORTED_PER_DAY).map(|place| format!("t{number}-{place}")));
+        let payments = ids.iter().zip(users.iter().cycle()).map(|(id, user)| {
+            let transfer = NewTransfer {
+                metadata,
+                ..transfer(id, AccountRef::Id("bank"), AccountRef::Id(user), 1)
+            };
+            let terms = PostingTerms::default();
+            Command::Postings(vec![Posting { transfer, terms }])
+        });
+        books.apply(100 * DAY_NS, &Vec::from_iter(payments));
+    }
+    books
+}
+
+#[test]
+fn a_day_costs_the_same_beside_ten_times_as_many_others() {
+    let (from, to, zone) = (day(1), day(2), Zone::default());
+    let [few, many] = [3, 30].map(|days| {
+        let books = imported(days);
+        let span = Span::Dates {
+            from,
+            to,
+            zone: None,
+        };
+        let (turnover, of_turnover) = books.read(|it| sums(it, it.index(), Some(span)));
+        let credits = turnover.iter().map(|sum| sum.credits);
+        assert_eq!(credits.sum::<u128>(), IMPORTED_PER_DAY.into());
+        let (listed, of_list) = books.read(|it| list(it, &by_date(from..to, zone)));
+        assert_eq!(listed.len() as u64, IMPORTED_PER_DAY);
+        let rest = (from..day(days), zone);
+        let (lines, of_page) =
+            books.read(|it| statement(it, (it.index(), "bank"), rest.clone(), 1));
+        assert_eq!(lines, listed[..PAGE]);
+        [of_turnover, of_list, of_page]
+    });
+    for (few, many) in few.into_iter().zip(many) {
+        assert!(many <= 2 * few, "{few} rows, and then {many}");
+    }
+}
+
+#[test]
+fn sums_of_many_accounts_read_no_chunk_for_each_transfer() {
+    const DAYS: u64 = 8;
+    let books = imported(DAYS);
+    let span = Some(Span::Since(0));
+    let (found, rows) = books.read(|it| sums(it, it.index(), span));
+    let (all, credits) = (DAYS * IMPORTED_PER_DAY, found.iter().map(|sum| sum.credits));
+    assert_eq!(credits.sum::<u128>(), all.into());
+    assert!((rows as u64) < all / 8, "{rows} rows for {all} transfers");
 }

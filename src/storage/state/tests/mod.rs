@@ -61,6 +61,8 @@ fn tuning(ingest: bool) -> Tuning {
         filter_part_rows: 100,
         filter_file_ids_min: 0,
         names_max: 16,
+        fixed_accounts_max: 4,
+        report_accounts: 12,
         rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,
         amount_cache_bytes: 2 << 10,

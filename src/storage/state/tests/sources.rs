@@ -118,7 +118,7 @@ fn check_all(view: &View, authors: &BTreeMap<Position, Option<String>>) {
         .value
         .into_iter()
         .map(|account| account.row.id);
-    assert!(ids.eq(wanted.map(|number| core.fixed(number).unwrap().id)));
+    assert!(ids.eq(wanted.map(|number| core.fixed(number).unwrap().id.clone())));
 }
 
 #[test]

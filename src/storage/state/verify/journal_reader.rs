@@ -200,7 +200,7 @@ impl State {
 
     /// Returns the id of an account.
     pub(crate) fn account_id(&self, number: u64) -> Result<String, Fault> {
-        Ok(self.core().fixed(number)?.id)
+        Ok(self.core().fixed(number)?.id.clone())
     }
 }
 

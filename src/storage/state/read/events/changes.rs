@@ -16,7 +16,9 @@ use quorate_machine::store::{FROZEN, HAS_ADDED_LIMITS, parse_mark, parse_row};
 use quorate_machine::zone::Zone;
 use quorate_machine::{Changed, Position, Record};
 
+use crate::state::db::Caching;
 use crate::state::memory::closes::Closes;
+use crate::state::read::journal::records::PART_BYTES;
 use crate::state::read::reading::Reading;
 use crate::state::read::{AccountRow, At, TransferRow};
 use crate::state::read_fault::ReadFault;
@@ -83,7 +85,7 @@ impl Reading<'_> {
             })
         };
         let (mut value, mut transfers, mut closes) = (Vec::new(), Vec::new(), Vec::new());
-        let mut each = |at, record: Record<'_>| {
+        let mut each = |at, _, record: Record<'_>| {
             if let Record::AccountCreated(new) = &record
                 && !is_wanted(new.ledger)?
             {
@@ -114,11 +116,10 @@ impl Reading<'_> {
             Ok(())
         };
         let last = self.index.max(index);
-        let index = self.core.follow_ledger([index, last], &mut each)?;
-        // This state was archived meanwhile, and lacks the objects of the later changes in its period file.
-        if index > last {
-            return Err(self.give_up());
-        }
+        let entries = [index, last];
+        let index = self
+            .core
+            .follow_ledger(entries, PART_BYTES, Caching::Fill, &mut each)?;
         for row in self.transfers_at(&transfers)? {
             if let Some(archived) = row.archived {
                 return Err(ReadFault::Archived(archived));
@@ -179,7 +180,7 @@ impl Reading<'_> {
             Record::AccountCreated(new) => account(new.id)?.map(StateChange::Account),
             Record::Ended(ended) => transfer(ended.hold)?.map(StateChange::Expired),
             Record::CreditLimit(limit) if !limit.is_new => {
-                let id = self.core.fixed(limit.account)?.id;
+                let id = self.core.fixed(limit.account)?.id.clone();
                 account(&id)?.map(StateChange::AccountChanged)
             }
             Record::LedgerRow(key @ [kind, ..], _) if *kind == ByPosition::Disputes as u8 => {

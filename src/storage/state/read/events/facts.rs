@@ -543,7 +543,7 @@ impl Reading<'_> {
         let fixed = self.core.fixed(number)?;
         Ok(Object {
             ledger: self.ledger_object(fixed.ledger)?.id,
-            id: fixed.id,
+            id: fixed.id.clone(),
             origin: fixed.created,
         })
     }

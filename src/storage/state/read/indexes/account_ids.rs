@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 
 use quorate_machine::Fault;
 
@@ -123,28 +124,33 @@ impl Core {
     }
 
     /// Returns the immutable fields of account `number`, from memory or the tables.
-    pub fn fixed(&self, number: u64) -> Result<AccountFixed, Fault> {
-        /// The cache of these fields has one account for this many in the cache of ids.
-        const SHARE: usize = 32;
-        // The response to each single transfer needs both of its accounts.
-        if let Some(fixed) = self.shown.lock().get(&number) {
-            return Ok(fixed.clone());
+    pub fn fixed(&self, number: u64) -> Result<Arc<AccountFixed>, Fault> {
+        if let Some(fixed) = self.fixed_accounts.lock().get(number) {
+            return Ok(fixed);
         }
         let overlaid = self.read()?.overlay.account_rows.get(&number).cloned();
-        let fixed = overlaid.map_or_else(|| self.account_fixed(number), Ok)?;
-        let mut shown = self.shown.lock();
-        if shown.len() > self.tuning.names_max / SHARE {
-            shown.clear();
-        }
-        shown.insert(number, fixed.clone());
+        let fixed = Arc::new(overlaid.map_or_else(|| self.account_fixed(number), Ok)?);
+        self.fixed_accounts.lock().set(number, Arc::clone(&fixed));
         Ok(fixed)
     }
 
     /// Returns the numbers of the first accounts that match `wanted`.
     pub fn account_numbers(&self, wanted: IdRange<'_>) -> Result<AccountNumbers, Fault> {
-        let mut listed = overlaid(&*self.read()?, wanted);
-        listed.append(&mut list_tables(self, wanted)?);
-        Ok(listed.into_iter().take(wanted.limit).collect())
+        Ok(self.listed_accounts(wanted)?.into_iter().collect())
+    }
+
+    /// Returns the ids and the numbers of the first accounts that match `wanted`, sorted by id.
+    pub fn listed_accounts(&self, wanted: IdRange<'_>) -> Result<Vec<(String, u64)>, Fault> {
+        let mut recent = overlaid(&*self.read()?, wanted);
+        let mut listed = list_tables(self, wanted)?;
+        if !recent.is_empty() {
+            // The stable sort merges the two runs in linear time. An account can have moved to the tables between the reads.
+            listed.append(&mut recent);
+            listed.sort();
+            listed.dedup();
+        }
+        listed.truncate(wanted.limit);
+        Ok(listed)
     }
 
     /// Returns the numbers of all accounts that match `wanted`, unless they are more than [`FEW_MAX`].
@@ -174,7 +180,7 @@ impl Core {
 }
 
 /// Returns the accounts that match `wanted` and are not in the tables yet.
-fn overlaid(live: &Live, wanted: IdRange<'_>) -> AccountNumbers {
+fn overlaid(live: &Live, wanted: IdRange<'_>) -> Vec<(String, u64)> {
     let all = &live.overlay.accounts;
     let accounts: Box<dyn Iterator<Item = (&String, &u64)>> = match wanted.ids {
         Some(ids) => Box::new(wanted.named(ids).filter_map(|id| all.get_key_value(id))),
@@ -190,7 +196,7 @@ fn overlaid(live: &Live, wanted: IdRange<'_>) -> AccountNumbers {
 }
 
 /// Returns the accounts that match `wanted` and are in the tables.
-fn list_tables(core: &Core, wanted: IdRange<'_>) -> Result<AccountNumbers, Fault> {
+fn list_tables(core: &Core, wanted: IdRange<'_>) -> Result<Vec<(String, u64)>, Fault> {
     let key = |id: &str| match wanted.ledger {
         Some(ledger) => ledger_account_key(ledger, id),
         None => account_id_key(id),
@@ -216,13 +222,13 @@ fn list_tables(core: &Core, wanted: IdRange<'_>) -> Result<AccountNumbers, Fault
     let mut rows = core
         .db
         .rows(Table::AccountIds, Range::from(&from).to(&to), None);
-    let mut listed = BTreeMap::new();
+    let mut listed = Vec::new();
     while listed.len() < wanted.limit
         && let Some((key, value)) = rows.next()?
     {
         let id = std::str::from_utf8(&key[start..])
             .map_err(|error| core.db.damaged(Table::AccountIds, error))?;
-        listed.insert(id.to_owned(), core.parse_number(value)?);
+        listed.push((id.to_owned(), core.parse_number(value)?));
     }
     Ok(listed)
 }

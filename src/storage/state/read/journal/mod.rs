@@ -4,4 +4,5 @@ pub mod provenance;
 pub mod records;
 mod replies;
 mod retention;
+pub mod sweep;
 pub mod times;

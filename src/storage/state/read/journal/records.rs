@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_machine::{Fault, Position, Record};
 
-use crate::state::archive::rows::{EachRecord, Found, StubRows, after};
+use crate::state::archive::rows::{EachRecord, Found, StubRows, after, stored_records};
 use crate::state::core::Core;
 use crate::state::db::journal::{Chunk, chunk_of};
 use crate::state::db::layout::journal_key;
@@ -13,9 +13,11 @@ use crate::state::read_fault::ReadFault;
 
 /// A read ends with the entry in which it has passed this many bytes of records.
 pub const PART_BYTES: usize = 256 << 10;
+/// Number of consecutive blocks for which a period file is opened once.
+const BLOCKS_AT_ONCE: usize = 8;
 
-/// Function that receives the records of the journal.
-pub type Each<'a> = dyn FnMut(Position, Record<'_>) -> Result<(), ReadFault> + 'a;
+/// Function that receives the records of the journal, each with its position and its log time.
+pub type Each<'a> = dyn FnMut(Position, u64, Record<'_>) -> Result<(), ReadFault> + 'a;
 
 impl Core {
     /// Reads the ledger records at `positions`, from memory, the journal or period files, and calls `each` for every record.
@@ -62,16 +64,17 @@ impl Core {
         Ok(())
     }
 
-    /// Calls `each` with the records of the next entries after `index`, from the journal up to `last`, or from a
-    /// period file. Returns the log index of the last of these entries.
+    /// Does the same as [`Core::follow_retained`], and takes archived entries from their period file.
     pub(crate) fn follow_ledger(
         &self,
-        [index, last]: [u64; 2],
+        entries: [u64; 2],
+        bytes_max: usize,
+        caching: Caching,
         each: &mut Each<'_>,
     ) -> Result<u64, ReadFault> {
-        match self.follow_retained([index, last], PART_BYTES, Caching::Fill, each)? {
+        match self.follow_retained(entries, bytes_max, caching, each)? {
             Some(last) => Ok(last),
-            None => self.follow_archived(index, each),
+            None => self.follow_archived(entries, bytes_max, each),
         }
     }
 
@@ -83,7 +86,7 @@ impl Core {
         [index, last]: [u64; 2],
         bytes_max: usize,
         caching: Caching,
-        each: &mut dyn FnMut(Position, Record<'_>) -> Result<(), E>,
+        each: &mut dyn FnMut(Position, u64, Record<'_>) -> Result<(), E>,
     ) -> Result<Option<u64>, E> {
         let (applied, end, recent) = {
             let live = self.read()?;
@@ -109,7 +112,7 @@ impl Core {
         while let Some((key, value)) = rows.next()? {
             let chunk = Chunk::read(&self.db, key, value)?;
             for (at, record) in chunk.records() {
-                each(at, Record::decode(record).map_err(damaged)?)?;
+                each(at, chunk.time_ns, Record::decode(record).map_err(damaged)?)?;
             }
             bytes += value.len();
             self.counters.read_cost.add(value.len() as u64);
@@ -117,38 +120,50 @@ impl Core {
                 return Ok(Some(chunk.index));
             }
         }
-        for (at, record) in recent.iter().flat_map(|rows| rows.records()) {
-            each(at, Record::decode(record).map_err(damaged)?)?;
+        for rows in recent {
+            for (at, record) in rows.records() {
+                each(at, rows.time_ns, Record::decode(record).map_err(damaged)?)?;
+            }
         }
         Ok(Some(applied.max(index)))
     }
 
     /// Does the same as [`Core::follow_retained`] for archived entries, with the records of one
     /// period file.
-    fn follow_archived(&self, index: u64, each: &mut Each<'_>) -> Result<u64, ReadFault> {
+    fn follow_archived(
+        &self,
+        [index, last]: [u64; 2],
+        bytes_max: usize,
+        each: &mut Each<'_>,
+    ) -> Result<u64, ReadFault> {
         let floor = self.floor();
         let next = self.catalog.period_from(index + 1);
-        let Some(period) = next.filter(|period| period.last <= floor) else {
-            return Ok(floor);
+        let Some(period) = next.filter(|period| period.last <= floor && period.after < last) else {
+            return Ok(floor.min(last));
         };
         let range = [after(index), after(period.last)];
         let mut rows = StubRows::new(&self.db, range, |from| Range::from(from));
-        let (mut bytes, mut last) = (0, index);
-        while let Some(row) = rows.next()? {
-            let block = self.catalog.folders.read(&period, row.place)?;
-            let block = block.ok_or_else(|| period.archived())?;
-            for (at, _, stored) in row.records(&self.db, &block)? {
-                if at.index <= index {
-                    continue;
-                }
-                if at.index > last && bytes >= PART_BYTES {
-                    return Ok(at.index - 1);
-                }
-                last = at.index;
-                each(at, self.db.intact(Table::History, at, stored.record())?)?;
+        let (mut bytes, mut reached) = (0, index);
+        loop {
+            let places = rows.next_places(BLOCKS_AT_ONCE)?;
+            if places.is_empty() {
+                return Ok(period.last.min(last));
             }
-            bytes += block.len();
+            let blocks = self.catalog.folders.read(&period, places)?;
+            for block in blocks.ok_or_else(|| period.archived())? {
+                for (at, time_ns, stored) in stored_records(&self.db, &block)? {
+                    if at.index <= index {
+                        continue;
+                    }
+                    if at.index > last || (at.index > reached && bytes >= bytes_max) {
+                        return Ok(last.min(at.index - 1));
+                    }
+                    reached = at.index;
+                    let record = self.db.intact(Table::History, at, stored.record())?;
+                    each(at, time_ns, record)?;
+                }
+                bytes += block.len();
+            }
         }
-        Ok(period.last)
     }
 }

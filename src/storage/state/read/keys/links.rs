@@ -312,7 +312,7 @@ impl Core {
         if index >= last {
             return Ok(index);
         }
-        let mut each = |at, record: Record<'_>| {
+        let mut each = |at, _, record: Record<'_>| {
             each(at, &record);
             Ok::<_, Fault>(())
         };

@@ -61,7 +61,7 @@ impl Reading<'_> {
         let Some(number) = self.core.account_number(id)? else {
             return Ok(None);
         };
-        let fixed = self.core.fixed(number)?;
+        let fixed = AccountFixed::clone(&*self.core.fixed(number)?);
         Ok((fixed.created.index <= self.index).then_some((number, fixed)))
     }
 
@@ -164,14 +164,14 @@ impl Reading<'_> {
         fixed: AccountFixed,
         mark: impl Fn(&Locked<'s>, u8, AccountNumber) -> Result<Option<Vec<u8>>, ReadFault>,
     ) -> Result<ListedAccount, ReadFault> {
-        let ledger = ledger_of(self.core, state.present(), &fixed)?.fixed;
+        let ledger = &ledger_of(self.core, state.present(), &fixed)?.fixed;
         let added_limits = state
             .present_mark(HAS_ADDED_LIMITS, number)?
             .unwrap_or_default();
         let row = AccountRow {
             id: fixed.id,
-            ledger: ledger.id,
-            asset: ledger.asset,
+            ledger: ledger.id.clone(),
+            asset: ledger.asset.clone(),
             scale: ledger.scale,
             code: fixed.code,
             limits: fixed.limits.at(self.index, &added_limits)?,

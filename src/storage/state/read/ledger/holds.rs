@@ -57,24 +57,21 @@ impl View {
         });
         holds.sort_by_key(|hold| hold.at);
         let codes = core.codes_of(&holds)?;
-        let note_key = |at| ByPosition::Notes.key(at);
-        let may_have_notes = core.may_have_rows(holds.iter().map(|hold| hold.at), note_key)?;
+        let found = Vec::from_iter(holds.iter().map(|hold| hold.at));
+        let notes = core.rows_at(&found, |at| ByPosition::Notes.key(at))?;
         let simple = |at: Option<Position>| {
-            let place = at.and_then(|at| holds.binary_search_by_key(&at, |hold| hold.at).ok());
-            let Some((hold, code)) = place.map(|place| (&holds[place], codes[place])) else {
+            let place = at.and_then(|at| found.binary_search(&at).ok());
+            let Some(place) = place.filter(|place| notes[*place].is_none()) else {
                 return Ok(None);
             };
-            if may_have_notes
-                && core
-                    .auxiliary_row(&*core.read()?, &note_key(hold.at))?
-                    .is_some()
-            {
-                return Ok(None);
-            }
+            let (hold, code) = (&holds[place], codes[place]);
             let [debit, credit] = hold.accounts;
             Ok(Some(SimpleHold {
                 position: hold.at,
-                accounts: [core.fixed(debit)?.id, core.fixed(credit)?.id],
+                accounts: [
+                    core.fixed(debit)?.id.clone(),
+                    core.fixed(credit)?.id.clone(),
+                ],
                 amount: hold.amount,
                 code,
             }))

@@ -118,8 +118,12 @@ fn ledger_row(ledger: &LedgerState) -> LedgerRow {
 }
 
 /// Returns the ledger of an account, which must exist.
-pub fn ledger_of(core: &Core, live: &Live, account: &AccountFixed) -> Result<LedgerState, Fault> {
+pub fn ledger_of<'a>(
+    core: &Core,
+    live: &'a Live,
+    account: &AccountFixed,
+) -> Result<&'a LedgerState, Fault> {
     let row = format_args!("of account {:?} names no ledger", account.id);
     core.db
-        .intact(Table::Accounts, row, live.ledger(account.ledger).cloned())
+        .intact(Table::Accounts, row, live.ledger(account.ledger))
 }

@@ -3,7 +3,7 @@
 use quorate_machine::id::AccountNumber;
 use quorate_machine::position::end_of;
 use quorate_machine::store::Side;
-use quorate_machine::{Account, Balance, Position};
+use quorate_machine::{Account, Balance, Fault, Position};
 
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
@@ -12,8 +12,15 @@ use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
 use crate::state::memory::accounts::slot;
 use crate::state::memory::live::Live;
 use crate::state::read::Order;
+use crate::state::read::journal::sweep::{PART_COST, SEEK_COST};
+use crate::state::read::places::Places;
 use crate::state::read::reading::Reading;
-use crate::state::read_fault::ReadFault;
+use crate::state::read_fault::{Proceed, ReadFault};
+
+/// Number of accounts that are read under one lock. It is small in tests, so that they need several.
+const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 1024 };
+/// Cost of finding the next transfer of an account, and of reading it: two cursors and a large chunk.
+const LOOK_UP_COST: usize = 4 * SEEK_COST;
 
 impl Reading<'_> {
     /// Returns the balance of an account after the log entry at `index`, as the last transfer until then has recorded it. Returns
@@ -27,13 +34,102 @@ impl Reading<'_> {
 }
 
 impl Core {
-    /// Returns accounts with their balances after the entry at `index`, which are zero for later accounts. All else is of the present,
-    /// and marks can be missing.
+    /// Returns different accounts with their balances after the entry at `index`, which are zero for later accounts. All else is of the
+    /// present, and marks can be missing.
     pub fn accounts_after(
         &self,
         index: u64,
         numbers: &[AccountNumber],
+        proceed: Proceed<'_, ReadFault>,
     ) -> Result<Vec<Account>, ReadFault> {
+        let (mut accounts, mut doubtful) = (Vec::with_capacity(numbers.len()), Vec::new());
+        for part in numbers.chunks(ACCOUNTS_AT_ONCE) {
+            proceed()?;
+            for (account, is_doubtful) in self.present_accounts(index, part)? {
+                doubtful.extend(is_doubtful.then_some(accounts.len()));
+                accounts.push(account);
+            }
+        }
+        let changed = Vec::from_iter(doubtful.iter().map(|place| numbers[*place]));
+        let earlier = self.earlier_balances(index, &changed, proceed)?;
+        for (place, earlier) in doubtful.into_iter().zip(earlier) {
+            accounts[place].balance = earlier.unwrap_or(accounts[place].balance);
+        }
+        Ok(accounts)
+    }
+
+    /// Returns the balance of each account after the entry at `index`. `None` means that it has no later transfer.
+    fn earlier_balances(
+        &self,
+        index: u64,
+        numbers: &[AccountNumber],
+        proceed: Proceed<'_, ReadFault>,
+    ) -> Result<Vec<Option<Balance>>, ReadFault> {
+        let (present, mut found) = (self.read()?.index, vec![None; numbers.len()]);
+        // Both the last transfer until then and the next one have the balance, so the shorter side of the log is swept.
+        if index < present.saturating_sub(index) {
+            let mut last = vec![Some(Balance::default()); numbers.len()];
+            let keep = |place: usize, side: Side| last[place] = Some(side.after);
+            if self.sweep_sides([0, index], numbers, proceed, keep)? {
+                return Ok(last);
+            }
+        } else {
+            let keep = |place: usize, side: Side| found[place] = found[place].or(Some(side.before));
+            if self.sweep_sides([index, present], numbers, proceed, keep)? {
+                return Ok(found);
+            }
+        }
+        for (place, &number) in numbers.iter().enumerate() {
+            if place % ACCOUNTS_AT_ONCE == 0 {
+                proceed()?;
+            }
+            if found[place].is_none() {
+                found[place] = self.before_next_transfer(number, index)?;
+            }
+        }
+        Ok(found)
+    }
+
+    /// Calls `each` with the place of an account in `numbers` and with its side of each transfer in some entries, the oldest first.
+    /// Returns false if it has ended early, because a look-up for each account costs less, or a period file is missing.
+    fn sweep_sides(
+        &self,
+        [start, end]: [u64; 2],
+        numbers: &[AccountNumber],
+        proceed: Proceed<'_, ReadFault>,
+        mut each: impl FnMut(usize, Side),
+    ) -> Result<bool, ReadFault> {
+        let (places, allowed) = (Places::new(numbers), numbers.len() * LOOK_UP_COST);
+        let (mut reached, mut spent) = (start, 0);
+        while reached < end {
+            // Entries differ in size, so only a fair sample can show that the end is too far away.
+            let is_hopeless = spent > allowed / 4
+                && (spent as u64).saturating_mul(end - start) / (reached - start) > allowed as u64;
+            if spent + PART_COST > allowed || is_hopeless {
+                return Ok(false);
+            }
+            proceed()?;
+            let swept = self.sweep([reached, end], |_, _, record| {
+                for side in record.sides().into_iter().flatten() {
+                    if let Some(place) = places.of(side.account) {
+                        each(place, side);
+                    }
+                }
+            })?;
+            let Some(swept) = swept else {
+                return Ok(false);
+            };
+            (reached, spent) = (swept.reached, spent + swept.cost);
+        }
+        Ok(true)
+    }
+
+    /// Returns the present accounts, and for each whether it may have a transfer after the entry at `index`.
+    fn present_accounts(
+        &self,
+        index: u64,
+        numbers: &[AccountNumber],
+    ) -> Result<Vec<(Account, bool)>, Fault> {
         let db = &self.db;
         let live = self.read()?;
         let in_memory = numbers.iter().map(|&number| {
@@ -63,11 +159,7 @@ impl Core {
             )
         };
         let accounts = in_memory.into_iter().map(|(number, cached, is_doubtful)| {
-            let mut account = cached.map_or_else(|| stored(number), Ok)?;
-            if is_doubtful && let Some(earlier) = self.before_next_transfer(number, index)? {
-                account.balance = earlier;
-            }
-            Ok(account)
+            Ok((cached.map_or_else(|| stored(number), Ok)?, is_doubtful))
         });
         accounts.collect()
     }

@@ -13,14 +13,9 @@ use quorate_machine::{Fault, Left, Position, Record, id, left_key};
 
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
-use crate::state::db::layout::next_position;
 use crate::state::read::reading::Reading;
 use crate::state::read::{At, Order, TransferRow};
 use crate::state::read_fault::ReadFault;
-
-/// Number of look-ups of auxiliary rows that cost about as much as one seek. A seek opens every
-/// level of the table, whereas most look-ups end in memory or at a Bloom filter.
-const LOOK_UPS_PER_SEEK: usize = 4;
 
 /// The steps of one or more payments.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,11 +76,11 @@ impl Reading<'_> {
 
     /// Returns the amount of each transfer that no refund can take any more, or `None` for a transfer that moved no money.
     pub fn refunded(&self, rows: &[TransferRow]) -> Result<Vec<Option<u128>>, ReadFault> {
-        let may_have_refunds = self
-            .core
-            .may_have_rows(rows.iter().map(|row| row.position), left_key)?;
-        let refunded = |row: &TransferRow| {
-            if row.is_posted() && may_have_refunds {
+        let positions = Vec::from_iter(rows.iter().map(|row| row.position));
+        let present = self.core.rows_at(&positions, left_key)?;
+        let refunded = |(row, present): (&TransferRow, Option<Vec<u8>>)| {
+            // A row that is absent now has never existed.
+            if row.is_posted() && present.is_some() {
                 let left = self.lock()?.lasting_row(&left_key(row.position))?;
                 return Ok(Some(
                     row.amount - Left::of(left.as_deref(), row.amount).amount,
@@ -93,25 +88,19 @@ impl Reading<'_> {
             }
             Ok(row.is_posted().then_some(0))
         };
-        rows.iter().map(refunded).collect()
+        rows.iter().zip(present).map(refunded).collect()
     }
 
     /// Returns the note of each transfer. It is empty for a transfer without terms.
     pub fn notes(&self, rows: &[TransferRow]) -> Result<Vec<Note>, Fault> {
-        let key = |at| ByPosition::Notes.key(at);
-        if !self
+        let positions = Vec::from_iter(rows.iter().map(|row| row.position));
+        let notes = self
             .core
-            .may_have_rows(rows.iter().map(|row| row.position), key)?
-        {
-            return Ok(vec![Note::default(); rows.len()]);
-        }
-        let note = |row: &TransferRow| {
-            let note = self
-                .core
-                .auxiliary_row(&*self.core.read()?, &key(row.position))?;
+            .rows_at(&positions, |at| ByPosition::Notes.key(at))?;
+        let parse = |note: Option<Vec<u8>>| {
             note.map_or_else(|| Ok(Note::default()), |note| parse_row(&note))
         };
-        rows.iter().map(note).collect()
+        notes.into_iter().map(parse).collect()
     }
 
     /// Returns how much was left to refund of a payment of `paid` minor units when the state refused the refund `id`. The state has only
@@ -287,22 +276,5 @@ impl Core {
             Some(hold) => !hold.is_whole(),
             None => self.auxiliary_row(&live, &left_key(at))?.is_some(),
         })
-    }
-
-    /// Returns false if one seek shows that no transfer at `positions` has an auxiliary row with this `key`. A list of
-    /// plain transfers then needs no look-up for each of them.
-    pub(crate) fn may_have_rows<K: AsRef<[u8]>>(
-        &self,
-        positions: impl ExactSizeIterator<Item = Position> + Clone,
-        key: impl Fn(Position) -> K,
-    ) -> Result<bool, Fault> {
-        let is_worth_a_seek = positions.len() > LOOK_UPS_PER_SEEK;
-        let ends = positions.clone().min().zip(positions.max());
-        let Some((first, last)) = ends.filter(|_| is_worth_a_seek) else {
-            return Ok(true);
-        };
-        let [from, to] = [first, next_position(last)].map(key);
-        let found = self.auxiliary_rows(&*self.read()?, from.as_ref(), to.as_ref(), 1)?;
-        Ok(!found.is_empty())
     }
 }

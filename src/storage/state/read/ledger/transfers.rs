@@ -1,7 +1,6 @@
 //! Reads of transfers.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::sync::Arc;
 
 use quorate_machine::change_index::Subject;
 use quorate_machine::kinds::Kind;
@@ -11,6 +10,7 @@ use quorate_machine::{Position, Record, Step, id, metadata_key, parse_metadata};
 use super::ledgers::ledger_of;
 use crate::state::archive::rows::Found;
 use crate::state::db::Table;
+use crate::state::db::layout::AccountFixed;
 use crate::state::read::reading::Reading;
 use crate::state::read::{StepRow, TransferRow};
 use crate::state::read_fault::ReadFault;
@@ -61,20 +61,17 @@ impl Reading<'_> {
     pub fn transfers_at(&self, positions: &[Position]) -> Result<Vec<TransferRow>, ReadFault> {
         let mut rows = Vec::with_capacity(positions.len());
         self.recorded_rows(positions, |row| rows.push(row))?;
-        for row in &mut rows {
-            self.complete(row)?;
-        }
+        self.add_mutable_fields(&mut rows)?;
+        self.add_earlier_ids(&mut rows)?;
         Ok(rows)
     }
 
-    /// Calls `each` with the transfer at each of `positions`, without what [`Reading::complete`] adds.
-    /// Reads every account only once.
+    /// Calls `each` with the transfer at each of `positions`, as its record has it.
     pub(crate) fn recorded_rows(
         &self,
         positions: &[Position],
         mut each: impl FnMut(TransferRow),
     ) -> Result<(), ReadFault> {
-        let mut accounts: BTreeMap<u64, AccountOfTransfer> = BTreeMap::new();
         self.core.records(positions, &mut |at, time_ns, found| {
             let (decoded, archived, lacks_metadata) = match &found {
                 Found::Whole(record) => (*record, None, false),
@@ -98,33 +95,34 @@ impl Reading<'_> {
                 }),
                 _ => None,
             };
-            let mut account = |number, id: &str| {
-                Ok::<_, ReadFault>(match accounts.entry(number) {
-                    // A refused transfer may name an account that does not exist.
-                    _ if number == 0 => AccountOfTransfer {
-                        id: id.to_owned(),
-                        ..AccountOfTransfer::default()
-                    },
-                    Entry::Occupied(known) => known.get().clone(),
-                    Entry::Vacant(new) => new.insert(self.account_of_transfer(number)?).clone(),
-                })
+            // A refused transfer may name an account that does not exist.
+            let fixed = |number| (number != 0).then(|| self.core.fixed(number)).transpose();
+            let (debit, credit) = (fixed(record.debit)?, fixed(record.credit)?);
+            let (mut ledger, mut is_changed) = (None, false);
+            if let Some(debit) = &debit {
+                let live = self.core.read()?;
+                let own = &ledger_of(self.core, &live, debit)?.fixed;
+                ledger = credit.is_some().then(|| (own.id.clone(), own.scale));
+                is_changed = live.accounts.marks(record.debit) & HAS_CHANGES != 0;
+            }
+            let (ledger, scale) = ledger.unzip();
+            let id_of = |account: Option<Arc<AccountFixed>>, given: &str| {
+                account.as_ref().map_or(given, |own| &own.id).to_owned()
             };
-            let debit = account(record.debit, record.debit_id)?;
-            let credit = account(record.credit, record.credit_id)?;
             each(TransferRow {
                 id: match &found {
                     Found::Whole(_) => record.id.to_owned(),
                     Found::Archived(past, _) => past.id.clone().unwrap_or_default(),
                 },
-                debit_account: debit.id,
-                credit_account: credit.id,
-                scale: debit.scale.filter(|_| credit.ledger.is_some()),
-                ledger: debit.ledger.filter(|_| credit.ledger.is_some()),
+                debit_account: id_of(debit, record.debit_id),
+                credit_account: id_of(credit, record.credit_id),
+                scale,
+                ledger,
                 amount: record.amount,
                 code: record.code,
                 linked: record.linked,
                 metadata: record.metadata.to_owned(),
-                is_changed: debit.has_changes,
+                is_changed,
                 index: 0,
                 refusal: record.refusal,
                 debit_after: record.debit_after,
@@ -139,31 +137,41 @@ impl Reading<'_> {
         })
     }
 
-    /// Adds the fields that the record of a transfer lacks. These are the metadata if it was changed, the remainder of a hold, and the
-    /// id of the transfer that a step refers to.
-    fn complete(&self, row: &mut TransferRow) -> Result<(), ReadFault> {
-        if row.is_changed || row.is_accepted_hold() {
-            self.read_mutable_fields(row)?;
+    /// Adds the metadata of the `rows` in which it was changed, and the remainders of holds.
+    fn add_mutable_fields(&self, rows: &mut [TransferRow]) -> Result<(), ReadFault> {
+        // So far, the flag only says that the debit account has some changed transfer.
+        let marked = Vec::from_iter(rows.iter_mut().filter(|row| row.is_changed));
+        let positions = Vec::from_iter(marked.iter().map(|row| row.position));
+        let changes = self.core.rows_at(&positions, metadata_key)?;
+        for (row, change) in marked.into_iter().zip(changes) {
+            row.is_changed = change.is_some();
         }
-        let Some(step) = &mut row.step else {
-            return Ok(());
-        };
-        if let Some(of) = step.step.of() {
-            self.core.records(&[of], &mut |_, _, found| {
-                let Found::Whole(earlier) = found else {
-                    return Ok(());
-                };
+        rows.iter_mut()
+            .filter(|row| row.is_changed || row.is_accepted_hold())
+            .try_for_each(|row| self.read_mutable_fields(row))
+    }
+
+    /// Gives each later step in `rows` the id of the transfer that it refers to.
+    fn add_earlier_ids(&self, rows: &mut [TransferRow]) -> Result<(), ReadFault> {
+        let steps = rows.iter_mut().filter_map(|row| row.step.as_mut());
+        let mut steps = Vec::from_iter(steps.filter_map(|own| Some((own.step.of()?, own))));
+        // The earlier transfers of neighbors are often in one chunk.
+        steps.sort_unstable_by_key(|(of, _)| *of);
+        let positions = Vec::from_iter(steps.iter().map(|(of, _)| *of));
+        let mut steps = steps.into_iter();
+        self.core.records(&positions, &mut |_, _, found| {
+            if let (Some((_, step)), Found::Whole(earlier)) = (steps.next(), found) {
                 // The id of a transaction alone stands for all of its postings.
                 step.of = earlier.transfer().map(|earlier| {
-                    match earlier.linked && !id::is_posting(earlier.id) {
-                        true => id::posting(earlier.id, 1),
-                        false => earlier.id.to_owned(),
+                    if earlier.linked && !id::is_posting(earlier.id) {
+                        id::posting(earlier.id, 1)
+                    } else {
+                        earlier.id.to_owned()
                     }
                 });
-                Ok(())
-            })?;
-        }
-        Ok(())
+            }
+            Ok(())
+        })
     }
 
     /// Sets the metadata of `row`, and the remainder of a hold.
@@ -196,34 +204,10 @@ impl Reading<'_> {
         }
         Ok(())
     }
-
-    fn account_of_transfer(&self, number: u64) -> Result<AccountOfTransfer, ReadFault> {
-        let fixed = self.core.fixed(number)?;
-        let live = self.core.read()?;
-        let ledger = ledger_of(self.core, &live, &fixed)?;
-        let marks = live.accounts.marks(number);
-        Ok(AccountOfTransfer {
-            id: fixed.id,
-            scale: Some(ledger.fixed.scale),
-            ledger: Some(ledger.fixed.id),
-            has_changes: marks & HAS_CHANGES != 0,
-        })
-    }
 }
 
 impl TransferRow {
     fn is_accepted_hold(&self) -> bool {
         self.refusal == 0 && self.kind() == Kind::Hold
     }
-}
-
-/// The fields of an account that the rows of its transfers need.
-#[derive(Clone, Default)]
-struct AccountOfTransfer {
-    id: String,
-    /// Id of its ledger. `None` if the account does not exist.
-    ledger: Option<String>,
-    scale: Option<u8>,
-    /// Set if the metadata of a transfer that debits the account was changed.
-    has_changes: bool,
 }

@@ -1,13 +1,12 @@
 //! Sorts the transfers of one account by date, for a statement.
 //!
 //! No index has this order. A search therefore reads the dates of the transfers in a few days at a time, and keeps a limited number
-//! of the earliest. Without a [`DayWindow`] for these days, it reads all transfers since the last close.
+//! of the earliest. Without the index of own days, it reads all transfers since the last close.
 //! Within one day, the order is that of posting, so a search that finds enough there ends early.
 
 use std::cell::RefCell;
 use std::collections::BinaryHeap;
-use std::ops::Range;
-use std::slice;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 
 use quorate_machine::dating::Dating;
@@ -18,11 +17,16 @@ use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Position};
 
 use crate::state::core::Core;
+use crate::state::read::indexes::dated::DaysAt;
+use crate::state::read::indexes::regions::Region;
+use crate::state::read::places::Places;
 use crate::state::read::reading::Reading;
-use crate::state::read::sums::movements::{AccountPosting, Days, Movements, Proceed, Unread};
-use crate::state::read::sums::strays::{DayWindow, last_entry_before};
+use crate::state::read::sums::movements::{AccountPosting, Movements, Wanted};
 use crate::state::read::{Order, TransferRow};
-use crate::state::read_fault::ReadFault;
+use crate::state::read_fault::{Proceed, ReadFault};
+
+/// All transfers of an account with fewer than this many cost less than the search for those of a day.
+const FEW_TRANSFERS: usize = if cfg!(test) { 4 } else { 64 };
 
 /// The place in a statement by date.
 #[derive(Clone, Copy, Debug)]
@@ -68,21 +72,22 @@ type Earliest = BinaryHeap<(Day, Position)>;
 
 /// The search in some days. All earlier days are done.
 struct Step<'a> {
-    dating: &'a Dating,
+    wanted: Wanted<'a>,
     days: Range<Day>,
     /// The transfers of the first day up to this position are done too.
     after: Option<Position>,
-    wanted: usize,
+    /// Number of transfers that are kept.
+    count: usize,
     earliest: RefCell<Earliest>,
 }
 
 impl Step<'_> {
-    /// Adds the transfers of the days to the earliest ones. `unread` has them all, the oldest first.
+    /// Adds the transfers of the days to the earliest ones. `regions` have them all, the oldest first.
     fn read(
         self,
         core: &Core,
         movements: &mut Movements,
-        unread: Vec<Unread>,
+        regions: &[Region],
         proceed: Proceed<'_, ReadFault>,
     ) -> Result<Earliest, ReadFault> {
         let proceed = &|| proceed().and_then(|()| core.narrow_gap_of_days());
@@ -93,32 +98,39 @@ impl Step<'_> {
             proceed().map_err(Stop::Failed)
         };
         // The rest of the first day lies after the place.
-        let mut later = unread.clone();
-        for part in &mut later {
-            part.carried.retain(|at| Some(*at) > self.after);
-            part.after = part.after.max(self.after);
-        }
-        let read = movements.for_each(core, later, &unless_enough, |movement| self.keep(&movement));
+        let read = regions.iter().try_for_each(|region| {
+            let (later, keep) = (region.beyond(self.after), |posting| self.keep(&posting));
+            movements.for_each(core, self.wanted, later, &unless_enough, keep)
+        });
         if let Err(Stop::Failed(error)) = read {
             return Err(error);
         }
         // A transfer of a later day can also lie before it.
-        if self.after.is_some() && self.days.start.next() < self.days.end && !self.has_enough() {
-            movements.for_each(core, unread, proceed, |movement| {
-                if Some(movement.at) <= self.after {
-                    self.keep(&movement);
-                }
-            })?;
+        if let Some(after) = self.after
+            && self.days.start.next() < self.days.end
+            && !self.has_enough()
+        {
+            for region in regions {
+                let earlier = Region {
+                    last: region.last.min(after.index),
+                    ..*region
+                };
+                movements.for_each(core, self.wanted, earlier, proceed, |posting| {
+                    if posting.at <= after {
+                        self.keep(&posting);
+                    }
+                })?;
+            }
         }
         Ok(self.earliest.into_inner())
     }
 
     fn keep(&self, movement: &AccountPosting) {
-        let (date, mut earliest) = (movement.date(self.dating), self.earliest.borrow_mut());
+        let (date, mut earliest) = (movement.date, self.earliest.borrow_mut());
         if (date, Some(movement.at)) > (self.days.start, self.after) && date < self.days.end {
             earliest.push((date, movement.at));
         }
-        if earliest.len() > self.wanted {
+        if earliest.len() > self.count {
             earliest.pop();
         }
     }
@@ -127,7 +139,7 @@ impl Step<'_> {
     fn has_enough(&self) -> bool {
         let earliest = self.earliest.borrow();
         let latest = earliest.peek().map(|(day, _)| *day);
-        earliest.len() == self.wanted && latest == Some(self.days.start)
+        earliest.len() == self.count && latest == Some(self.days.start)
     }
 }
 
@@ -144,45 +156,52 @@ impl ByDate {
         };
         let closes = core.closes(fixed.ledger)?.until(self.last);
         let dating = closes.dating(self.zone);
-        let opening = match closes.usable(self.zone).rfind(|close| close.before <= day) {
-            Some(close) => core.opening(account, close.before)?,
-            None => None,
+        let wanted = Wanted {
+            accounts: &Places::new(std::slice::from_ref(&account)),
+            dating: &dating,
+            closed: closes.usable(self.zone).rfind(|close| close.before <= day),
         };
         let is_closed = closes
             .usable(self.zone)
             .any(|close| self.to <= close.before);
-        let mut movements = Movements::new(
-            self.last,
-            if is_closed {
-                Days::Latest
-            } else {
-                Days::AtIndex
-            },
-        );
+        let state = if is_closed {
+            DaysAt::Latest
+        } else {
+            DaysAt::Index(self.last)
+        };
+        let mut movements = Movements::new(self.last, Some(state));
+        let first = core.positions_of(account, Order::Ascending, None, FEW_TRANSFERS)?;
+        let rest = (Bound::Included(day), Bound::Excluded(self.to.max(day)));
+        let own_days = core.own_days(rest, state)?;
+        let own_days = own_days.filter(|_| first.len() == FEW_TRANSFERS);
 
-        let all = core.unread(account, opening)?;
-
-        let (mut earliest, mut from) = (BinaryHeap::new(), day);
+        let (mut earliest, mut from, mut own_days_at_once) = (BinaryHeap::new(), day, 1);
         while from < self.to && earliest.len() <= self.at_once {
             proceed()?;
-            let mut days = from..self.end_of_step(core, account, &dating, from)?;
-            let narrowed = match DayWindow::of(core, &dating, days.clone(), self.last, is_closed)? {
-                Some(mut window) => window.narrow(core, slice::from_ref(&all), proceed)?,
-                None => None,
-            };
-            movements.expect(narrowed.as_ref().map_or(usize::MAX, |_| self.at_once + 1));
-            let unread = narrowed.unwrap_or_else(|| {
-                days.end = self.to;
-                vec![all.clone()]
-            });
+            let (mut days, mut regions) = (from..self.to, vec![Region::whole([0, self.last])]);
+            if let Some(own_days) = &own_days {
+                days.end = self.end_of_step(core, account, &dating, from)?;
+                // The times of posting do not show how many strays a day has. So the steps begin with one own day, and double.
+                let next = own_days.partition_point(|(own, _)| *own < from) + own_days_at_once;
+                if let Some((last, _)) = own_days.get(next - 1) {
+                    days.end = days.end.min(last.next());
+                }
+                own_days_at_once = own_days.len().min(2 * own_days_at_once).max(1);
+                let posted = (&*dating, [days.start, days.end]);
+                regions = core.regions_of(&days, posted, self.last)?.into();
+                movements.expect(self.at_once + 1);
+            }
             let step = Step {
-                dating: &dating,
+                wanted,
                 days: days.clone(),
                 after: after.filter(|_| from == day),
-                wanted: self.at_once + 1,
+                count: self.at_once + 1,
                 earliest: RefCell::new(earliest),
             };
-            (earliest, from) = (step.read(core, &mut movements, unread, proceed)?, days.end);
+            (earliest, from) = (
+                step.read(core, &mut movements, &regions, proceed)?,
+                days.end,
+            );
         }
         self.found = earliest.into_sorted_vec().into();
         Ok(())
@@ -197,7 +216,7 @@ impl ByDate {
         dating: &Dating,
         from: Day,
     ) -> Result<Day, ReadFault> {
-        let start = end_of(last_entry_before(core, dating, from, self.last)?);
+        let start = end_of(core.last_entry_before(dating, from, self.last)?);
         let posted = core.positions_of(account, Order::Ascending, Some(start), self.at_once + 1)?;
         let further = match posted.get(self.at_once) {
             Some(at) => core.next_entry(at.index, self.last)?,

@@ -17,7 +17,7 @@ const LEDGERS_MAX: usize = 100;
 /// How a list reads the dates of one ledger.
 #[derive(Clone, Debug)]
 pub struct Calendar {
-    days: Arc<Dating>,
+    pub days: Arc<Dating>,
     /// The transfers that moved money before this position have dates before the first day of the
     /// list. A close says nothing about holds, voids and refusals.
     pub open_from: Option<Position>,
@@ -63,25 +63,28 @@ impl Calendars {
     }
 
     /// Returns the calendar of `ledger`, which a refusal can lack. It may wait for the disk.
-    pub fn of(&mut self, view: &View, ledger: Option<&str>) -> Result<Calendar, Fault> {
+    pub fn of(&mut self, view: &View, ledger: Option<&str>) -> Result<&Calendar, Fault> {
         let ledger = ledger.unwrap_or_default();
-        if let Some(known) = self.known.get(ledger) {
-            return Ok(known.clone());
+        if !self.known.contains_key(ledger) {
+            self.known
+                .insert(ledger.to_owned(), self.read(view, ledger)?);
         }
+        Ok(&self.known[ledger])
+    }
+
+    fn read(&self, view: &View, ledger: &str) -> Result<Calendar, Fault> {
         let closes = view.closes(ledger)?.map(|closes| closes.until(self.last));
         let close = closes
             .iter()
             .flat_map(|closes| closes.usable(self.zone))
             .rfind(|close| Some(close.before) <= self.from);
-        let calendar = Calendar {
+        Ok(Calendar {
             days: match &closes {
                 Some(closes) => closes.dating(self.zone),
                 None => Arc::new(Dating::new(self.zone.unwrap_or_default())),
             },
             open_from: close.and_then(|close| close.open_from),
-        };
-        self.known.insert(ledger.to_owned(), calendar.clone());
-        Ok(calendar)
+        })
     }
 
     /// Returns the date of each of `rows`, unless it depends on a missing period file.

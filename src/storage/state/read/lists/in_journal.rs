@@ -195,7 +195,7 @@ struct OfLedger<'a> {
     number: Option<LedgerNumber>,
     /// Log index of the entry that created the ledger, or 0. No earlier entry has one of its transfers.
     created: u64,
-    /// The results so far. Each other result needs the lock of the state.
+    /// The results so far for the accounts that are not in memory.
     known: BTreeMap<AccountNumber, bool>,
 }
 
@@ -217,11 +217,15 @@ impl<'a> OfLedger<'a> {
         let Some(ledger) = self.number else {
             return Ok(true);
         };
+        let live = self.core.read()?;
+        if let Some(cached) = live.accounts.cached(account) {
+            return Ok(cached.account.ledger == ledger);
+        }
         if let Some(known) = self.known.get(&account) {
             return Ok(*known);
         }
         let db = &self.core.db;
-        let found = self.core.read()?.accounts.get(db, account)?;
+        let found = live.accounts.get(db, account)?;
         let found = db.intact(Table::Balances, format_args!("of account {account}"), found)?;
         self.known.insert(account, found.ledger == ledger);
         Ok(found.ledger == ledger)

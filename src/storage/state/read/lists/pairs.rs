@@ -6,12 +6,11 @@
 
 use std::ops::Range;
 
-use quorate_machine::position::end_of;
 use quorate_machine::{Position, changed_pair_key, metadata_key, parse_changed_pair_key};
 
 use super::part::{Positions, Stretch};
 use crate::state::archive::rows::after as after_entry;
-use crate::state::db::layout::next_position;
+use crate::state::db::layout::{next_position, previous_position};
 use crate::state::read::Order;
 use crate::state::read::reading::Reading;
 use crate::state::read_fault::ReadFault;
@@ -80,11 +79,11 @@ impl Reading<'_> {
         sorted: Vec<Position>,
         seen: Range<Position>,
     ) -> Result<(), ReadFault> {
-        if sorted.len() < GAP_MIN
-            || !self
-                .core
-                .may_have_rows(sorted.iter().copied(), metadata_key)?
-        {
+        if sorted.len() < GAP_MIN {
+            return Ok(());
+        }
+        let changes = self.core.rows_at(&sorted, metadata_key)?;
+        if changes.iter().flatten().count() < GAP_MIN {
             return Ok(());
         }
         // Later transfers can still join the list.
@@ -104,12 +103,5 @@ impl Reading<'_> {
             (start, run) = (next_position(at), 0);
         }
         Ok(())
-    }
-}
-
-fn previous_position(at: Position) -> Position {
-    match at.record.checked_sub(1) {
-        Some(record) => Position { record, ..at },
-        None => end_of(at.index - 1),
     }
 }

@@ -7,13 +7,15 @@
 //! holds are at 3, 70 and 900, the holds lead further. No transfer between 4 and 70 can be in the list, so none of them is read.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::ops::{Bound, RangeInclusive};
 
+use quorate_machine::dating::Dating;
+use quorate_machine::day::Day;
 use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::{Position, Record, metadata};
 
-use super::part::{Part, Stretch};
-use super::query::TransferQuery;
+use super::part::{Part, Positions, Stretch};
+use super::query::{Dates, Listed, TransferQuery};
 use super::sides::Side;
 use super::sources::Source;
 use crate::state::db::classes::Class;
@@ -34,9 +36,11 @@ pub struct ListPlan {
 }
 
 impl ListPlan {
+    /// Plans `query`. `dating` has the days of its ledger, if it is limited to one.
     pub fn new(
         reading: &Reading<'_>,
         query: &TransferQuery,
+        dating: Option<&Dating>,
         entries: RangeInclusive<u64>,
     ) -> Result<ListPlan, ReadFault> {
         let is_forced = query.is_forced || query.disputes.is_some();
@@ -68,6 +72,7 @@ impl ListPlan {
                     .map(Source::Accounts),
             );
         }
+        add_strays(&mut sources, reading, query, dating, &entries)?;
         sources.extend(query.author.clone().map(Source::Author));
         if let Some(id) = ledger {
             let live = reading.core.read()?;
@@ -88,6 +93,30 @@ impl ListPlan {
         after: Option<Position>,
         limit: usize,
     ) -> Result<Part, ReadFault> {
+        let (mut rows, mut more) = (Vec::new(), after);
+        loop {
+            let mut part = self.positions(reading, query, more, limit - rows.len())?;
+            rows.append(&mut part.rows);
+            more = part.more;
+            // The strays end at the window, which is no reason for a short part.
+            let ends_here = |source: &Source| matches!(source, Source::Strays { entries, .. } if Some(query.order.end_of(entries)) == more);
+            if rows.len() >= limit || !self.sources.iter().any(ends_here) {
+                return Ok(Part {
+                    rows: reading.transfers_at(&rows)?,
+                    more,
+                    complete_ns: self.complete_ns,
+                });
+            }
+        }
+    }
+
+    fn positions(
+        &self,
+        reading: &Reading<'_>,
+        query: &TransferQuery,
+        after: Option<Position>,
+        limit: usize,
+    ) -> Result<Positions, ReadFault> {
         let (order, entries) = (query.order, &self.entries);
         let stretch = Stretch {
             ledger: query.ledger.as_deref(),
@@ -112,12 +141,45 @@ impl ListPlan {
         }
         let mut best = best.map_or_else(|| reading.core.in_journal(&stretch), Ok)?;
         best.rows.retain(|at| entries.contains(&at.index));
-        Ok(Part {
-            rows: reading.transfers_at(&best.rows)?,
-            more: best.more,
-            complete_ns: self.complete_ns,
-        })
+        Ok(best)
     }
+}
+
+/// Adds the sources for the `entries` before and after those that were posted on the dates of `query`.
+fn add_strays(
+    sources: &mut Vec<Source>,
+    reading: &Reading<'_>,
+    query: &TransferQuery,
+    dating: Option<&Dating>,
+    entries: &RangeInclusive<u64>,
+) -> Result<(), ReadFault> {
+    let Some(Dates { from, to }) = query.dates else {
+        return Ok(());
+    };
+    let from = from.unwrap_or(Day::FIRST);
+    let days = (
+        Bound::Included(from),
+        to.map_or(Bound::Unbounded, |to| Bound::Excluded(to.max(from))),
+    );
+    let (to, utc) = (to.unwrap_or(Day::LAST).max(from), Dating::default());
+    // Each ledger can have another time zone, but no offset from UTC reaches a whole day.
+    let posted = dating.map_or((&utc, [from.previous(), to.next()]), |own| {
+        (own, [from, to])
+    });
+    let [early, _, late] = reading.core.regions_of(&days, posted, *entries.end())?;
+    for region in [early, late] {
+        let entries = *region.entries().start().max(entries.start())..=region.last;
+        if !entries.is_empty() {
+            sources.push(Source::Strays {
+                days,
+                entries,
+                // The lists of days have no refusals.
+                has_refusals: query.status == Some(Status::Refused)
+                    || query.listed == Listed::Transactions,
+            });
+        }
+    }
+    Ok(())
 }
 
 fn of_status(reading: &Reading<'_>, query: &TransferQuery) -> Result<Option<Source>, ReadFault> {
@@ -175,7 +237,8 @@ fn add_account(
     };
     let own = ledger_of(reading.core, &*reading.core.read()?, &fixed)?
         .fixed
-        .id;
+        .id
+        .clone();
     ledger.take_if(|wanted| *wanted == own);
     // Only a refusal can have accounts of two ledgers.
     if ledger.is_some() {

@@ -49,12 +49,20 @@ impl Reading<'_> {
         let first_day = query.dates.and_then(|dates| dates.from);
         let mut calendars = Calendars::new(query.zone, first_day, self.index);
         let (mut first, last) = self.entries_in_time(&query, last)?.into_inner();
-        if first_day.is_some() && query.recorded() == ListScope::Posted {
-            let open_from = calendars.open_from(self.view, self.ledger_in(&query)?.as_deref())?;
-            first = first.max(open_from.map_or(0, |at| at.index));
+        let mut calendar = None;
+        if query.dates.is_some() {
+            let ledger = self.ledger_in(&query)?;
+            if first_day.is_some() && query.recorded() == ListScope::Posted {
+                let open_from = calendars.open_from(self.view, ledger.as_deref())?;
+                first = first.max(open_from.map_or(0, |at| at.index));
+            }
+            calendar = ledger
+                .map(|id| calendars.of(self.view, Some(&id)).cloned())
+                .transpose()?;
         }
+        let dating = calendar.as_ref().map(|calendar| &*calendar.days);
         Ok(TransferScan {
-            plan: Arc::new(ListPlan::new(self, &query, first..=last)?),
+            plan: Arc::new(ListPlan::new(self, &query, dating, first..=last)?),
             query: Arc::new(query),
             is_seen,
             calendars,
@@ -84,7 +92,10 @@ impl Reading<'_> {
             && let Some((_, fixed)) = self.find_account(id)?
         {
             return Ok(Some(
-                ledger_of(self.core, &*self.core.read()?, &fixed)?.fixed.id,
+                ledger_of(self.core, &*self.core.read()?, &fixed)?
+                    .fixed
+                    .id
+                    .clone(),
             ));
         }
         Ok(query.ledger.clone())

@@ -3,6 +3,7 @@
 //! The lists of classes lack the transfers from before their cluster version, so the journal stands in for them there.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::kinds::Kind;
@@ -17,8 +18,11 @@ use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::db::classes::Class;
 use crate::state::db::journal::{Chunk, chunk_of};
+use crate::state::db::layout::previous_position;
 use crate::state::read::Order;
 use crate::state::read::indexes::account_ids::IdRange;
+use crate::state::read::indexes::dated::{DatedTransfers, DaysAt};
+use crate::state::read::indexes::regions::DayBounds;
 use crate::state::read::reading::Reading;
 use crate::state::read_fault::ReadFault;
 
@@ -58,6 +62,12 @@ pub enum Source {
     PairAndHeirs(String),
     /// These transfers, the oldest first.
     Listed(Vec<Position>),
+    /// The transfers with these own days, and the refusals if the list has any. It knows only these entries, outside the window of the days.
+    Strays {
+        days: DayBounds,
+        entries: RangeInclusive<u64>,
+        has_refusals: bool,
+    },
 }
 
 impl Source {
@@ -68,6 +78,14 @@ impl Source {
                 only_after: Some(last),
                 ..
             } => stretch.bounds()[0].index >= *last,
+            Source::Strays { entries, .. } => {
+                let [from, to] = stretch.bounds();
+                let start = match stretch.order {
+                    Order::Ascending => from,
+                    Order::Descending => previous_position(to),
+                };
+                entries.contains(&start.index)
+            }
             _ => true,
         }
     }
@@ -126,10 +144,47 @@ impl Reading<'_> {
                     core.merge(self.with_pair(pair, stretch)?.rows, lists, stretch)
                 })
             }
+            Source::Strays {
+                days,
+                entries,
+                has_refusals,
+            } => {
+                let Some(dated) = self.strays(*days, entries, stretch)? else {
+                    return Ok(core.in_journal(stretch)?);
+                };
+                let mut part = if *has_refusals {
+                    let refused = [Class::Refused.list(seed)];
+                    core.since_classes(stretch, || core.merge(dated, refused, stretch))?
+                } else {
+                    stretch.part(dated)
+                };
+                // The source knows nothing beyond its entries, so the list continues at their end.
+                part.rows.retain(|at| entries.contains(&at.index));
+                part.more.take_if(|more| order.is_beyond(*more, entries));
+                let end = order.end_of(entries);
+                part.more = part
+                    .more
+                    .or((end != order.end_of(&stretch.entries)).then_some(end));
+                Ok(part)
+            }
             Source::Listed(all) => {
                 Ok(stretch.take(all.iter().copied().filter(|at| (from..to).contains(at))))
             }
         }
+    }
+
+    /// Returns the next transfers in `entries` with one of the own `days`, unless the index of these days cannot tell them.
+    fn strays(
+        &self,
+        days: DayBounds,
+        entries: &RangeInclusive<u64>,
+        stretch: &Stretch<'_>,
+    ) -> Result<Option<Vec<Position>>, ReadFault> {
+        let (core, days) = (self.core, (days, DaysAt::Index(self.index)));
+        core.narrow_gap_of_days()?;
+        let dated = DatedTransfers::new(core, days, entries, stretch.order, stretch.after)?;
+        let next = dated.map(|mut dated| dated.next(core, stretch.limit));
+        Ok(next.transpose()?.flatten())
     }
 
     fn of_accounts(

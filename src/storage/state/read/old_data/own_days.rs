@@ -6,6 +6,8 @@ use quorate_machine::day::Day;
 use quorate_machine::{Changed, Record};
 
 use crate::state::core::Core;
+use crate::state::db::Caching;
+use crate::state::read::journal::records::PART_BYTES;
 use crate::state::read_fault::ReadFault;
 
 /// Number of records that are added at once, which is at least that of the transfers between two calls.
@@ -19,18 +21,23 @@ impl Core {
         };
         let (mut days, mut records) = (Vec::new(), 0);
         while reached < end && records < RECORDS_AT_ONCE {
-            let read = self.follow_ledger([reached, end], &mut |at, record| {
-                records += 1;
-                let found = match record {
-                    Record::Changed(change) => match change.of {
-                        Changed::Transfer { at, .. } => Some((change.new, at)),
-                        Changed::Account { .. } => None,
-                    },
-                    _ => record.transfer().map(|transfer| (transfer.metadata, at)),
-                };
-                days.extend(found.map(|(metadata, at)| (Day::in_metadata(metadata), at.index)));
-                Ok(())
-            });
+            let read = self.follow_ledger(
+                [reached, end],
+                PART_BYTES,
+                Caching::Bypass,
+                &mut |at, _, record| {
+                    records += 1;
+                    let found = match record {
+                        Record::Changed(change) => match change.of {
+                            Changed::Transfer { at, .. } => Some((change.new, at)),
+                            Changed::Account { .. } => None,
+                        },
+                        _ => record.transfer().map(|transfer| (transfer.metadata, at)),
+                    };
+                    days.extend(found.map(|(metadata, at)| (Day::in_metadata(metadata), at.index)));
+                    Ok(())
+                },
+            );
             match read {
                 Err(fault) if fault.lacks_file() => break,
                 read => reached = read?,

@@ -15,9 +15,6 @@ use crate::state::read::ledger::accounts::ListedAccount;
 use crate::state::read::reading::Reading;
 use crate::state::read_fault::ReadFault;
 
-/// Number of accounts that are read under one lock. It is small in tests, so that they need several.
-const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 1024 };
-
 /// A reader of the balances at one log index. It needs no old values, so any [`Reading`] from that index on can serve it.
 #[derive(Clone)]
 pub struct BalanceReader {
@@ -55,7 +52,7 @@ impl BalanceReader {
     /// Returns the selected sums of all accounts that were read, by the codes of the transfers.
     pub fn into_codes(self) -> BTreeMap<u32, Balance> {
         self.selection
-            .and_then(|selection| selection.sums.by_code)
+            .and_then(|selection| selection.by_code)
             .unwrap_or_default()
     }
 
@@ -71,25 +68,21 @@ impl BalanceReader {
             return Ok(());
         };
         let few = reading.few_early_ids(self.last_account)?;
-        let mut after = None;
+        let (mut after, limit) = (None, reading.core.tuning.report_accounts);
         loop {
-            let wanted = IdRange {
+            let mut listed = reading.core.listed_accounts(IdRange {
                 ledger: Some(ledger),
                 prefix,
                 ids: few.as_ref(),
                 after: after.as_deref(),
-                limit: ACCOUNTS_AT_ONCE,
-            };
-            let listed = reading.core.account_numbers(wanted)?;
-            let (ids, numbers): (Vec<&String>, Vec<AccountNumber>) = listed
-                .iter()
-                .map(|(id, number)| (id, *number))
-                .filter(|(_, number)| *number <= self.last_account)
-                .unzip();
-            for (id, account) in ids.into_iter().zip(self.read(reading, &numbers)?) {
+                limit,
+            })?;
+            after = listed.get(limit - 1).map(|(id, _)| id.clone());
+            listed.retain(|(_, number)| *number <= self.last_account);
+            let numbers = Vec::from_iter(listed.iter().map(|(_, number)| *number));
+            for ((id, _), account) in listed.iter().zip(self.read(reading, &numbers)?) {
                 each(id, account.limits, account.balance)?;
             }
-            after = listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1);
             if after.is_none() {
                 return Ok(());
             }
@@ -127,17 +120,25 @@ impl BalanceReader {
         reading: &Reading<'_>,
         numbers: &[AccountNumber],
     ) -> Result<Vec<Account>, ReadFault> {
+        let (core, in_time) = (reading.core, || reading.check_deadline());
         let Some(selection) = &mut self.selection else {
-            return reading.core.accounts_after(self.index, numbers);
+            return core.accounts_after(self.index, numbers, &in_time);
         };
-        let present = reading.core.accounts_after(u64::MAX, numbers)?;
-        let ledgers = present.iter().map(|account| account.ledger);
-        let wanted = Vec::from_iter(numbers.iter().copied().zip(ledgers));
-        let selected = present
-            .into_iter()
-            .zip(selection.read(reading.view, &wanted)?);
-        Ok(Vec::from_iter(
-            selected.map(|(account, balance)| Account { balance, ..account }),
-        ))
+        let mut accounts = core.accounts_after(u64::MAX, numbers, &in_time)?;
+        let mut of_ledgers = BTreeMap::<_, Vec<_>>::new();
+        for (place, account) in accounts.iter().enumerate() {
+            of_ledgers.entry(account.ledger).or_default().push(place);
+        }
+        for (ledger, places) in of_ledgers {
+            let own = Vec::from_iter(places.iter().map(|place| numbers[*place]));
+            for (place, sum) in
+                places
+                    .into_iter()
+                    .zip(selection.read(reading.view, ledger, &own)?)
+            {
+                accounts[place].balance = sum;
+            }
+        }
+        Ok(accounts)
     }
 }

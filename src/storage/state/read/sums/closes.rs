@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_machine::closes::{
-    Boundary, Close, ClosedRow, DaySum, LedgerZone, Opening, boundary_key, carried_key, close_key,
-    days_key, opening_key, zone_key,
+    Boundary, Close, ClosedRow, DaySum, LedgerZone, Opening, boundary_key, close_key, days_key,
+    zone_key,
 };
 use quorate_machine::dating::Dating;
 use quorate_machine::day::{Day, DayStart};
@@ -14,20 +14,21 @@ use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::store::parse_row;
 use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Fault, Position};
-use serde::de::DeserializeOwned;
 
-use super::movements::{Days, Movements, Proceed, Unread, add};
+use super::movements::{AccountPosting, Movements, Wanted, add};
 use crate::state::core::Core;
-use crate::state::db::Table;
 use crate::state::memory::closes::Closes;
 use crate::state::memory::live::Live;
 use crate::state::read::View;
 use crate::state::read::indexes::account_ids::IdRange;
+use crate::state::read::indexes::dated::DaysAt;
+use crate::state::read::indexes::regions::Region;
+use crate::state::read::places::Places;
 use crate::state::read::reading::Reading;
-use crate::state::read_fault::ReadFault;
+use crate::state::read_fault::{Proceed, ReadFault};
 
-/// Number of accounts that are added up together.
-const ACCOUNTS_AT_ONCE: usize = if cfg!(test) { 3 } else { 512 };
+/// Approximate limit for the sums and the open transfers that are in memory at once. Only a single account can have more.
+const TALLIED_MAX: usize = if cfg!(test) { 12 } else { 1 << 19 };
 /// Number of positions in a [`ClosedRow::Carried`].
 const CARRIED_PER_ROW: usize = if cfg!(test) { 2 } else { 128 };
 
@@ -38,8 +39,17 @@ pub struct ClosedPart {
     pub rows: Vec<(AccountNumber, ClosedRow)>,
     /// The oldest transfer of these accounts that was open at the close.
     pub first_open: Option<Position>,
-    /// Id of the last of these accounts, if more may follow.
-    pub more: Option<String>,
+    /// The place where the next part begins, if more accounts may follow.
+    pub more: Option<ClosePlace>,
+}
+
+/// The beginning of a later part of a close.
+#[derive(Clone, Debug)]
+pub struct ClosePlace {
+    /// Id of the last account so far.
+    after: String,
+    /// Number of accounts that are likely to fit into the memory of a part.
+    accounts: usize,
 }
 
 /// The transfers of an account that its previous opening lacks.
@@ -52,6 +62,28 @@ struct Tally {
 }
 
 impl Tally {
+    /// Adds a posting for the close of the days before `before`.
+    fn add(&mut self, posting: &AccountPosting, before: Day) {
+        // An earlier close has stored these days. So has an earlier attempt, if it has finished this account.
+        if self
+            .previous
+            .is_some_and(|previous| posting.date < previous.before)
+        {
+            return;
+        }
+        if posting.date < before {
+            let sum = self.closed.entry((posting.date, posting.code)).or_default();
+            add(sum, posting.amount);
+            self.last_closed = Some(posting.at);
+        } else {
+            self.open.push(posting.at);
+        }
+    }
+
+    fn len(&self) -> usize {
+        self.closed.len() + self.open.len()
+    }
+
     fn into_rows(mut self, before: Day) -> Vec<ClosedRow> {
         let Some(last) = self.last_closed else {
             return Vec::new();
@@ -100,65 +132,77 @@ impl View {
         number.map(|number| self.core.closes(number)).transpose()
     }
 
-    /// Adds up the next accounts after the id `after` for `close`, one of `closes`. All earlier
-    /// closes must be complete.
+    /// Adds up the accounts from `place` on for `close`, one of `closes`. All earlier closes must be complete.
     pub fn add_up_close<E: From<ReadFault> + From<Fault>>(
         &self,
         closes: &Closes,
         close: &Close,
-        after: Option<&str>,
+        place: Option<&ClosePlace>,
         proceed: Proceed<'_, E>,
     ) -> Result<ClosedPart, E> {
         let core = &self.core;
-        let wanted = IdRange {
+        // A tally is several times as large as a sum.
+        let limit_max = (core.tuning.report_accounts / 4).max(2);
+        let limit = place.map_or(limit_max, |place| place.accounts.min(limit_max));
+        let mut listed = core.listed_accounts(IdRange {
             ledger: Some(closes.ledger),
-            prefix: "",
-            ids: None,
-            after,
-            limit: ACCOUNTS_AT_ONCE,
-        };
-        let listed = core.account_numbers(wanted)?;
-        let (mut tallies, mut unread) = (BTreeMap::new(), Vec::new());
-        for &account in listed.values() {
-            // If an earlier attempt has finished this account, no closed transfer is left.
-            let previous = core.opening(account, close.before)?;
-            unread.push(core.unread(account, previous)?);
-            tallies.insert(
-                account,
-                Tally {
-                    previous,
-                    ..Tally::default()
-                },
-            );
+            after: place.map(|place| &*place.after),
+            limit,
+            ..IdRange::default()
+        })?;
+        let numbers = Vec::from_iter(listed.iter().map(|(_, number)| *number));
+        let mut tallies = Vec::with_capacity(numbers.len());
+        for &account in &numbers {
+            tallies.push(Tally {
+                previous: core.opening(account, close.before)?,
+                ..Tally::default()
+            });
         }
+        let wanted = Wanted {
+            accounts: &Places::new(&numbers),
+            dating: &closes.days,
+            closed: closes
+                .all
+                .iter()
+                .rfind(|earlier| earlier.before < close.before),
+        };
+        let (region, mut tallied) = (Region::whole([0, close.index]), 0);
         // A closed date cannot change, and an open one stays open.
-        Movements::new(close.index, Days::Latest).for_each(core, unread, proceed, |movement| {
-            let tally = tallies.entry(movement.account).or_default();
-            let day = movement.date(&closes.days);
-            if day < close.before {
-                add(
-                    tally.closed.entry((day, movement.code)).or_default(),
-                    movement.amount,
-                );
-                tally.last_closed = Some(movement.at);
-            } else {
-                tally.open.push(movement.at);
+        let mut movements = Movements::new(close.index, Some(DaysAt::Latest));
+        movements.for_each(core, wanted, region, proceed, |posting| {
+            let Some(tally) = tallies.get_mut(posting.place) else {
+                return;
+            };
+            tallied -= tally.len();
+            tally.add(&posting, close.before);
+            tallied += tally.len();
+            // The last accounts are left to the next part.
+            while tallied > TALLIED_MAX && tallies.len() > 1 {
+                tallied -= tallies.pop().map_or(0, |last| last.len());
             }
         })?;
-        let first_open = tallies
-            .values()
-            .filter_map(|tally| tally.open.first().copied())
-            .min();
-        let rows = tallies.into_iter().flat_map(|(account, tally)| {
-            tally
-                .into_rows(close.before)
-                .into_iter()
-                .map(move |row| (account, row))
-        });
+        let has_more = listed.len() == limit || tallies.len() < listed.len();
+        listed.truncate(tallies.len());
+        let more = listed
+            .pop()
+            .filter(|_| has_more)
+            .map(|(after, _)| ClosePlace {
+                after,
+                accounts: 2 * tallies.len(),
+            });
+        let first_open = tallies.iter().filter_map(|tally| tally.open.first());
+        let first_open = first_open.copied().min();
+        let rows = numbers
+            .into_iter()
+            .zip(tallies)
+            .flat_map(|(account, tally)| {
+                let rows = tally.into_rows(close.before).into_iter();
+                rows.map(move |row| (account, row))
+            });
         Ok(ClosedPart {
             rows: rows.collect(),
             first_open,
-            more: listed.into_keys().nth(ACCOUNTS_AT_ONCE - 1),
+            more,
         })
     }
 
@@ -176,11 +220,11 @@ impl View {
             index,
             open_from: None,
         };
-        let mut after = None::<String>;
+        let mut place = None;
         loop {
-            let part = self.add_up_close(closes, &trial, after.as_deref(), proceed)?;
-            after = part.more;
-            if after.is_none() {
+            let part = self.add_up_close(closes, &trial, place.as_ref(), proceed)?;
+            place = part.more;
+            if place.is_none() {
                 return Ok(());
             }
             proceed()?;
@@ -295,53 +339,5 @@ impl Core {
             days.fix(starts);
         }
         Ok(days)
-    }
-
-    /// Returns the value of the last auxiliary row from `from` (inclusive) to `to` (exclusive).
-    pub(crate) fn last_row<T: DeserializeOwned>(
-        &self,
-        from: &[u8],
-        to: &[u8],
-    ) -> Result<Option<T>, Fault> {
-        let rows = self.auxiliary_rows_in(&*self.read()?, [from, to], true, 1)?;
-        rows.first().map(|(_, row)| parse_row(row)).transpose()
-    }
-
-    /// Returns the opening of an account that applies after the close of the day `before`.
-    pub(crate) fn opening(
-        &self,
-        account: AccountNumber,
-        before: Day,
-    ) -> Result<Option<Opening>, Fault> {
-        let to = opening_key(account, before);
-        // An account in use has an opening of each close, and a look-up costs far less than a cursor.
-        let own = self.auxiliary_row(&*self.read()?, &to)?;
-        if let Some(row) = own {
-            return parse_row(&row).map(Some);
-        }
-        self.last_row(&opening_key(account, Day::FIRST), &to)
-    }
-
-    /// Returns the transfers of an account that its `opening` lacks.
-    pub(crate) fn unread(
-        &self,
-        account: AccountNumber,
-        opening: Option<Opening>,
-    ) -> Result<Unread, Fault> {
-        let mut carried = Vec::new();
-        if let Some(Opening { before, pages, .. }) = opening {
-            for page in 0..pages {
-                let row =
-                    self.auxiliary_row(&*self.read()?, &carried_key(account, before, page))?;
-                let row = self.db.intact(Table::KeyedCommand, "of a close", row)?;
-                carried.extend(parse_row::<Vec<Position>>(&row)?);
-            }
-        }
-        Ok(Unread {
-            account,
-            carried,
-            after: opening.map(|opening| opening.last),
-            last: u64::MAX,
-        })
     }
 }

@@ -1,92 +1,94 @@
-//! Reads the debits and credits of many accounts with their dates, for sums and closes.
+//! Reads the debits and credits of some accounts in a region of the log, with their dates, for sums, statements and closes.
 //!
-//! It follows the transfer lists of the accounts, so the pages of a ledger together read each
-//! transfer at most twice, and need no state between them.
+//! There are three ways to them. Each continues where the one before has given up:
+//!
+//! 1. The [lists of own days](crate::state::read::indexes::dated), if only strays count in the region.
+//! 2. A [sweep](crate::state::read::journal::sweep).
+//! 3. The transfer lists of the accounts. They alone lead to no transfers of others, and pass by those of closed days.
 
 use std::collections::BTreeMap;
 
+use quorate_machine::closes::Close;
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::id::AccountNumber;
 use quorate_machine::position::end_of;
 use quorate_machine::store::HAS_CHANGES;
-use quorate_machine::{Balance, Changed, Position, Record, metadata_key, parse_metadata};
+use quorate_machine::{
+    Balance, Changed, Position, Record, TransferRecord, metadata_key, parse_metadata,
+};
 
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
-use crate::state::db::Table;
+use crate::state::db::journal::chunk_of;
+use crate::state::db::{Caching, Table};
 use crate::state::read::Order;
-use crate::state::read_fault::ReadFault;
+use crate::state::read::indexes::dated::{DatedTransfers, DaysAt};
+use crate::state::read::indexes::regions::Region;
+use crate::state::read::journal::records::PART_BYTES;
+use crate::state::read::journal::sweep::{PART_COST, SEEK_COST};
+use crate::state::read::places::Places;
+use crate::state::read_fault::{Archived, Proceed, ReadFault};
 
-/// Number of transfers that are sorted and read together, because they share chunks of the journal.
+/// Number of transfers that are read together.
 const TRANSFERS_AT_ONCE: usize = if cfg!(test) { 5 } else { 4096 };
+/// The lists of several accounts are sorted together up to this many transfers, because they share chunks of the journal.
+const SORTED_AT_ONCE: usize = if cfg!(test) { 12 } else { 1 << 17 };
 
-/// Function that a long read calls between its parts. An error ends the read.
-pub type Proceed<'a, E> = &'a dyn Fn() -> Result<(), E>;
-
-/// The transfers of an account that must be read.
-#[derive(Clone)]
-pub struct Unread {
-    pub account: AccountNumber,
-    /// Single transfers before `after`, in order.
-    pub carried: Vec<Position>,
-    /// All transfers after this position follow.
-    pub after: Option<Position>,
-    /// Log index of the last entry with these following transfers.
-    pub last: u64,
-}
-
-impl Unread {
-    /// Returns just these `transfers` of `account`.
-    pub fn only(account: AccountNumber, transfers: Vec<Position>) -> Unread {
-        Unread {
-            account,
-            carried: transfers,
-            after: Some(end_of(0)),
-            last: 0,
-        }
-    }
+/// The accounts of a read.
+#[derive(Clone, Copy)]
+pub struct Wanted<'a> {
+    pub accounts: &'a Places<'a>,
+    /// The days of their ledger.
+    pub dating: &'a Dating,
+    /// A complete close whose transfers the reader does not need. It can get some of them nevertheless.
+    pub closed: Option<&'a Close>,
 }
 
 /// A debit or a credit.
 pub struct AccountPosting {
-    pub account: AccountNumber,
+    /// The place of the account among the wanted ones.
+    pub place: usize,
     pub at: Position,
-    time_ns: u64,
-    /// The day in the metadata of the transfer.
-    day: Option<Day>,
+    pub date: Day,
     pub code: u32,
     pub amount: Balance,
 }
 
-impl AccountPosting {
-    pub fn date(&self, days: &Dating) -> Day {
-        days.date(self.day, self.time_ns)
-    }
-}
-
 /// Adds `amount` to `sum`. Sums cannot overflow, because they are at most the totals of their ledger.
+#[inline]
 pub fn add(sum: &mut Balance, amount: Balance) {
     sum.debits += amount.debits;
     sum.credits += amount.credits;
 }
 
-/// The state in which the days are read from the metadata.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Days {
-    /// They are not read, so no period file is needed.
-    Ignored,
-    /// The state at the log index of the reader.
-    AtIndex,
-    /// Any state from there on.
-    Latest,
+/// A posted transfer of a wanted account, whose metadata may have been changed.
+struct Recorded {
+    at: Position,
+    time_ns: u64,
+    own_day: Option<Day>,
+    debit: AccountNumber,
+    /// The places of the debit account and of the credit account, as far as it counts for them.
+    places: [Option<usize>; 2],
+    code: u32,
+    amount: u128,
+    /// The missing period file with its first metadata.
+    lacks: Option<Box<Archived>>,
+}
+
+/// Compares the cost of the first two ways with that of the transfer lists.
+struct Budget {
+    spent: usize,
+    /// What the lists are known to cost.
+    allowed: usize,
 }
 
 /// A reader of the movements up to one log index.
 #[derive(Clone)]
 pub struct Movements {
     index: u64,
-    days: Days,
+    /// `None` if the days in the metadata are not read, so that no period file is needed.
+    days: Option<DaysAt>,
     /// Number of transfers that are read together.
     at_once: usize,
     /// Log index up to which `changed` is complete.
@@ -97,7 +99,7 @@ pub struct Movements {
 }
 
 impl Movements {
-    pub fn new(index: u64, days: Days) -> Movements {
+    pub fn new(index: u64, days: Option<DaysAt>) -> Movements {
         Movements {
             index,
             days,
@@ -107,141 +109,339 @@ impl Movements {
         }
     }
 
-    /// Reads no more than `count` transfers ahead, because the caller may stop after so many.
+    /// Reads no more than `count` transfers of one account ahead, because the caller may stop after so many.
     pub fn expect(&mut self, count: usize) {
         self.at_once = count.clamp(1, TRANSFERS_AT_ONCE);
     }
 
-    /// Calls `each` with the `unread` movements, for each account the oldest first.
+    /// Calls `each` with the movements in `region`, for each account the oldest first. Outside its own days, some can be left out.
     pub fn for_each<E: From<ReadFault>>(
         &mut self,
         core: &Core,
-        unread: Vec<Unread>,
+        wanted: Wanted<'_>,
+        region: Region,
         proceed: Proceed<'_, E>,
         mut each: impl FnMut(AccountPosting),
     ) -> Result<(), E> {
-        let mut pending = Vec::new();
-        for Unread {
-            account,
-            carried,
-            mut after,
-            last,
-        } in unread
-        {
-            pending.extend(carried.into_iter().map(|at| (at, account)));
-            let last = last.min(self.index);
-            while after < Some(end_of(last)) {
-                let mut positions = core
-                    .positions_of(account, Order::Ascending, after, self.at_once)
-                    .map_err(ReadFault::Store)?;
-                positions.retain(|at| at.index <= last);
-                after = positions.get(self.at_once - 1).copied();
-                pending.extend(positions.into_iter().map(|at| (at, account)));
-                if pending.len() >= self.at_once {
-                    self.read(core, std::mem::take(&mut pending), proceed, &mut each)?;
-                }
-                if after.is_none() {
-                    break;
-                }
-            }
-        }
-        self.read(core, pending, proceed, &mut each)
+        let open_from = wanted.closed.and_then(|close| close.open_from);
+        let rest = Region {
+            last: region.last.min(self.index),
+            ..region.beyond(open_from.map(|first| end_of(first.index.saturating_sub(1))))
+        };
+        let mut walk = Walk {
+            budget: Budget {
+                spent: 0,
+                allowed: wanted.accounts.numbers().len() * SEEK_COST,
+            },
+            movements: self,
+            core,
+            wanted,
+            rest,
+            proceed,
+            each: &mut each,
+            part: Vec::new(),
+        };
+        walk.by_own_days()?;
+        walk.by_sweep()?;
+        walk.by_lists()
     }
 
-    /// Reads `wanted`, which has transfers with one of their accounts.
-    fn read<E: From<ReadFault>>(
+    /// Gives the transfers in `part` the days that they have in the state of this reader.
+    fn update_days<E: From<ReadFault>>(
         &mut self,
         core: &Core,
-        mut wanted: Vec<(Position, AccountNumber)>,
+        part: &mut [Recorded],
         proceed: Proceed<'_, E>,
-        each: &mut impl FnMut(AccountPosting),
     ) -> Result<(), E> {
-        wanted.sort_unstable();
-        for part in wanted.chunks(self.at_once) {
-            proceed()?;
-            let positions = Vec::from_iter(part.iter().map(|(at, _)| *at));
-            let (mut movements, mut read_at) = (Vec::with_capacity(part.len()), 0);
-            core.records(&positions, &mut |_, time_ns, found| {
-                movements.push(self.movement(
-                    core,
-                    part[movements.len()],
-                    time_ns,
-                    &found,
-                    &mut read_at,
-                )?);
-                Ok(())
-            })?;
-            while self.days == Days::AtIndex && self.followed < read_at {
+        let Some(state) = self.days else {
+            return Ok(());
+        };
+        if let Some(read_at) = read_present_days(core, part)?
+            && !core.has_days_of(state).map_err(ReadFault::Store)?
+        {
+            while self.followed < read_at {
                 proceed()?;
                 self.follow(core)?;
             }
-            for movement in movements {
-                let day = self
-                    .changed
-                    .get(&movement.at)
-                    .copied()
-                    .unwrap_or(movement.day);
-                each(AccountPosting { day, ..movement });
+            for transfer in part {
+                let earlier = self.changed.get(&transfer.at);
+                transfer.own_day = earlier.copied().unwrap_or(transfer.own_day);
             }
         }
         Ok(())
-    }
-
-    /// Returns a movement with its present day. If that may have changed, sets `read_at` to the
-    /// present log index.
-    fn movement(
-        &self,
-        core: &Core,
-        (at, account): (Position, AccountNumber),
-        time_ns: u64,
-        found: &Found<'_>,
-        read_at: &mut u64,
-    ) -> Result<AccountPosting, ReadFault> {
-        let (record, missing) = match found {
-            Found::Whole(record) => (*record, None),
-            Found::Archived(past, period) => (past.as_record(), past.metadata.map(|_| period)),
-        };
-        let transfer = core.db.intact(Table::History, at, record.transfer())?;
-        let mut day = None;
-        if self.days != Days::Ignored {
-            let (live, mut changed) = (core.read()?, None);
-            if live.accounts.marks(transfer.debit) & HAS_CHANGES != 0 {
-                changed = parse_metadata(core.auxiliary_row(&live, &metadata_key(at))?)?;
-                *read_at = live.index;
-            }
-            drop(live);
-            if let (None, Some(period)) = (&changed, missing) {
-                return Err(period.archived().into());
-            }
-            day = Day::in_metadata(changed.as_deref().unwrap_or(transfer.metadata));
-        }
-        let (debits, credits) = if account == transfer.debit {
-            (transfer.amount, 0)
-        } else {
-            (0, transfer.amount)
-        };
-        Ok(AccountPosting {
-            account,
-            at,
-            time_ns,
-            day,
-            code: transfer.code,
-            amount: Balance { debits, credits },
-        })
     }
 
     /// Reads the next part of the journal for changes of metadata.
     fn follow(&mut self, core: &Core) -> Result<(), ReadFault> {
-        self.followed = core.follow_ledger([self.followed, u64::MAX], &mut |_, record| {
-            if let Record::Changed(change) = record
-                && let Changed::Transfer { at, .. } = change.of
-            {
-                self.changed
-                    .entry(at)
-                    .or_insert_with(|| Day::in_metadata(change.old));
-            }
-            Ok(())
-        })?;
+        let entries = [self.followed, u64::MAX];
+        self.followed =
+            core.follow_ledger(entries, PART_BYTES, Caching::Fill, &mut |_, _, record| {
+                if let Record::Changed(change) = record
+                    && let Changed::Transfer { at, .. } = change.of
+                {
+                    self.changed
+                        .entry(at)
+                        .or_insert_with(|| Day::in_metadata(change.old));
+                }
+                Ok(())
+            })?;
         Ok(())
+    }
+}
+
+/// Replaces the days of the transfers in `part` whose metadata was changed. If there are any, returns the present log index.
+fn read_present_days(core: &Core, part: &mut [Recorded]) -> Result<Option<u64>, ReadFault> {
+    let live = core.read()?;
+    let is_marked =
+        |transfer: &&mut Recorded| live.accounts.marks(transfer.debit) & HAS_CHANGES != 0;
+    let marked = Vec::from_iter(part.iter_mut().filter(is_marked));
+    drop(live);
+    let positions = Vec::from_iter(marked.iter().map(|transfer| transfer.at));
+    let mut has_changes = false;
+    for (transfer, row) in marked
+        .into_iter()
+        .zip(core.rows_at(&positions, metadata_key)?)
+    {
+        if let Some(metadata) = parse_metadata(row)? {
+            (transfer.own_day, transfer.lacks) = (Day::in_metadata(&metadata), None);
+            has_changes = true;
+        }
+    }
+    if let Some(file) = part.iter_mut().find_map(|transfer| transfer.lacks.take()) {
+        return Err(ReadFault::Archived(file));
+    }
+    Ok(has_changes.then_some(core.read()?.index))
+}
+
+/// One call of [`Movements::for_each`].
+struct Walk<'a, E> {
+    movements: &'a mut Movements,
+    core: &'a Core,
+    wanted: Wanted<'a>,
+    /// The part of the region that is not read yet.
+    rest: Region,
+    budget: Budget,
+    proceed: Proceed<'a, E>,
+    each: &'a mut dyn FnMut(AccountPosting),
+    /// The transfers that were read, and that `each` has not got yet.
+    part: Vec<Recorded>,
+}
+
+impl<E: From<ReadFault>> Walk<'_, E> {
+    fn by_own_days(&mut self) -> Result<(), E> {
+        let (core, Region { after, last, .. }) = (self.core, self.rest);
+        let days = self.rest.own_days.zip(self.movements.days);
+        let Some(days) = days.filter(|_| !self.rest.is_empty()) else {
+            return Ok(());
+        };
+        let entries = self.rest.entries();
+        let dated = DatedTransfers::new(core, days, &entries, Order::Ascending, Some(after));
+        let Some(mut dated) = dated.map_err(ReadFault::Store)? else {
+            return Ok(());
+        };
+        let at_once = self.movements.at_once;
+        while !self.rest.is_empty()
+            && let Some(positions) = dated.next(core, at_once).map_err(ReadFault::Store)?
+        {
+            let chunk = |at: &Position| (at.index, chunk_of(at.record));
+            let chunks = positions.chunk_by(|a, b| chunk(a) == chunk(b)).count();
+            let cost = positions.len() + chunks * SEEK_COST;
+            if !self.can_spend(cost)? {
+                break;
+            }
+            (self.proceed)()?;
+            core.records(&positions, &mut |at, time_ns, found| {
+                let is_posted = match &found {
+                    Found::Whole(record) => record.sides().is_some(),
+                    Found::Archived(stub, _) => stub.is_posted(),
+                };
+                let record = found.record();
+                if let Some(transfer) = record.transfer().filter(|_| is_posted) {
+                    let places = self.places_of(transfer);
+                    self.keep((at, time_ns), transfer, places, lacking(&found));
+                }
+                Ok(())
+            })?;
+            self.end_part(cost)?;
+            self.rest.after = positions.get(at_once - 1).copied().unwrap_or(end_of(last));
+        }
+        Ok(())
+    }
+
+    fn by_sweep(&mut self) -> Result<(), E> {
+        // The list of a single account leads to each chunk only once anyway.
+        if self.wanted.accounts.numbers().len() == 1 {
+            return Ok(());
+        }
+        while !self.rest.is_empty() && self.can_spend(PART_COST)? {
+            (self.proceed)()?;
+            let (core, Region { after, last, .. }) = (self.core, self.rest);
+            let entries = [self.rest.entries().start() - 1, last];
+            let swept = core.sweep(entries, |at, time_ns, record| {
+                if let Some(transfer) = record.transfer()
+                    && let places = self.places_of(transfer)
+                    && places != [None; 2]
+                    && at > after
+                    && record.sides().is_some()
+                {
+                    self.keep((at, time_ns), transfer, places, None);
+                }
+            })?;
+            let Some(swept) = swept else {
+                self.part.clear();
+                break;
+            };
+            self.end_part(swept.cost)?;
+            self.rest.after = end_of(swept.reached);
+        }
+        Ok(())
+    }
+
+    fn by_lists(&mut self) -> Result<(), E> {
+        let (core, rest, numbers) = (self.core, self.rest, self.wanted.accounts.numbers());
+        if rest.is_empty() {
+            return Ok(());
+        }
+        let at_once = self.movements.at_once;
+        let sorted_at_once = if numbers.len() == 1 {
+            at_once
+        } else {
+            SORTED_AT_ONCE
+        };
+        let is_within = |at: &Position| rest.after < *at && at.index <= rest.last;
+        let mut pending = Vec::new();
+        for (place, &account) in numbers.iter().enumerate() {
+            if place % at_once == at_once - 1 {
+                (self.proceed)()?;
+            }
+            let unread = core.unread(account, self.wanted.closed);
+            let unread = unread.map_err(ReadFault::Store)?;
+            let carried = unread.carried.into_iter().filter(is_within);
+            pending.extend(carried.map(|at| (at, place)));
+            let mut after = Some(rest.beyond(unread.after).after);
+            while after.is_some_and(|after| after < end_of(rest.last)) {
+                let positions = core.positions_of(account, Order::Ascending, after, at_once);
+                let mut positions = positions.map_err(ReadFault::Store)?;
+                positions.retain(is_within);
+                after = positions.get(at_once - 1).copied();
+                pending.extend(positions.into_iter().map(|at| (at, place)));
+                if pending.len() >= sorted_at_once {
+                    self.read_listed(std::mem::take(&mut pending))?;
+                }
+            }
+        }
+        self.read_listed(pending)
+    }
+
+    /// Reads `listed`, which has transfers with the place of one of their accounts.
+    fn read_listed(&mut self, mut listed: Vec<(Position, usize)>) -> Result<(), E> {
+        let (core, numbers) = (self.core, self.wanted.accounts.numbers());
+        listed.sort_unstable();
+        for part in listed.chunks(self.movements.at_once) {
+            (self.proceed)()?;
+            let positions = Vec::from_iter(part.iter().map(|(at, _)| *at));
+            core.records(&positions, &mut |at, time_ns, found| {
+                let ((_, place), record) = (part[self.part.len()], found.record());
+                let transfer = core.db.intact(Table::History, at, record.transfer())?;
+                let is_debit = numbers[place] == transfer.debit;
+                let places = [is_debit.then_some(place), (!is_debit).then_some(place)];
+                self.keep((at, time_ns), transfer, places, lacking(&found));
+                Ok(())
+            })?;
+            self.end_part(0)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the lists would cost more than the work so far and this further `cost`.
+    fn can_spend(&mut self, cost: usize) -> Result<bool, ReadFault> {
+        let total = self.budget.spent + cost;
+        // Twice as much is allowed, so that the lists are seldom asked.
+        if total > self.budget.allowed && self.has_transfers(total / SEEK_COST)? {
+            self.budget.allowed = 2 * total;
+        }
+        Ok(total <= self.budget.allowed)
+    }
+
+    /// Returns whether the accounts have `count` transfers or more in the rest.
+    fn has_transfers(&self, mut count: usize) -> Result<bool, ReadFault> {
+        let Region { after, last, .. } = self.rest;
+        for &account in self.wanted.accounts.numbers() {
+            let next = self
+                .core
+                .positions_of(account, Order::Ascending, Some(after), count)?;
+            count -= next.partition_point(|at| at.index <= last);
+            if count == 0 {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    #[inline]
+    fn places_of(&self, transfer: &TransferRecord<'_>) -> [Option<usize>; 2] {
+        [transfer.debit, transfer.credit].map(|account| self.wanted.accounts.of(account))
+    }
+
+    #[inline]
+    fn keep(
+        &mut self,
+        (at, time_ns): (Position, u64),
+        transfer: &TransferRecord<'_>,
+        places: [Option<usize>; 2],
+        lacks: Option<Box<Archived>>,
+    ) {
+        if places != [None; 2] {
+            let days = self.movements.days;
+            self.part.push(Recorded {
+                at,
+                time_ns,
+                own_day: days.and_then(|_| Day::in_metadata(transfer.metadata)),
+                debit: transfer.debit,
+                places,
+                code: transfer.code,
+                amount: transfer.amount,
+                lacks,
+            });
+        }
+    }
+
+    /// Passes the transfers of the part on, whose reading has had this `cost`.
+    fn end_part(&mut self, cost: usize) -> Result<(), E> {
+        self.budget.spent += cost;
+        self.budget.allowed += self.part.len() * SEEK_COST;
+        self.movements
+            .update_days(self.core, &mut self.part, self.proceed)?;
+        // The rules of a time zone are slow, and all transfers of an entry have one time.
+        let mut posted_on = None;
+        for transfer in self.part.drain(..) {
+            let Recorded { time_ns, .. } = transfer;
+            let date = transfer.own_day.unwrap_or_else(|| {
+                posted_on.take_if(|(known_ns, _)| *known_ns != time_ns);
+                let day = || (time_ns, self.wanted.dating.date(None, time_ns));
+                posted_on.get_or_insert_with(day).1
+            });
+            let amounts = [(transfer.amount, 0), (0, transfer.amount)];
+            for (place, (debits, credits)) in transfer.places.into_iter().zip(amounts) {
+                if let Some(place) = place {
+                    (self.each)(AccountPosting {
+                        place,
+                        at: transfer.at,
+                        date,
+                        code: transfer.code,
+                        amount: Balance { debits, credits },
+                    });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the missing period file that has the metadata of a transfer.
+fn lacking(found: &Found<'_>) -> Option<Box<Archived>> {
+    match found {
+        Found::Whole(_) => None,
+        Found::Archived(stub, period) => stub.metadata.map(|_| Box::new(period.archived())),
     }
 }

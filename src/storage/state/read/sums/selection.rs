@@ -1,28 +1,26 @@
-//! Sums over the transfers of a period. Closed days come from their stored sums, and all others from
-//! the transfers, as far as a [`DayWindow`] cannot spare them.
+//! Sums over the transfers of a period. Closed days come from their stored sums, and all others from the transfers in their
+//! [regions](crate::state::read::indexes::regions) of the log.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::ops::Range;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 
 use quorate_machine::Balance;
-use quorate_machine::closes::{DaySum, Opening, sum_key};
+use quorate_machine::closes::Close;
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
-use quorate_machine::position::end_of;
-use quorate_machine::store::parse_row;
 use quorate_machine::zone::Zone;
 
-use super::movements::{Days, Movements, Unread, add};
-use super::strays::DayWindow;
+use super::movements::{AccountPosting, Movements, Wanted, add};
 use crate::state::core::Core;
 use crate::state::read::View;
+use crate::state::read::indexes::dated::DaysAt;
+use crate::state::read::indexes::regions::Region;
+use crate::state::read::places::Places;
 use crate::state::read_fault::ReadFault;
 
-/// Number of stored sums that are read under one lock.
-const SUMS_AT_ONCE: usize = if cfg!(test) { 2 } else { 256 };
 /// Sums by code end when there is one code more than this.
 pub const CODES_MAX: usize = 10_000;
 
@@ -53,35 +51,36 @@ pub enum Span {
 #[derive(Clone)]
 struct Calendar {
     dating: Arc<Dating>,
-    /// The first day without stored sums.
-    open: Day,
+    /// The last close with stored sums.
+    closed: Option<Close>,
 }
 
 /// Adds up the transfers in a span, up to one log index.
 #[derive(Clone)]
 pub struct Selection {
     span: Span,
+    /// Only transfers with this code count.
+    code: Option<u32>,
     index: u64,
     movements: Movements,
     calendars: BTreeMap<LedgerNumber, Calendar>,
-    /// The windows so far, by the log times of their bounds. Ledgers with the same days share one.
-    windows: BTreeMap<[u64; 2], Option<DayWindow>>,
-    pub sums: Sums,
-}
-
-#[derive(Clone)]
-pub struct Sums {
-    /// Only transfers with this code count.
-    code: Option<u32>,
-    by_account: BTreeMap<AccountNumber, Balance>,
-    /// `None` for [`Span::Before`]. Its accounts can be of several ledgers, whose sum may overflow.
+    /// The sums of all accounts so far. It is `None` for [`Span::Before`], whose accounts can be of several ledgers, so that their sum
+    /// may overflow.
     pub by_code: Option<BTreeMap<u32, Balance>>,
 }
 
-impl Sums {
-    fn add(&mut self, account: AccountNumber, code: u32, amount: Balance) {
+/// The sums of some accounts, while they are being added up.
+struct Sums<'a> {
+    code: Option<u32>,
+    by_place: Vec<Balance>,
+    by_code: Option<&'a mut BTreeMap<u32, Balance>>,
+}
+
+impl Sums<'_> {
+    #[inline]
+    fn add(&mut self, place: usize, code: u32, amount: Balance) {
         if self.code.is_none_or(|wanted| wanted == code) {
-            add(self.by_account.entry(account).or_default(), amount);
+            add(&mut self.by_place[place], amount);
             if let Some(by_code) = &mut self.by_code
                 && by_code.len() <= CODES_MAX
             {
@@ -93,212 +92,183 @@ impl Sums {
 
 impl Selection {
     pub fn new(span: Span, code: Option<u32>, index: u64) -> Selection {
-        let days = if matches!(span, Span::Since(_)) {
-            Days::Ignored
-        } else {
-            Days::AtIndex
-        };
+        let has_days = !matches!(span, Span::Since(_));
         Selection {
             span,
+            code,
             index,
-            movements: Movements::new(index, days),
+            movements: Movements::new(index, has_days.then_some(DaysAt::Index(index))),
             calendars: BTreeMap::new(),
-            windows: BTreeMap::new(),
-            sums: Sums {
-                code,
-                by_account: BTreeMap::new(),
-                by_code: (!matches!(span, Span::Before { .. })).then(BTreeMap::new),
-            },
+            by_code: (!matches!(span, Span::Before { .. })).then(BTreeMap::new),
         }
     }
 
-    /// Returns the sum for each of `accounts`, which come with their ledgers.
+    /// Returns the sum for each of `numbers`, which are different accounts of `ledger`.
     pub fn read(
         &mut self,
         view: &View,
-        accounts: &[(AccountNumber, LedgerNumber)],
-    ) -> Result<Vec<Balance>, ReadFault> {
-        let core = &*view.core;
-        match self.span {
-            Span::Before { to, zone } => self.add_days(view, accounts, Day::FIRST..to, zone)?,
-            Span::Dates { from, to, zone } => self.add_days(view, accounts, from..to, zone)?,
-            Span::Since(time_ns) => {
-                let index = view
-                    .entry_since(time_ns)?
-                    .value
-                    .map_or(self.index, |first| first.saturating_sub(1));
-                let unread = accounts.iter().map(|&(account, _)| Unread {
-                    account,
-                    carried: Vec::new(),
-                    after: Some(end_of(index)),
-                    last: u64::MAX,
-                });
-                self.movements.for_each(
-                    core,
-                    unread.collect(),
-                    &|| view.check_deadline(),
-                    |movement| {
-                        self.sums
-                            .add(movement.account, movement.code, movement.amount)
-                    },
-                )?;
-            }
-        }
-        let sums = std::mem::take(&mut self.sums.by_account);
-        Ok(accounts
-            .iter()
-            .map(|(number, _)| sums.get(number).copied().unwrap_or_default())
-            .collect())
-    }
-
-    fn add_days(
-        &mut self,
-        view: &View,
-        accounts: &[(AccountNumber, LedgerNumber)],
-        days: Range<Day>,
-        zone: Option<Zone>,
-    ) -> Result<(), ReadFault> {
-        let mut of_ledgers = BTreeMap::<_, Vec<_>>::new();
-        for &(account, ledger) in accounts {
-            of_ledgers.entry(ledger).or_default().push(account);
-        }
-        for (ledger, numbers) in of_ledgers {
-            let calendar = self.calendar(&view.core, ledger, zone)?;
-            self.add_days_of_ledger(view, &calendar, &numbers, days.clone())?;
-        }
-        Ok(())
-    }
-
-    fn add_days_of_ledger(
-        &mut self,
-        view: &View,
-        Calendar { dating, open }: &Calendar,
-        numbers: &[AccountNumber],
-        days: Range<Day>,
-    ) -> Result<(), ReadFault> {
-        let (core, in_time) = (&*view.core, || view.check_deadline());
-        let (mut openings, mut unread) = (Vec::new(), Vec::new());
-        for &account in numbers {
-            let opening = if *open > Day::FIRST {
-                core.opening(account, *open)?
-            } else {
-                None
-            };
-            openings.extend(opening.map(|opening| (account, opening)));
-            if *open < days.end {
-                unread.push(core.unread(account, opening)?);
-            }
-        }
-        if !unread.is_empty() && !days.is_empty() {
-            let is_balance = matches!(self.span, Span::Before { .. });
-            let bounds = [days.start, days.end].map(|day| dating.start_ns(day));
-            let window = match self.windows.entry(bounds) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) if is_balance => {
-                    new.insert(DayWindow::before(core, dating, days.end, self.index)?)
-                }
-                Entry::Vacant(new) => new.insert(DayWindow::of(
-                    core,
-                    dating,
-                    days.clone(),
-                    self.index,
-                    false,
-                )?),
-            };
-            match window {
-                Some(window) if is_balance => {
-                    let end = (&**dating, days.end);
-                    let found =
-                        window.balances(core, end, &unread, &mut self.movements, &in_time)?;
-                    if let Some(balances) = found {
-                        for (&account, balance) in numbers.iter().zip(balances) {
-                            self.sums.add(account, 0, balance);
-                        }
-                        return Ok(());
-                    }
-                }
-                Some(window) => unread = window.narrow(core, &unread, &in_time)?.unwrap_or(unread),
-                None => {}
-            }
-            let proceed = || in_time().and_then(|()| core.narrow_gap_of_days());
-            self.movements
-                .for_each(core, unread, &proceed, |movement| {
-                    if days.contains(&movement.date(dating)) {
-                        self.sums
-                            .add(movement.account, movement.code, movement.amount);
-                    }
-                })?;
-        }
-        for (account, opening) in openings {
-            self.add_closed(view, account, opening, days.start..days.end.min(*open))?;
-        }
-        Ok(())
-    }
-
-    /// Adds the closed `days` of an account, whose last close has this `opening`.
-    fn add_closed(
-        &mut self,
-        view: &View,
-        account: AccountNumber,
-        opening: Opening,
-        days: Range<Day>,
-    ) -> Result<(), ReadFault> {
-        let balance = match self.span {
-            Span::Before { .. } if opening.before <= days.end => opening.balance,
-            Span::Before { .. } => {
-                let [from, to] = [Day::FIRST, days.end].map(|day| sum_key(account, day, 0));
-                let last: Option<DaySum> = view.core.last_row(&from, &to)?;
-                last.map(|last| last.running).unwrap_or_default()
-            }
-            _ => return self.add_stored(view, account, days.start, days.end),
-        };
-        self.sums.add(account, 0, balance);
-        Ok(())
-    }
-
-    /// Adds the stored sums of an account from the day `from` (inclusive) to `to` (exclusive).
-    fn add_stored(
-        &mut self,
-        view: &View,
-        account: AccountNumber,
-        from: Day,
-        to: Day,
-    ) -> Result<(), ReadFault> {
-        let core = &*view.core;
-        let (mut from, to) = (sum_key(account, from, 0), sum_key(account, to, 0));
-        loop {
-            let rows = core.auxiliary_rows(&*core.read()?, &from, &to, SUMS_AT_ONCE)?;
-            for (_, row) in &rows {
-                let sum: DaySum = parse_row(row)?;
-                self.sums.add(account, sum.code, sum.own);
-            }
-            let Some((last, _)) = rows.get(SUMS_AT_ONCE - 1) else {
-                return Ok(());
-            };
-            from = [last, &[0][..]].concat();
-            view.check_deadline()?;
-        }
-    }
-
-    fn calendar(
-        &mut self,
-        core: &Core,
         ledger: LedgerNumber,
-        zone: Option<Zone>,
-    ) -> Result<Calendar, ReadFault> {
+        numbers: &[AccountNumber],
+    ) -> Result<Vec<Balance>, ReadFault> {
+        let Calendar { dating, closed } = &self.calendar(&view.core, ledger)?;
+        let mut report = Report {
+            view,
+            index: self.index,
+            movements: &mut self.movements,
+            wanted: Wanted {
+                accounts: &Places::new(numbers),
+                dating,
+                closed: closed.as_ref(),
+            },
+            open: closed.as_ref().map_or(Day::FIRST, |close| close.before),
+        };
+        let mut sums = Sums {
+            code: self.code,
+            by_place: vec![Balance::default(); numbers.len()],
+            by_code: self.by_code.as_mut(),
+        };
+        match self.span {
+            Span::Before { to, .. } => report.add_days_before(to, &mut sums)?,
+            Span::Dates { from, to, .. } => report.add_days(from..to, &mut sums)?,
+            Span::Since(time_ns) => report.add_since(time_ns, &mut sums)?,
+        }
+        Ok(sums.by_place)
+    }
+
+    fn calendar(&mut self, core: &Core, ledger: LedgerNumber) -> Result<Calendar, ReadFault> {
+        let (Span::Before { zone, .. } | Span::Dates { zone, .. }) = self.span else {
+            // A close says nothing about times of posting.
+            return Ok(Calendar {
+                dating: Arc::default(),
+                closed: None,
+            });
+        };
         Ok(match self.calendars.entry(ledger) {
             Entry::Occupied(known) => known.get().clone(),
             Entry::Vacant(new) => {
-                let closes = core.closes(*new.key())?.until(self.index);
+                let closes = core.closes(ledger)?.until(self.index);
                 new.insert(Calendar {
                     dating: closes.dating(zone),
-                    open: closes
-                        .usable(zone)
-                        .next_back()
-                        .map_or(Day::FIRST, |close| close.before),
+                    closed: closes.usable(zone).next_back().cloned(),
                 })
                 .clone()
             }
         })
+    }
+}
+
+/// One call of [`Selection::read`].
+struct Report<'a> {
+    view: &'a View,
+    index: u64,
+    movements: &'a mut Movements,
+    wanted: Wanted<'a>,
+    /// The first day without stored sums.
+    open: Day,
+}
+
+impl Report<'_> {
+    fn add_since(&mut self, time_ns: u64, sums: &mut Sums<'_>) -> Result<(), ReadFault> {
+        let first = self.view.core.entry_since(time_ns, self.index)?;
+        let start = first.map_or(self.index, |first| first.saturating_sub(1));
+        let (view, region) = (self.view, Region::whole([start, self.index]));
+        self.movements.for_each(
+            &view.core,
+            self.wanted,
+            region,
+            &|| view.check_deadline(),
+            |posting| sums.add(posting.place, posting.code, posting.amount),
+        )
+    }
+
+    fn add_days(&mut self, days: Range<Day>, sums: &mut Sums<'_>) -> Result<(), ReadFault> {
+        let (core, in_time) = (&*self.view.core, || self.view.check_deadline());
+        let closed = days.start..days.end.min(self.open);
+        if !closed.is_empty() {
+            core.day_sums(self.wanted.accounts, closed, &in_time, |place, sum| {
+                sums.add(place, sum.code, sum.own);
+            })?;
+        }
+        let open = days.start.max(self.open)..days.end;
+        if open.is_empty() {
+            return Ok(());
+        }
+        let posted = (self.wanted.dating, [open.start, open.end]);
+        for region in core.regions_of(&open, posted, self.index)? {
+            self.for_each(region, |posting| {
+                if open.contains(&posting.date) {
+                    sums.add(posting.place, posting.code, posting.amount);
+                }
+            })?;
+        }
+        Ok(())
+    }
+
+    fn add_days_before(&mut self, to: Day, sums: &mut Sums<'_>) -> Result<(), ReadFault> {
+        match self.corrected_balances(to) {
+            Ok(Some(balances)) => {
+                sums.by_place = balances;
+                return Ok(());
+            }
+            Ok(None) => {}
+            // A close can have made a period file needless that has a recorded balance.
+            Err(fault) if fault.lacks_file() => {}
+            Err(fault) => return Err(fault),
+        }
+        let closed_to = to.min(self.open);
+        if closed_to > Day::FIRST {
+            for (place, &account) in self.wanted.accounts.numbers().iter().enumerate() {
+                self.view.check_deadline()?;
+                sums.add(place, 0, self.view.core.closed_balance(account, closed_to)?);
+            }
+        }
+        self.add_days(closed_to..to, sums)
+    }
+
+    /// Returns the balances before the day `to`: those that were recorded when it began, corrected by the strays. Returns `None` if
+    /// the strays are unknown, or if stored sums cost less.
+    fn corrected_balances(&mut self, to: Day) -> Result<Option<Vec<Balance>>, ReadFault> {
+        let (view, core, index) = (self.view, &*self.view.core, self.index);
+        if to <= self.open {
+            return Ok(None);
+        }
+        let closed = (Bound::Unbounded, Bound::Excluded(self.open));
+        let Some(closed_days) = core.own_days(closed, DaysAt::Index(index))? else {
+            return Ok(None);
+        };
+        let end = core.last_entry_before(self.wanted.dating, to, index)?;
+        // In books that were imported and then closed, all closed transfers are strays.
+        if closed_days.iter().any(|(_, [_, last])| *last > end) {
+            return Ok(None);
+        }
+        let numbers = self.wanted.accounts.numbers();
+        let recorded = core.accounts_after(end, numbers, &|| view.check_deadline())?;
+        let mut balances = Vec::from_iter(recorded.into_iter().map(|account| account.balance));
+        self.for_each(Region::strays([0, end], &(to..)), |early| {
+            if early.date >= to {
+                balances[early.place].debits -= early.amount.debits;
+                balances[early.place].credits -= early.amount.credits;
+            }
+        })?;
+        self.for_each(Region::strays([end, index], &(..to)), |late| {
+            if late.date < to {
+                add(&mut balances[late.place], late.amount);
+            }
+        })?;
+        Ok(Some(balances))
+    }
+
+    fn for_each(
+        &mut self,
+        region: Region,
+        each: impl FnMut(AccountPosting),
+    ) -> Result<(), ReadFault> {
+        let (view, core) = (self.view, &*self.view.core);
+        let proceed = || {
+            view.check_deadline()
+                .and_then(|()| core.narrow_gap_of_days())
+        };
+        self.movements
+            .for_each(core, self.wanted, region, &proceed, each)
     }
 }
