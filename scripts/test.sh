@@ -238,7 +238,7 @@ release_steps() {
   # Each of these compiles the product once more, and then runs it.
   takes 13 step first-demo all setup "the first command of the README, with nothing built and nothing cached" \
     'tests/install/demo-check.sh'
-  takes 40 optimized_step from-source all '' "all commands of the README, and \`cargo install\` from a clone and from git" \
+  takes 60 optimized_step from-source all '' "all commands of the README, and \`cargo install\` from a clone and from git" \
     'tests/install/package-check.sh release; tests/install/manual.sh release'
   takes 55 step packaged all 'optimized-tests release-tools' "the program of the packages, built with its profile, is installed and bears faults" \
     'source scripts/lib/lib.sh; build_fast_binary; tests/install/package-check.sh; scripts/faults.sh short'
