@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::Args;
-use quorate_client::api::events::{FeedObject, KeyLog, KeyState};
+use quorate_client::api::events::{EventBody, FeedObject, KeyLog, KeyState};
 use quorate_client::events::{Event, EventKind, Events};
 use quorate_client::{Ask, Error};
 use serde::Deserialize as _;
@@ -88,12 +88,14 @@ impl Feed {
         let mut changes = Following::new(global, events.within(source.session));
         // A feed that the node refuses must not claim the tables.
         let mut claim = Some(source.claim());
-        let mut is_open = false;
-        while let Some(event) = changes.next().await? {
+        let mut portion = sql::Portion::default();
+        while let Some(event) = changes.next_body().await? {
             if let Some(claim) = claim.take() {
                 print(&claim);
             }
-            print(&sql::statements(event, &mut is_open));
+            if let Some(transaction) = portion.add(&event) {
+                print(&transaction);
+            }
         }
         Ok(())
     }
@@ -262,8 +264,13 @@ impl<'a> Following<'a> {
 
     /// Waits for the next event. Returns `None` if the output is closed.
     async fn next(&mut self) -> Result<Option<Event>> {
+        Ok(self.next_body().await?.map(Event::from))
+    }
+
+    /// Does the same as [`Following::next`], but leaves the objects of the event as text.
+    async fn next_body(&mut self) -> Result<Option<EventBody>> {
         while !is_lost() {
-            match self.events.next().await {
+            match self.events.next_body().await {
                 Ok(event) => {
                     self.has_begun = true;
                     return Ok(Some(event));

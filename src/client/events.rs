@@ -191,7 +191,7 @@ struct Parser {
 
 impl Parser {
     /// Takes the next event, if all of it has arrived. Every event of a node has an id, a name and data.
-    fn event(&mut self) -> Result<Option<Event>, Error> {
+    fn event(&mut self) -> Result<Option<EventBody>, Error> {
         let unreadable = || Error::Protocol("it is not an event".to_owned());
         while let Some(line) = self.line() {
             let line = std::str::from_utf8(&line).map_err(|_| unreadable())?;
@@ -202,17 +202,17 @@ impl Parser {
                 (self.id.take(), self.name.take(), self.data.take())
             {
                 // A change of the feed is a whole event. A change of a key and a progress have only their object.
-                if let Ok(whole) = serde_json::from_str::<EventBody>(&data) {
-                    return Ok(Some(whole.into()));
+                if let Ok(whole) = serde_json::from_str(&data) {
+                    return Ok(Some(whole));
                 }
                 let data = serde_json::from_str(&data).map_err(|_| unreadable())?;
-                return Ok(Some(Event {
+                return Ok(Some(EventBody {
                     id,
-                    name,
+                    event: name.into(),
                     data,
                     time: None,
                     author: None,
-                    changes: Value::Null,
+                    changes: None,
                     unknown: Vec::new(),
                 }));
             }
@@ -327,6 +327,12 @@ impl Events {
     /// or `history_archived` means that the node no longer has the next change, and `history_changed` that the cluster was restored
     /// after the last event. Earlier events may then be lost, so compare your data with the cluster, and begin anew.
     pub async fn next(&mut self) -> Result<Event, Error> {
+        self.next_body().await.map(Event::from)
+    }
+
+    /// Does the same as [`Events::next`], but leaves the objects of the event as text.
+    #[doc(hidden)]
+    pub async fn next_body(&mut self) -> Result<EventBody, Error> {
         loop {
             if let Some(event) = self.parser.event()? {
                 self.since = Some(event.id.clone());
@@ -374,7 +380,7 @@ mod tests {
             unread: text.as_bytes().into(),
             ..Parser::default()
         };
-        parser.event().unwrap().unwrap()
+        parser.event().unwrap().unwrap().into()
     }
 
     #[test]

@@ -357,14 +357,16 @@ fn the_sql_of_the_feed_commits_whole_entries_with_their_position() {
                     .unwrap(),
             );
         }
-        let [stop, .., begin, insert, position, _] = &sql[..] else {
+        let [stop, .., begin, _, _, _, row, end_of_rows, _, position, _] = &sql[..] else {
             panic!("{sql:?}");
         };
-        assert_eq!([stop, begin], ["\\set ON_ERROR_STOP on", "begin;"]);
-        let row = insert.strip_prefix("insert into quorate_events ").unwrap();
-        assert!(row.contains(&format!(r#""log_index":"{index}""#)), "{row}");
+        assert_eq!(
+            [stop, begin, end_of_rows],
+            ["\\set ON_ERROR_STOP on", "begin;", "\\."]
+        );
+        assert!(row.starts_with(&format!("{index}\t0\ttransfer\t")), "{row}");
         // The text is in the data and in the changes.
-        assert_eq!(row.matches("it''s\\n\u{fffd}").count(), 2, "{row}");
+        assert_eq!(row.matches("it's\\\\n\u{fffd}").count(), 2, "{row}");
         let position: u64 = position.split('\'').nth(1).unwrap().parse().unwrap();
         assert!(position >= index);
         feed.kill().await.unwrap();

@@ -148,6 +148,33 @@ class Feed(unittest.TestCase):
             for copy in copies:
                 self.assert_continues(copy)
 
+    def test_text_stays_text(self):
+        texts = ["\n\\.\ndrop table quorate_events;", "a\tb\r\n", "\\N", "\\", "\\u0000", "\\\0", "\0", "':columns", '"\x1a\u00e9\U0001f600\u2028']
+        ids = [post(**{f"name {text}": text}) for text in texts]
+        self.assertEqual((copy := new_copy()).feed(), "")
+        for id, text in zip(ids, texts, strict=True):
+            stored = text.replace("\0", "\ufffd")
+            both = "select json_build_array(data->'metadata', fact->'changes'->0->'after'->'metadata') from quorate_events"
+            self.assertEqual(json.loads(copy.sql(f"{both} where data->>'id' = '{id}'")), [{f"name {stored}": stored}] * 2)
+            # The other tests compare all metadata with that of the node.
+            ask("PATCH", f"/v1/transfers/{id}", metadata={f"name {text}": None})
+
+    def test_statements_that_end_anywhere_store_whole_entries_with_their_position(self):
+        since = log_index()
+        rows = [{"id": f"t{next(NUMBERS)}", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "0.05"} for _ in range(3)]
+        ask("POST", "/v1/transfers/batch", transfers=rows)
+        with subprocess.Popen(["quorate", "feed", "--sql", "--since", str(since)], env=ENV, stdout=subprocess.PIPE, text=True) as feed:
+            lines = list(itertools.takewhile("commit;\n".__ne__, feed.stdout))
+            feed.kill()
+        copy, begin = new_copy(), lines.index("begin;\n")
+        for place in range(begin, len(lines)):
+            for last in (lines[place][: len(lines[place]) // 2], lines[place]):
+                subprocess.run(["psql", "-Xq"], input="".join([*lines[:place], last]), env=copy.env, text=True, capture_output=True, check=False)
+                self.assertEqual(copy.sql("select position, (select count(*) from quorate_events) from quorate_feed"), "0|0", last)
+        for _ in range(2):
+            copy.sql("".join([*lines, "commit;"]))
+            self.assertEqual(copy.sql(f"select position > {since}, (select count(*) from quorate_events) from quorate_feed"), "t|3")
+
     def test_a_history_has_authors_and_earlier_values_also_after_a_second_run_over_an_older_copy(self):
         ask("POST", "/v1/accounts", id="usd:card", ledger="usd", credit_limit="100.00")
         for limit in ("77777.00", "100.00"):

@@ -2,12 +2,13 @@
 //!
 //! This process cannot read the database. It therefore describes its feed as a [`Source`], and PostgreSQL compares that with the copy.
 
-use quorate_client::events::Event;
+use quorate_client::api::events::EventBody;
 use quorate_client::session::Session;
 use quorate_client::{Client, Error};
 use quorate_machine::position::Epoch;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
+use serde_json::value::RawValue;
 
 use super::old_data::{Clues, FACTS, WARNINGS, complete, guarded_claim, log_index};
 
@@ -16,6 +17,16 @@ pub const PREAMBLE: &str = "\\set ON_ERROR_STOP on\nset client_encoding = 'UTF8'
 
 /// Makes psql fail too, because a shell without `pipefail` reports only its exit code.
 pub const FAILURE: &str = "do $$ begin raise 'quorate feed has failed'; end $$;\n";
+
+/// `copy` is the cheapest way into PostgreSQL, but fails at a row that exists. The rows therefore pass through a temporary table. Each
+/// transaction creates it if necessary, because a pool can give it another session than the one before it.
+const BEFORE_ROWS: &str = "set local client_min_messages = warning;
+create temporary table if not exists quorate_incoming (log_index bigint, seq bigint, event text, data jsonb, fact jsonb) on commit delete rows;
+copy pg_temp.quorate_incoming from stdin;
+";
+const AFTER_ROWS: &str = "\\.
+insert into quorate_events (:columns) select :columns from pg_temp.quorate_incoming on conflict (log_index, seq) :on_conflict;
+";
 
 const SCHEMA: &str = include_str!("schema.sql");
 const CHECK: &str = include_str!("check.sql");
@@ -78,7 +89,7 @@ impl Source {
         self.block(&complete(CHECK))
     }
 
-    /// Returns the statements that store this source with the position, and prepare for [`statements`]. They add the columns
+    /// Returns the statements that store this source with the position, and prepare for each [`Portion`]. They add the columns
     /// that are missing.
     pub fn claim(&self) -> String {
         self.block(&guarded_claim(&complete(SCHEMA), CLAIM)) + FACTS
@@ -91,76 +102,77 @@ impl Source {
     }
 }
 
-/// Returns the SQL for an event. `is_open` says whether a transaction is in progress. A transaction has the changes of whole log entries.
-pub fn statements(event: Event, is_open: &mut bool) -> String {
-    let was_open = std::mem::replace(is_open, !event.is_progress());
-    let begin = if was_open { "" } else { "begin;\n" };
-    let (_, position) = Epoch::split(&event.id);
-    let Some((index, seq)) = position.split_once('.') else {
-        return format!(
-            "{begin}update quorate_feed set position = {};\ncommit;\n",
-            literal(position)
-        );
-    };
-    let fact = Fact {
-        time: event.time,
-        author: event.author,
-        changes: event.changes,
-        unknown: event.unknown,
-    };
-    let row = json!(Row {
-        log_index: index,
-        seq,
-        event: event.name,
-        data: event.data,
-        fact,
-    });
-    // Unlike a list of values, this also fits a table that lacks the last column.
-    format!(
-        "{begin}insert into quorate_events select * from jsonb_populate_record(null::quorate_events, {}) \
-         on conflict (log_index, seq) :on_conflict;\n",
-        literal(&without_nul(row).to_string())
-    )
+/// The events since the last position. They become one transaction, which thus has the changes of whole log entries.
+#[derive(Debug, Default)]
+pub struct Portion {
+    /// In the text format of `copy`.
+    rows: String,
 }
 
-/// A row of `quorate_events`.
-#[derive(Serialize)]
-struct Row<'a> {
-    log_index: &'a str,
-    seq: &'a str,
-    event: String,
-    data: Value,
-    fact: Fact,
+impl Portion {
+    /// Takes the next event. If that is a position, returns the transaction that stores it together with the events before it.
+    pub fn add(&mut self, event: &EventBody) -> Option<String> {
+        let (_, position) = Epoch::split(&event.id);
+        let Some((index, seq)) = position.split_once('.') else {
+            return Some(self.transaction(position));
+        };
+        let fact = Fact {
+            time: event.time.as_deref(),
+            author: event.author.as_deref(),
+            changes: event.changes.as_deref(),
+            unknown: &event.unknown,
+        };
+        let fact = serde_json::to_string(&fact).expect("its parts are JSON");
+        for cell in [index, seq, &event.event, event.data.get()] {
+            push_cell(&mut self.rows, cell);
+            self.rows.push('\t');
+        }
+        push_cell(&mut self.rows, &fact);
+        self.rows.push('\n');
+        None
+    }
+
+    fn transaction(&mut self, position: &str) -> String {
+        let (rows, position) = (std::mem::take(&mut self.rows), literal(position));
+        let end = format!("update quorate_feed set position = {position};\ncommit;\n");
+        if rows.is_empty() {
+            return format!("begin;\n{end}");
+        }
+        format!("begin;\n{BEFORE_ROWS}{rows}{AFTER_ROWS}{end}")
+    }
 }
 
 #[derive(Serialize)]
-struct Fact {
-    time: Option<String>,
+struct Fact<'a> {
+    time: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    author: Option<String>,
-    changes: Value,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    unknown: Vec<String>,
+    author: Option<&'a str>,
+    changes: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    unknown: &'a [String],
 }
 
 fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
+/// Appends JSON, or a plain word, as a cell of `copy`. No text can then end its cell, its row or the data.
+///
 /// Replaces the character U+0000, which metadata can contain and PostgreSQL cannot store.
-fn without_nul(value: Value) -> Value {
-    let clean = |text: String| text.replace('\0', "\u{fffd}");
-    match value {
-        Value::String(text) => clean(text).into(),
-        Value::Array(items) => items.into_iter().map(without_nul).collect(),
-        Value::Object(fields) => {
-            let fields = fields.into_iter();
-            Value::Object(
-                fields
-                    .map(|(name, value)| (clean(name), without_nul(value)))
-                    .collect(),
-            )
-        }
-        other => other,
+fn push_cell(rows: &mut String, mut text: &str) {
+    let is_special = |byte| matches!(byte, b'\\' | b'\t' | b'\n' | b'\r');
+    while let Some(place) = text.bytes().position(is_special) {
+        rows.push_str(&text[..place]);
+        let (written, len) = match &text.as_bytes()[place..] {
+            // An escaped backslash is taken whole, because the text `u0000` can follow it.
+            [b'\\', b'\\', ..] => (r"\\\\", 2),
+            rest if rest.starts_with(br"\u0000") => ("\u{fffd}", 6),
+            [b'\\', ..] => (r"\\", 1),
+            // JSON has the others only as white space.
+            _ => (" ", 1),
+        };
+        rows.push_str(written);
+        text = &text[place + len..];
     }
+    rows.push_str(text);
 }

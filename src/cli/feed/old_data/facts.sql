@@ -3,4 +3,6 @@ select coalesce((
   select 'do update set fact = excluded.fact where quorate_events.fact is null and excluded.fact is not null'
   from pg_attribute where attrelid = 'quorate_events'::regclass and attname = 'fact'
     and has_column_privilege(attrelid, attnum, 'update') and has_table_privilege(attrelid, 'select')
-), 'do nothing') as on_conflict \gset
+), 'do nothing') as on_conflict, 'log_index, seq, event, data' || coalesce((
+  select ', fact' from pg_attribute where attrelid = 'quorate_events'::regclass and attname = 'fact'
+), '') as columns \gset
