@@ -46,7 +46,7 @@ class Results:
         """Returns the gap at the largest size, and the cells."""
         costs = [self.costs.get((row, size)) for size in self.sizes]
         small, large = costs[0], costs[-1]
-        cells = [row.job, row.state or "", row.interface, *(figure(cost.total) if cost else "failed" for cost in costs)]
+        cells = [row.job, row.state or "", row.interface, *(figure(cost.total) if cost else "-" for cost in costs)]
         cells += [figure(large.server) if large else "", figure(large.total / small.total) if small and large and small is not large else ""]
         for name in PEERS[row.interface]:
             if large and (peer := self.costs.get((Row(row.job, name, None), self.sizes[-1]))):
