@@ -221,6 +221,8 @@ impl Fate {
                 // No earlier attempt can have been applied, so a single attempt without a key cannot execute the write
                 // twice. If the caller chose the key, the key is kept, because an earlier request may have used it.
                 let full = is(&why, "idempotency_keys_full") && self.doubt.is_none();
+                // A repetition would begin the same work again, with no more time.
+                let is_too_long = is(&why, "read_timeout") && ask.is_report();
                 match (why.refusal(), &why.problem) {
                     (Some(_), _) => self.refusals += 1,
                     (None, Some(_)) => self.refusals = 0,
@@ -231,7 +233,8 @@ impl Fate {
                 if why.problem.is_some() || known.is_none() {
                     self.last = Some(why);
                 }
-                if self.refusals > 0 && self.refusals >= self.endpoints && self.doubt.is_none() {
+                let is_refused_by_all = self.refusals > 0 && self.refusals >= self.endpoints;
+                if is_too_long || (is_refused_by_all && self.doubt.is_none()) {
                     return Step::Over(Err(self.end(ask)));
                 }
                 match full && matches!(ask.key(), Some(Key::Made(_))) {

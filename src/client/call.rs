@@ -4,6 +4,9 @@
 //! node, which accepts connections but never answers. The search uses a cheap read, which may go to several nodes at once. The request
 //! itself always goes to one node at a time, so a write is never in progress twice.
 //!
+//! A report is not given up while its node works on it, because the next attempt would begin that work again. Its silence cannot show
+//! whether the node works or has failed, so a probe on another connection does.
+//!
 //! Random pauses separate the attempts. Their upper limit grows with each attempt.
 
 use std::time::{Duration, Instant};
@@ -16,7 +19,7 @@ use hyper::header::HeaderValue;
 use hyper::{Method, Request, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
-use tokio::time::timeout_at;
+use tokio::time::{sleep, sleep_until, timeout_at};
 
 use super::answer::{Answer, Error, OF_A_NODE, Read, Unavailable, Unknown, Written};
 use super::attempt::{Attempt, Fate, Step, judge};
@@ -25,7 +28,7 @@ use super::bare_digits;
 use super::client::{CALLS_MAX, Client, Options};
 use super::cluster::view_ask;
 use super::end_mark::{END_MARK, EndMark};
-use super::pool::{Content, Deadlines, Lost, SendError, url};
+use super::pool::{Content, Deadlines, Lost, SendError, silent, url};
 use super::request::{Ask, Place, Repeat};
 use super::token::TokenSource;
 
@@ -72,6 +75,7 @@ impl Client {
         self.meet(ask.place(), deadline).await;
         let mut earliest = Instant::now();
         let mut bare = None;
+        let is_report = ask.is_report();
         loop {
             let asked = bare.as_ref().or(keyless.as_ref()).unwrap_or(ask);
             let Some(address) = self.next(asked, &fate, earliest, deadline).await else {
@@ -81,7 +85,7 @@ impl Client {
             let until = match asked.repeat() {
                 // The request cannot be repeated after a timeout, so this attempt gets all the remaining time.
                 Repeat::Never => deadline,
-                _ if streams => deadline,
+                _ if streams || is_report => deadline,
                 Repeat::Read | Repeat::ById | Repeat::ByKey(_) => deadline.min(begun + share),
             };
             // Only another node is a reason to give up a response that is still arriving.
@@ -90,7 +94,11 @@ impl Client {
                 response: until,
                 arriving_body: if is_alone { deadline } else { until },
             };
-            let sent = self.send(&address, asked, deadlines, streams).await?;
+            let sent = if is_report && !is_alone {
+                Box::pin(self.send_while_ready(&address, asked, deadlines, streams, share)).await?
+            } else {
+                self.send(&address, asked, deadlines, streams).await?
+            };
             match &sent {
                 Ok(response) if contact(response) == Contact::Node => {
                     self.whom.seek_leader(&address, response.headers());
@@ -200,7 +208,7 @@ impl Client {
             return None;
         }
         if at > Instant::now() {
-            tokio::time::sleep_until(at.into()).await;
+            sleep_until(at.into()).await;
         }
         // Another call may have found a better node in the meantime.
         Some(self.whom.choose(ask.place()).0)
@@ -237,6 +245,38 @@ impl Client {
             }
             self.session.saw_response(&response);
             return Ok(Ok(response));
+        }
+    }
+
+    /// Sends a report as [`Client::send`] does, but gives it up once the node has passed no probe for the time `share`.
+    async fn send_while_ready(
+        &self,
+        address: &str,
+        ask: &Ask,
+        deadlines: Deadlines,
+        streams: bool,
+        share: Duration,
+    ) -> Result<Result<Response<Content>, Lost>, Error> {
+        let probe = Ask::get(match ask.place() {
+            Place::Leader => "/readyz?exclude=shared",
+            Place::Anywhere => "/readyz?exclude=leader",
+        });
+        let failure = async {
+            loop {
+                sleep(share / 2).await;
+                let until = Instant::now() + share / 2;
+                let request = probe.request(share / 2).expect("a request without a body");
+                let sent = self.pool.send(address, request, until).await;
+                // A proxy that refuses the probe says nothing against its node.
+                if !sent.is_ok_and(|response| !response.status().is_server_error()) {
+                    return sleep_until(until.into()).await;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            sent = self.send(address, ask, deadlines, streams) => sent,
+            () = failure => Ok(Err(silent(address).into())),
         }
     }
 
@@ -367,7 +407,7 @@ impl Client {
                         break;
                     }
                 }
-                () = tokio::time::sleep_until(patience.into()) => {}
+                () = sleep_until(patience.into()) => {}
             }
         }
         // The client waits for further responses only if no endpoint has answered yet. In that case, it waits until one

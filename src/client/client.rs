@@ -22,13 +22,13 @@ pub(super) const CALLS_MAX: usize = 64;
 /// Options of a client.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Time limit for all attempts of a call together. Even if this limit is longer, the client asks each node to
-    /// answer within at most 60 s.
+    /// Time limit for all attempts of a call together. A node grants a request at most its setting `timeout_max`, by
+    /// default 60 s.
     pub timeout: Duration,
     /// Time limit of the first attempt. The limit doubles after each attempt that timed out. Before the first attempt,
     /// the client looks for a responsive endpoint with a cheap read, unless the next endpoint answered recently. During
     /// this search, it asks one more endpoint whenever an eighth of this limit (at most 250 ms) has passed without an
-    /// answer.
+    /// answer. A report or a list of the ledger has no such limit, but is given up if its node passes no probe for this time.
     pub attempt: Duration,
     /// Upper limit of the random pause before the second attempt. The limit doubles for each further attempt.
     pub pause_first: Duration,

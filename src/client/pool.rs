@@ -486,7 +486,7 @@ fn broken(address: &str, why: &str) -> String {
     format!("the connection to {} broke: {why}", url(address))
 }
 
-fn silent(address: &str) -> SendError {
+pub(super) fn silent(address: &str) -> SendError {
     SendError::NoAnswer(format!(
         "the node at {} does not answer in time",
         url(address)

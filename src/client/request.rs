@@ -19,8 +19,8 @@ use super::pool::url;
 pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// Name of the query parameter for the read level.
 pub(super) const LEVEL: &str = "consistency";
-/// Maximum timeout that a node with default settings grants to a request.
-const SERVER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+/// No node grants a request a longer timeout, whatever its settings are.
+const SERVER_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 
 /// The read level, which determines how current the data of a read must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -280,6 +280,23 @@ impl Ask {
     /// Returns true if the request changes nothing.
     pub fn is_read(&self) -> bool {
         self.repeat == Repeat::Read
+    }
+
+    /// Returns true for a read whose work can grow with the books: a list or a report of the ledger, a read of the past, or a download.
+    pub(super) fn is_report(&self) -> bool {
+        if !self.is_read() {
+            return false;
+        }
+        let (path, query) = self.target.split_once('?').unwrap_or((&self.target, ""));
+        let mut segments = path.strip_prefix("/v1/").unwrap_or_default().split('/');
+        let is_long = match (segments.next(), segments.count()) {
+            // A single further segment names one object.
+            (Some("accounts" | "ledgers" | "transfers" | "transactions"), further) => further != 1,
+            (Some("log" | "periods"), further) => further > 0,
+            (first, _) => first == Some("backup"),
+        };
+        let is_past = |pair: &str| pair.starts_with("at=") || pair.starts_with("at_index=");
+        is_long || query.split('&').any(is_past)
     }
 
     /// Returns false for a watch, which would keep its turn for long, and for the renewal of a lease, which must not

@@ -547,6 +547,19 @@ class CommandLine(Rules, Case):
         client.transfer_each([{"id": f"{self.tid}{next(NUMBERS)}", **row} for _ in range(count)])
 
 
+class Forwarding(unittest.TestCase):
+    def test_a_follower_takes_a_report_from_a_frozen_leader_to_its_successor(self):
+        """The follower stays ready, so no client would leave it."""
+        cluster = self.enterContext(Cluster(3, env=with_elections()))
+        leader = cluster.leader()
+        follower = cluster.url(leader % 3 + 1)
+        wait_for("the follower", lambda: testbed.ask(follower, "GET", "/v1/ledgers"))
+        cluster.signal(leader, signal.SIGSTOP)
+        status, headers, body = send(follower, "GET", "/v1/ledgers")
+        self.assertEqual(status, 200, body)
+        self.assertNotEqual(headers["quorate-served-by"], str(leader))
+
+
 class Completeness(unittest.TestCase):
     def test_each_client_offers_each_operation_or_lists_it_as_left_out(self):
         python = "import quorate; print(*set(dir(quorate.Client)) & set(dir(quorate.AsyncClient)))"

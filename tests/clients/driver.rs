@@ -106,6 +106,10 @@ async fn execute(object: Option<Object>, call: Call) -> Result<Returned, Error> 
             let terms = TransactionTerms::new(text(0), posting);
             json!({ "created": client.post(&terms).await?.is_new() })
         }
+        (Some(Object::Client(client)), "trial_balance") => {
+            let found = client.trial_balance(text(0)).await?;
+            json!(found.map(|read| json!({ "balanced": read.balanced })))
+        }
         (Some(Object::Client(client)), "renew_lease") => {
             client.renew_lease(text(0).parse().expect("an id")).await?;
             Value::Null

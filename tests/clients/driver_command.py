@@ -62,6 +62,9 @@ class Client:
     def transfer_each(self, rows):
         self.run("transfer", "batch", "-", "--batch", "1", output="jsonl", text="".join(json.dumps(row) + "\n" for row in rows))
 
+    def trial_balance(self, ledger):
+        return json.loads(self.run("trial-balance", ledger))
+
     def watch(self, prefix):
         return Watch([*self.command, "-o", "jsonl", "kv", "watch", prefix])
 

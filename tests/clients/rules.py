@@ -20,6 +20,15 @@ def of_watch(request):
     return "kv-watch" in request.path
 
 
+def of_report(request):
+    return "trial-balance" in request.path
+
+
+def granted(request):
+    """Returns the seconds that the client gives the node."""
+    return int(request.headers["quorate-timeout"].removesuffix("ms")) / 1000
+
+
 def forward_to(node, request):
     answer = send(CLUSTER.url(node), request.command, request.path, request.body, dict(request.headers))
     request.was_forwarded = answer[1]["quorate-node"] != answer[1]["quorate-served-by"]
@@ -130,9 +139,6 @@ class Outcomes:
         self.assertEqual(len(slow.picked), 1)
 
     def test_a_node_gets_more_time_after_it_has_used_up_an_attempt(self):
-        def granted(request):
-            return int(request.headers["quorate-timeout"].removesuffix("ms")) / 1000
-
         def exhaust(request):
             request.server.ended.wait(granted(request))
             return BUSY
@@ -164,6 +170,53 @@ class Outcomes:
                 with self.fails(error):
                     self.connect(proxy).put(self.name, "v", **options)
                 self.assertEqual(["idempotency-key" in request.headers for request in proxy.picked], have_keys)
+
+
+class Reports:
+    def test_a_slow_report_is_asked_for_once_and_gets_the_whole_timeout(self):
+        def work(request):
+            # This is longer than the first attempt of any other request.
+            request.server.ended.wait(3)
+            return forward(request)
+
+        for count in (1, 2):
+            with self.subTest(endpoints=count):
+                proxies = [self.proxy(work, picks=of_report) for _ in range(count)]
+                self.assertTrue(self.connect(*proxies, timeout=100).trial_balance(self.name)["balanced"])
+                [request] = (request for proxy in proxies for request in proxy.picked)
+                self.assertGreater(granted(request), 80)
+
+    def test_a_node_that_fails_during_a_report_is_left(self):
+        def step(failure, probes, request):
+            if of_report(request) and not failed:
+                failed.append(request.server)
+                return hang(request)
+            if request.server not in failed:
+                return forward(request)
+            # The node passes its first probe, so a single one is not enough.
+            return failure(request) if next(probes) else forward(request)
+
+        for name, failure in {"frozen": hang, "not ready": lambda _: (503, NODE, b"")}.items():
+            with self.subTest(name):
+                failed, script = [], partial(step, failure, itertools.count())
+                proxies = [self.proxy(script, picks=any_request) for _ in "12"]
+                # The first node never answers, and the timeout is too long to wait for.
+                self.assertTrue(self.connect(*proxies, timeout=10 * PATIENCE).trial_balance(self.name)["balanced"])
+                self.assertEqual([sum(map(of_report, proxy.picked)) for proxy in proxies], [1, 1])
+
+    def test_a_report_that_has_used_up_the_time_of_the_node_is_not_begun_again(self):
+        proxy = self.proxy(problem(504, "read_timeout", retryable=True), forward, picks=of_report)
+        with self.fails("Unavailable", "read_timeout"):
+            self.connect(proxy).trial_balance(self.name)
+
+    def test_the_timeout_ends_a_report_at_a_node_that_stays_ready(self):
+        with self.fails("Unavailable"):
+            self.connect(*(self.proxy(hang, picks=of_report) for _ in "12"), timeout=1.5).trial_balance(self.name)
+
+    def test_the_read_of_one_key_is_repeated_even_if_the_endpoint_stays_ready(self):
+        """A load balancer can send the read to a frozen node, and a probe to another one."""
+        proxy = self.proxy(hang, forward, picks=lambda request: "/v1/kv/" in request.path)
+        self.assertIsNone(self.connect(proxy, timeout=10 * PATIENCE).get(self.name))
 
 
 class Leaders:
@@ -344,7 +397,7 @@ class Watches:
             watch.stop()
 
 
-class Rules(Outcomes, Leaders, Tokens, Sessions, Watches):
+class Rules(Outcomes, Reports, Leaders, Tokens, Sessions, Watches):
     """The rules for a client that makes one call at a time."""
 
 

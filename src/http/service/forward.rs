@@ -139,6 +139,22 @@ impl ClientService {
         is_led
     }
 
+    /// Waits until this node knows another leader than `leader`.
+    async fn successor_of(&self, leader: u64) {
+        loop {
+            tokio::time::sleep(PAUSE).await;
+            if self
+                .app
+                .raft
+                .standing()
+                .leader
+                .is_some_and(|(id, _)| id != leader)
+            {
+                return;
+            }
+        }
+    }
+
     /// Sends the request to the leader, and returns its response.
     async fn forward(
         &self,
@@ -150,7 +166,14 @@ impl ClientService {
         let (deadline, sent) = (deadline(call), Instant::now());
         let request = request(call, body, deadline);
         let sending = self.app.peers.send(&to, request, deadline, call.is_safe());
-        let response = sending.await;
+        let response = tokio::select! {
+            biased;
+            response = sending => response,
+            // A frozen leader would keep a read for its whole timeout, although its successor could answer.
+            () = self.successor_of(leader.0), if call.is_safe() => {
+                Err(Undelivered::Lost(SendError::NoAnswer("another node leads now".to_owned())))
+            }
+        };
         match &response {
             Ok(_) => self.app.raft.note_forwarded(Delivery::Answered),
             // The leader may have the request, and only be slow.

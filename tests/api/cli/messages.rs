@@ -249,7 +249,7 @@ fn the_first_attempt_gets_the_time_that_the_user_chooses() {
     run(async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let args = "kv get a --timeout 1h --attempt-timeout 10m".split(' ');
+        let args = "kv get a --timeout 3h --attempt-timeout 2h".split(' ');
         let mut command = program(&url).args(args).spawn().unwrap();
         let mut request = BufReader::new(listener.accept().await.unwrap().0).lines();
         let header = loop {
@@ -260,8 +260,8 @@ fn the_first_attempt_gets_the_time_that_the_user_chooses() {
         };
         command.kill().unwrap();
         command.wait().unwrap();
-        // No node grants more than a minute.
-        assert_eq!(header, "quorate-timeout: 60000ms");
+        // No node grants more than an hour.
+        assert_eq!(header, "quorate-timeout: 3600000ms");
     });
 }
 

@@ -24,6 +24,7 @@ from ._headers import Headers
 from ._http import Connection, Pool, encode
 from ._io import Io, NotSent, TimedOut
 from ._minor_units import drop_names, restore_names
+from ._patience import ask_while_ready
 from ._token import File, Token, plain_token_refusal
 from ._turns import CALLS_MAX
 
@@ -40,6 +41,10 @@ WITH_KEYS = re.compile(r"\w+ /v1/kv(/|$|-txn|-watch|-history)|GET /v1/leases/")
 SESSION = re.compile(r"v1\.(?P<cluster>[0-9a-f]{8})\.(?P<epoch>[0-9]+)\.(?P<index>[0-9]+)")
 # A watch would keep its turn for long, and a lease must not expire behind a burst.
 WITHOUT_TURN = re.compile(r"/v1/(feed|kv-watch|leases/[^/]+/renew)$")
+# The targets of reads whose work can grow with the books: lists and reports of the ledger, the past, and downloads.
+REPORT = re.compile(r"^/v1/((accounts|ledgers|transfers|transactions)($|\?|/[^/?]+/)|backup|log/|periods/)|[?&]at(_index)?=")
+# No node grants a request more seconds, whatever its settings are.
+NODE_TIMEOUT_MAX = 3600
 # The part of its timeout for which a call waits for its turn. A write that is sent at the last moment would end as unknown.
 WAITING_SHARE = 0.9
 # The client itself decides how a body is framed and encoded.
@@ -223,7 +228,7 @@ class Caller:
         if isinstance(body, dict):
             body, sent["content-type"] = ENCODER.encode(body).encode(), "application/json"
         needs_leader = not is_read or not (is_stream or query.get("consistency", self.level) == "follower")
-        return Request(method, path, sent, body, is_stream, needs_leader, is_raw, is_repeatable)
+        return Request(method, path, sent, body, is_stream, needs_leader, is_raw, is_repeatable, is_read and bool(REPORT.search(path)))
 
     async def _attempts(self, pool: Pool, request: Request, timeout: float, deadline: float) -> Answer:
         endpoints, fate = self._endpoints, Fate(request, len(self._endpoints.all))
@@ -231,7 +236,7 @@ class Caller:
         while (began := time.monotonic()) < deadline:
             url, token, asked_pause = endpoints.all[endpoint].url, self._token.header(), 0
             try:
-                status, headers, body, stream = await self._attempt(pool, request, endpoint, token, min(began + share, deadline), deadline)
+                status, headers, body, stream = await self._attempt(pool, request, endpoint, token, share, deadline)
             except OSError as error:
                 fate.broke(url, error)
                 endpoints.avoid(endpoint, time.monotonic() - began)
@@ -268,24 +273,28 @@ class Caller:
         raise fate.end()
 
     async def _attempt(
-        self, pool: Pool, request: Request, endpoint: int, token: str | None, until: float, deadline: float,
+        self, pool: Pool, request: Request, endpoint: int, token: str | None, share: float, deadline: float,
     ) -> tuple[int, Headers, bytes, Connection | None]:
         """Returns the status, the headers, and the body or the connection of a stream."""
-        chosen = self._endpoints.all[endpoint]
+        chosen, until = self._endpoints.all[endpoint], min(time.monotonic() + share, deadline)
         connection = pool.reuse(chosen.address) or await pool.connect(chosen.address, until)
         try:
-            # No further attempt can follow a request that is not repeatable.
-            until = until if request.is_repeatable else deadline
+            # No further attempt can follow a request that is not repeatable, and none should follow a report.
+            until = until if request.is_repeatable and not request.is_report else deadline
             limit = until - time.monotonic()
             if limit <= 0:
                 raise NotSent("timed out") from TimedOut()
             # The node gets less time, so that its answer arrives before the client gives up.
-            sent = {**request.headers, "quorate-timeout": f"{max(1, int(min(limit, 60) * 900))}ms"}
+            sent = {**request.headers, "quorate-timeout": f"{max(1, int(min(limit, NODE_TIMEOUT_MAX) * 900))}ms"}
             if token:
                 sent.setdefault("authorization", token)
             if session := self.session:
                 sent.setdefault("quorate-session", session)
-            await connection.ask(encode(request.method, request.target, chosen, sent, request.body), until)
+            encoded = encode(request.method, request.target, chosen, sent, request.body)
+            if request.is_report and len(self._endpoints.all) > 1:
+                await ask_while_ready(pool, connection, encoded, chosen, request.needs_leader, share, deadline)
+            else:
+                await connection.ask(encoded, until)
             status, headers = connection.answer.status, connection.answer.headers
             if request.is_stream and is_success_of_node(status, headers):
                 return status, headers, b"", connection

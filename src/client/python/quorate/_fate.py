@@ -26,6 +26,8 @@ class Request:
     #: The answer need not be JSON.
     is_raw: bool
     is_repeatable: bool
+    #: A read whose work can grow with the books.
+    is_report: bool
     #: The body as the call has written it, while `body` has the spelling of `drop_names`.
     named_body: bytes | None = None
 
@@ -68,6 +70,9 @@ class Fate:
             raise Unknown(f"{self._doubt}; then {self._why}", headers.get("idempotency-key"))
         elif not is_passing:
             raise to_refusal(problem)
+        elif problem["code"] == "read_timeout" and self._request.is_report:
+            # A repetition would begin the same work again, with no more time.
+            raise self.end()
         elif problem["code"] == "idempotency_keys_full" and not self._doubt and isinstance(headers.get("idempotency-key"), MadeKey):
             # No attempt can have been applied, so a single one without the key cannot execute the write twice.
             del headers["idempotency-key"]

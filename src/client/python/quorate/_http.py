@@ -92,11 +92,14 @@ class Connection:
         self.stream, self.address, self.answer = stream, address, Parser()
         self.idle_since = 0.0
 
+    async def send(self, request: bytes, until: float) -> None:
+        self.answer.expect_answer()
+        await self.stream.send(request, until)
+
     async def ask(self, request: bytes, until: float) -> None:
         """Sends a request, and reads the head of its answer."""
         answer = self.answer
-        answer.expect_answer()
-        await self.stream.send(request, until)
+        await self.send(request, until)
         while not answer.status:
             answer.feed(await self.stream.receive(until))
 

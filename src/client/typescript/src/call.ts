@@ -5,6 +5,7 @@ import { EventParser } from "./events.js";
 import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
 import type { Json } from "./json.js";
 import { dropNames, restoreNames } from "./minor-units.js";
+import { Probes } from "./probes.js";
 import { type Token, plainTokenRefusal } from "./token.js";
 import { END_MARK, Limit, type Reply, TIMER_MAX, type Transport, withoutEndMark } from "./transport.js";
 import { Turns } from "./turns.js";
@@ -75,6 +76,10 @@ const OPTIONAL_FIELDS = "refunds, authors, dates, disputes";
 const WITH_KEYS = /^(\w+ \/v1\/kv(\/|$|-txn|-watch|-history)|GET \/v1\/leases\/)/;
 /** A watch would keep its turn for long, and a lease must not expire behind a burst. */
 const WITHOUT_TURN = /^\/v1\/(feed|kv-watch|leases\/[^/]+\/renew)$/;
+/** The targets of reads whose work can grow with the books: lists and reports of the ledger, the past, and downloads. */
+const REPORT = /^\/v1\/((accounts|ledgers|transfers|transactions)($|\?|\/[^/?]+\/)|backup|log\/|periods\/)|[?&]at(_index)?=/;
+/** No node grants a request more milliseconds, whatever its settings are. */
+const NODE_TIMEOUT_MAX = 3_600_000;
 /** The part of its timeout for which a call waits for its turn. A write that is sent at the last moment would end as unknown. */
 const WAITING_SHARE = 0.9;
 /** The client itself decides how a body is framed and encoded. */
@@ -257,7 +262,8 @@ export class Caller {
     if (isJson) sent["content-type"] = "application/json";
     const isStream = sent.accept === "text/event-stream";
     const needsLeader = !isRead || !(isStream || (query?.consistency ?? this.level) === "follower");
-    return { method, target, headers: sent, body: isJson ? JSON.stringify(body) : body, isStream, needsLeader, isRaw, isRepeatable };
+    const isReport = isRead && REPORT.test(target);
+    return { method, target, headers: sent, body: isJson ? JSON.stringify(body) : body, isStream, needsLeader, isRaw, isRepeatable, isReport };
   }
 
   async #attempts(request: Request, timeout: number, deadline: number, signal?: AbortSignal): Promise<Answer> {
@@ -270,7 +276,7 @@ export class Caller {
       signal?.throwIfAborted();
       const url = endpoints.all[endpoint]!;
       const token = this.#token(false);
-      const received = await this.#attempt(request, url, token, Math.min(began + share, deadline), deadline, fate, signal);
+      const received = await this.#attempt(request, url, token, share, deadline, fate, signal);
       let pause = Math.random() * pauseMax;
       if (received) {
         const { reply, content, limit } = received;
@@ -308,27 +314,31 @@ export class Caller {
 
   /** Without an answer, it adds the failure to `fate` and returns undefined. */
   async #attempt(
-    request: Request, url: URL, token: string | undefined, until: number, deadline: number, fate: Fate, signal?: AbortSignal,
+    request: Request, url: URL, token: string | undefined, share: number, deadline: number, fate: Fate, signal?: AbortSignal,
   ): Promise<Received | undefined> {
-    const { method, target, body, isRepeatable } = request;
+    const { method, target, body, isRepeatable, isReport } = request;
     const now = performance.now();
-    // No further attempt can follow a request that is not repeatable, once it is sent.
-    const time = (isRepeatable ? until : deadline) - now;
+    const until = Math.min(now + share, deadline);
+    // No further attempt can follow a request that is not repeatable, once it is sent, and none should follow a report.
+    const isLast = !isRepeatable || isReport;
+    const time = (isLast ? deadline : until) - now;
     // Unlike a spread, this loop leaves out the symbol that marks a key, which `fetch` refuses.
     const headers: Record<string, string> = {};
     for (const name in request.headers) headers[name] = request.headers[name]!;
     // The node gets less time, so that its answer arrives before the client gives up.
-    headers["quorate-timeout"] = `${Math.max(1, Math.floor(Math.min(time, 60_000) * 0.9))}ms`;
+    headers["quorate-timeout"] = `${Math.max(1, Math.floor(Math.min(time, NODE_TIMEOUT_MAX) * 0.9))}ms`;
     if (token) headers.authorization ??= token;
     if (this.session) headers["quorate-session"] ??= this.session;
     const exchange = this.#transport(url, { method, target, headers, body });
     const limit = new Limit(exchange, signal);
-    if (isRepeatable) limit.set(time);
-    else limit.set(until - now, () => (exchange.mayBeSent() ? limit.set(deadline - performance.now()) : limit.end()));
+    if (isLast) limit.set(until - now, () => (exchange.mayBeSent() ? limit.set(deadline - performance.now()) : limit.end()));
+    else limit.set(time);
+    const probes = isReport && this.#endpoints.all.length > 1 ? new Probes(this.#transport, url, request.needsLeader, share, limit.end) : undefined;
     try {
       const reply = await exchange.reply;
       if (request.isStream && isSuccessOfNode(reply)) return { reply, content: new Uint8Array(), limit };
       const content = await reply.content(() => {
+        probes?.postpone();
         // Only another node is a reason to give up an answer that is still arriving.
         if (this.#endpoints.all.length === 1) limit.set(Math.min(time, deadline - performance.now()));
       });
@@ -340,6 +350,8 @@ export class Caller {
       const failure = `${url.origin}: ${limit.hasEnded ? "no answer in time" : (error as Error).message}`;
       fate.broke(failure, { isTimeout: limit.hasEnded, mayBeSent: exchange.mayBeSent() });
       return undefined;
+    } finally {
+      probes?.stop();
     }
   }
 

@@ -14,6 +14,8 @@ export interface Request extends Message {
   /** The answer need not be JSON. */
   isRaw: boolean;
   isRepeatable: boolean;
+  /** A read whose work can grow with the books. */
+  isReport: boolean;
   /** The body as the call has written it, while `body` has the spelling of `dropNames`. */
   namedBody?: string;
 }
@@ -50,6 +52,9 @@ export class Fate {
     } else if (!isPassing) {
       // An earlier attempt may still be on its way, and succeed in a later state.
       throw this.#doubt && !problem.final ? new Unknown(`${this.#doubt}; then ${this.#why}`, headers["idempotency-key"]) : toRefusal(problem);
+    } else if (problem.code === "read_timeout" && this.request.isReport) {
+      // A repetition would begin the same work again, with no more time.
+      throw this.end();
     } else if (problem.code === "idempotency_keys_full" && !this.#doubt && HAS_MADE_KEY in headers) {
       // No attempt can have been applied, so a single one without the key cannot execute the write twice.
       delete headers["idempotency-key"];
