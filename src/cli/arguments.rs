@@ -93,11 +93,6 @@ fn named_posting(reference: &str) -> Option<(&str, &str)> {
     id::is_valid(transaction).then_some((transaction, name?))
 }
 
-/// Returns the id of the transaction in a reference such as `paid/books`, `paid/2` or `paid`.
-pub fn transaction_of(reference: &str) -> &str {
-    reference.split_once('/').map_or(reference, |(id, _)| id)
-}
-
 /// Parses a duration above zero.
 pub fn duration(text: &str) -> Result<Duration, String> {
     parse_duration(text)

@@ -29,10 +29,10 @@ mod send;
 
 pub use batch::Import;
 pub use books::{ACCOUNTS, CREDIT, DEBIT, ImportBooks, LEDGERS, TRANSFERS};
-pub use cluster::{Pages, each, whole_list};
+pub use cluster::{Pages, whole_list};
 pub use journal::{ImportJournal, name_of};
 pub use meter::Meter;
 pub use new_accounts::CreateAll;
-pub use posted::{Gap, Posted, Sources, Transactions, set_date};
+pub use posted::{Posted, check_whole, date_of, set_date};
 pub use scratch::DiskMap;
 pub use selection::Selection;

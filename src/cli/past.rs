@@ -1,14 +1,10 @@
-//! The options `--at`, `--from`, `--to`, `--by` and `--time-zone`, the closed days of a ledger, and the dates of transfers.
-
-use std::collections::BTreeMap;
+//! The options `--at`, `--from`, `--to`, `--by` and `--time-zone`, and the closed days of a ledger.
 
 use clap::{Args, ValueEnum};
-use quorate_client::api::transfers::TransferBody;
 use quorate_client::books::LedgerClose;
 use quorate_client::ledgers::path;
 use quorate_client::{Ask, Error};
 use quorate_machine::bound;
-use quorate_machine::calendar::parse_time;
 use quorate_machine::day::Day;
 use quorate_machine::zone::Zone;
 
@@ -112,13 +108,6 @@ impl ZoneOption {
     pub fn of(self, ask: Ask) -> Ask {
         ask.param("time_zone", self.time_zone.map(Zone::name))
     }
-
-    /// Returns the time zone of the dates in a ledger with these `closed` days, as a node chooses it.
-    fn of_dates(self, closed: Option<ClosedDays>) -> Zone {
-        self.time_zone
-            .or(closed.map(|closed| closed.zone))
-            .unwrap_or_default()
-    }
 }
 
 /// Reads the time zone and the last close of `ledger`. Returns `None` if the nodes refuse the request.
@@ -145,7 +134,6 @@ pub async fn has_time_zone(global: &Global, ledger: &str) -> Result<bool> {
 pub struct ClosedDays {
     /// The first open day.
     pub before: Day,
-    pub zone: Zone,
     /// Set once their sums are stored.
     pub is_complete: bool,
 }
@@ -156,51 +144,10 @@ impl ClosedDays {
         let Some(close) = read_close(global, ledger).await? else {
             return Ok(None);
         };
-        let zone = Zone::parse(&close.time_zone).ok_or_else(|| {
-            Failure::refused(format!(
-                "{ledger} has the time zone {}, which needs a newer program",
-                close.time_zone
-            ))
-        })?;
         let before = close.before.as_deref().and_then(Day::parse);
         Ok(before.map(|before| ClosedDays {
             before,
-            zone,
             is_complete: close.complete,
         }))
-    }
-}
-
-/// The closed days of some ledgers, and the time zone that the user has named.
-#[derive(Default)]
-pub struct Calendars {
-    zone: ZoneOption,
-    closes: BTreeMap<String, ClosedDays>,
-}
-
-impl Calendars {
-    /// Reads the closed days of these `ledgers`.
-    pub async fn read(global: &Global, zone: ZoneOption, ledgers: &[&str]) -> Result<Calendars> {
-        let mut closes = BTreeMap::new();
-        for &id in ledgers {
-            if let Some(closed) = ClosedDays::read(global, id).await? {
-                closes.insert(id.to_owned(), closed);
-            }
-        }
-        Ok(Calendars { zone, closes })
-    }
-
-    /// Returns the date of a transfer from a list with `Prefer: dates`. A node gives none if the metadata is in a missing period
-    /// file. Such a transfer counts on its day of posting.
-    pub fn date_of(&self, transfer: &TransferBody) -> Day {
-        let given = transfer.date.as_deref().and_then(Day::parse);
-        given.unwrap_or_else(|| {
-            let zone = self.zone.of_dates(self.close_of(transfer));
-            zone.date_of("", parse_time(&transfer.created_at).unwrap_or_default())
-        })
-    }
-
-    fn close_of(&self, transfer: &TransferBody) -> Option<ClosedDays> {
-        self.closes.get(transfer.ledger.as_deref()?).copied()
     }
 }

@@ -63,6 +63,11 @@ pub fn posting(id: &str, number: usize) -> String {
     posting
 }
 
+/// Returns the id of the transaction in the id of a transfer, or in a reference such as `paid/books`.
+pub fn transaction_of(reference: &str) -> &str {
+    reference.split_once('/').map_or(reference, |(id, _)| id)
+}
+
 /// Returns true if the transfer id `id` was made by [`posting`]. Clients cannot choose such an id.
 #[inline]
 pub fn is_posting(id: &str) -> bool {

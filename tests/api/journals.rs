@@ -399,10 +399,12 @@ fn import_and_export_work_without_a_period_file() {
         let wanted = " * Opening balances\n    ; quorate-opening: usd\n    \
             a  -0.05 USD\n    assets:bank  -7.00 USD\n    b  0.05 USD\n    expenses:food  7.00 USD\n";
         assert!(ran.out.ends_with(wanted) && ran.err.is_empty(), "{ran:?}");
-        for period in ["", "--to 2020-01-01", "--from 2026-01-03"] {
+        let ran = expect(&url, 0, "journal export --to 2020-01-01").await;
+        assert_eq!(ran.out.lines().count(), 1, "{ran:?}");
+        for period in ["", "--to 2026-01-04", "--from 2026-01-03"] {
             let ran = expect(&url, 1, format!("journal export {period}").trim()).await;
             assert!(
-                ran.out.is_empty() && ran.err.contains("lacks period files"),
+                ran.out.is_empty() && ran.err.contains("period file"),
                 "{ran:?}"
             );
         }

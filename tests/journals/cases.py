@@ -5,11 +5,13 @@ usage: cases.py FOLDER BEANCOUNT [TEST...]    (files are written to FOLDER; BEAN
 
 import collections
 import csv
+import http.server
 import io
 import json
 import os
 import pathlib
 import sys
+import threading
 import unittest
 from decimal import Decimal
 
@@ -334,6 +336,41 @@ class Cases(unittest.TestCase):
         self.assertIn("count twice", post(hledger(months[0]), "--commodity", "EUR=SEK", code=4).stderr)
         self.assertEqual(created(hledger(months[0]), "--commodity", "EUR=SEK", "--edited", "add"), 1)
         run(QUORATE, "journal", "export", "--ledger", "EUR", code=3)
+
+    def test_a_period_after_a_close_has_the_accounts_and_the_transfers_that_came_later(self):
+        create("USD", "ann", "shop")
+        batch("transfer", [transfer("january", "ann", "shop", {"date": "2025-01-05"})])
+        run(QUORATE, "ledger", "close", "usd", "--before", "2025-02-01", "--time-zone", "UTC")
+        batch("account", [{"id": "new", "ledger": "usd"}])
+        batch("transfer", [transfer("february", "shop", "new", {"date": "2025-02-05"})])
+        for ledgers in ([], ["--ledger", "usd"]):
+            self.assertEqual(sums(hledger(export("--from", "2025-02-01", *ledgers).stdout)), {"ann@USD": -5, "new@USD": 5})
+
+    def test_a_transfer_that_moves_into_the_period_during_an_export_counts_once(self):
+        create("USD", "ann", "shop")
+        batch("transfer", [transfer("t", "ann", "shop", {"date": "2025-01-05"})])
+        url = ENVIRONMENT["QUORATE_ENDPOINTS"]
+
+        class Relay(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                # The opening balances have been read by now.
+                if self.path.startswith("/v1/transactions"):
+                    testbed.ask(url, "PATCH", "/v1/transfers/t", {"metadata": {"date": "2025-02-05"}})
+                status, headers, body = testbed.send(url, "GET", self.path, headers=dict(self.headers))
+                self.send_response_only(status)
+                for name, value in headers.items():
+                    if name.lower() != "transfer-encoding":
+                        self.send_header(name, value)
+                self.send_header("connection", "close")
+                self.end_headers()
+                self.wfile.write(body)
+
+        with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as relay:
+            threading.Thread(target=relay.serve_forever, daemon=True).start()
+            journal = export("--from", "2025-02-01", "--endpoint", f"http://127.0.0.1:{relay.server_port}").stdout
+            relay.shutdown()
+        self.assertEqual(testbed.ask(url, "GET", "/v1/transfers/t")["date"], "2025-02-05")
+        self.assertEqual(sums(hledger(journal)), {"ann@USD": -5, "shop@USD": 5})
 
     def test_memory_does_not_grow_with_the_stored_transfers(self):
         def date(number):

@@ -20,7 +20,9 @@ use serde_json::json;
 
 use crate::cli::Global;
 use crate::cli::format::{decode, record_lines, tell};
-use crate::cli::import::{ACCOUNTS, CREDIT, DEBIT, LEDGERS, Meter, Pages, TRANSFERS, whole_list};
+use crate::cli::import::{
+    ACCOUNTS, CREDIT, DEBIT, LEDGERS, Meter, Pages, TRANSFERS, check_whole, whole_list,
+};
 use crate::cli::new_file::NewFile;
 use crate::cli::output::{Exit, Failure, Result, at, note};
 use crate::cli::past::read_close;
@@ -186,10 +188,13 @@ async fn write_transfers(
                 continue;
             }
             for posting in &transaction.postings {
+                check_whole(posting)?;
                 let scale = posting.ledger.as_deref().and_then(|id| scales.get(id));
-                let is_whole = posting.metadata.is_some() && posting.archived.is_none();
-                let scale = scale.filter(|_| is_whole).ok_or_else(|| {
-                    Failure::refused(format!("{} is in a period file that the node lacks: `quorate period list` names it", posting.id))
+                let scale = scale.ok_or_else(|| {
+                    Failure::refused(format!(
+                        "{} has no ledger that the token may read",
+                        posting.id
+                    ))
                 })?;
                 totals.add(posting);
                 let id = (transaction.postings.len() > 1).then_some(&*transaction.id);

@@ -42,16 +42,21 @@ pub async fn each<T: DeserializeOwned>(
 }
 
 /// The pages of a list.
-pub struct Pages<'t> {
-    target: &'t str,
+pub struct Pages {
+    ask: Ask,
     cursor: Option<String>,
     is_done: bool,
 }
 
-impl Pages<'_> {
-    pub fn of(target: &str) -> Pages<'_> {
+impl Pages {
+    pub fn of(target: &str) -> Pages {
+        Pages::asked_by(Ask::read(target, Level::Leader))
+    }
+
+    /// `ask` has neither a limit nor a cursor.
+    pub fn asked_by(ask: Ask) -> Pages {
         Pages {
-            target,
+            ask: ask.param("limit", Some(&GROUP_LEN_MAX.to_string())),
             cursor: None,
             is_done: false,
         }
@@ -66,13 +71,8 @@ impl Pages<'_> {
         if self.is_done {
             return Ok(None);
         }
-        let target = self.target;
-        let ask = Ask::read(target, Level::Leader)
-            .param("limit", Some(&GROUP_LEN_MAX.to_string()))
-            .param("cursor", self.cursor.as_deref());
-        let answer = global.ask_of(client, &ask).await?;
-        let page: Result<Page<T>, _> = serde_json::from_slice(&answer.body);
-        let page = page.map_err(|error| Failure::refused(format!("the list {target}: {error}")))?;
+        let ask = self.ask.clone().param("cursor", self.cursor.as_deref());
+        let page: Page<T> = decode(&global.ask_of(client, &ask).await?)?;
         self.cursor.clone_from(&page.next_cursor);
         self.is_done = self.cursor.is_none();
         Ok(Some(page))

@@ -39,7 +39,7 @@ use super::send::{CREATED_AT_ONCE, Results};
 use crate::cli::Global;
 use crate::cli::format::{Column, optional, tabulate};
 use crate::cli::output::{Exit, Failure, Result, note};
-use crate::cli::past::{ClosedDays, ZoneOption};
+use crate::cli::past::ClosedDays;
 
 /// Maximum number of edited transactions that a message lists.
 const LISTED_MAX: usize = 20;
@@ -330,7 +330,7 @@ impl ImportJournal {
                 contents.extent,
                 &self.selection,
             )?;
-            let mut lists = Transactions::open(global, &sources, ZoneOption::default()).await?;
+            let mut lists = Transactions::open(global, &sources).await?;
             while let Some(posted) = lists.next().await? {
                 if posted.index() <= index && known.is_other(&posted)? {
                     edits.compare(posted.chain())?;

@@ -11,14 +11,15 @@ use quorate_client::ledgers::{Account, path};
 use quorate_client::{Ask, Error, Level, Page};
 use quorate_interchange::journal::{DATE, PREFIX, add_pair};
 use quorate_interchange::{Amount, Transfer};
+use quorate_machine::calendar::parse_time;
 use quorate_machine::day::Day;
-use quorate_machine::id;
+use quorate_machine::id::{self, transaction_of};
+use quorate_machine::zone::Zone;
 use serde::Deserialize;
 
 use super::cluster::GROUP_LEN_MAX;
 use crate::cli::Global;
 use crate::cli::output::{Failure, Result};
-use crate::cli::past::{Calendars, ZoneOption};
 
 /// The end of the id of a transaction that reverses an imported one.
 pub const REVERSED: &str = ".reversed";
@@ -119,18 +120,16 @@ impl Posted {
 
     /// Converts the whole transaction to the form that it has in a file, with the date of its first posting.
     pub fn chain(&self) -> Vec<Transfer> {
-        let date = Calendars::default().date_of(&self.transfers[0]);
+        let date = date_of(&self.transfers[0]);
         chain(self.id().to_owned(), date, &Vec::from_iter(&self.transfers))
     }
 
     /// Converts the transaction to one transaction of a file for each date of its postings. If there are several, each has the
     /// number of its first posting in its id.
-    pub fn chains_by_date(&self, calendars: &Calendars) -> Vec<Vec<Transfer>> {
+    pub fn chains_by_date(&self) -> Vec<Vec<Transfer>> {
         let mut days: BTreeMap<Day, Vec<&TransferBody>> = BTreeMap::new();
         for transfer in &self.transfers {
-            days.entry(calendars.date_of(transfer))
-                .or_default()
-                .push(transfer);
+            days.entry(date_of(transfer)).or_default().push(transfer);
         }
         let id_of = |first: &TransferBody| {
             if days.len() == 1 {
@@ -145,6 +144,25 @@ impl Posted {
             .map(|(date, postings)| chain(id_of(postings[0]), *date, postings))
             .collect()
     }
+}
+
+/// Returns the date of a listed transfer. A node gives none if the metadata is in a missing period file. Such a transfer counts on its
+/// day of posting.
+pub fn date_of(transfer: &TransferBody) -> Day {
+    let given = transfer.date.as_deref().and_then(Day::parse);
+    let posted_ns = || parse_time(&transfer.created_at).unwrap_or_default();
+    given.unwrap_or_else(|| Zone::default().date_of("", posted_ns()))
+}
+
+/// Fails if the node lacks a part of a listed transfer.
+pub fn check_whole(transfer: &TransferBody) -> Result {
+    if transfer.metadata.is_none() || transfer.archived.is_some() {
+        return Err(Failure::refused(format!(
+            "{} is in a period file that the node lacks: `quorate period list` names it",
+            transfer.id
+        )));
+    }
+    Ok(())
 }
 
 /// Converts `postings` to a transaction of a file, in which only the first row has metadata.
@@ -175,12 +193,6 @@ pub fn set_date(metadata: &mut BTreeMap<String, String>, date: &str) {
     }
 }
 
-/// Returns the id of the transaction that the transfer `id` belongs to.
-pub fn transaction_of(id: &str) -> &str {
-    id.split_once('/')
-        .map_or(id, |(transaction, _)| transaction)
-}
-
 /// A list of transfers that is being read.
 #[derive(Default)]
 struct List {
@@ -195,7 +207,6 @@ struct List {
 /// The transactions of some accounts, the newest first. Those that were posted after [`Transactions::open`] began can be incomplete.
 pub struct Transactions<'a> {
     global: &'a Global,
-    zone: ZoneOption,
     lists: Vec<List>,
     /// The position of the next transfer of each list, and the number of the list.
     heads: BinaryHeap<((u64, u32), usize)>,
@@ -206,19 +217,14 @@ pub struct Transactions<'a> {
 }
 
 impl<'a> Transactions<'a> {
-    /// Reads the first page of each list. The node dates the transfers in `zone`.
-    pub async fn open(
-        global: &'a Global,
-        sources: &Sources,
-        zone: ZoneOption,
-    ) -> Result<Transactions<'a>> {
+    /// Reads the first page of each list.
+    pub async fn open(global: &'a Global, sources: &Sources) -> Result<Transactions<'a>> {
         let list = |target| List {
             target,
             ..List::default()
         };
         let mut transactions = Transactions {
             global,
-            zone,
             lists: sources.targets().into_iter().map(list).collect(),
             heads: BinaryHeap::new(),
             reversed: HashSet::new(),
@@ -273,7 +279,7 @@ impl<'a> Transactions<'a> {
                 .param("limit", Some(&limit.to_string()))
                 .param("to", list.before.as_deref())
                 .param("cursor", list.cursor.as_deref());
-            match self.global.try_ask(&client, &self.zone.of(ask)).await {
+            match self.global.try_ask(&client, &ask).await {
                 Ok(answer) => {
                     let wrong =
                         |error| Failure::refused(format!("the list {}: {error}", list.target));

@@ -56,6 +56,14 @@ impl Selection {
         self.ledgers.is_empty() || self.ledgers.iter().any(|ledger| ledger == id)
     }
 
+    /// Returns the selected ledger, unless there are several.
+    pub fn only_ledger(&self) -> Option<&str> {
+        match &self.ledgers[..] {
+            [only] => Some(only),
+            _ => None,
+        }
+    }
+
     /// Returns true if no option limits the selection.
     pub fn has_all(&self) -> bool {
         self.from.is_none() && self.to.is_none() && self.ledgers.is_empty()

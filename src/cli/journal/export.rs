@@ -4,22 +4,18 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use quorate_client::accounts::AccountState;
-use quorate_client::api::sums::PrefixSums;
-use quorate_client::api::transfers::TransferBody;
-use quorate_client::ledgers::{Ledger, Sums, path};
-use quorate_client::{AsOf, Client};
+use quorate_client::api::transfers::TransactionBody;
+use quorate_client::ledgers::{Ledger, Sums};
+use quorate_client::{Ask, Level};
 use quorate_interchange::journal::{DATE, changes, field, is_day};
-use quorate_machine::day::Day;
+use quorate_machine::kinds::Status;
 
-use super::reversals::{Decided, Reversals};
+use super::reversals::Reversals;
 use super::writer::{Form, Writer, author_line};
 use crate::cli::Global;
-use crate::cli::format::decode;
-use crate::cli::import::{
-    DiskMap, Gap, Posted, Selection, Sources, Transactions, each, set_date, whole_list,
-};
+use crate::cli::import::{DiskMap, Pages, Posted, Selection, check_whole, set_date, whole_list};
 use crate::cli::output::{Failure, Result, is_lost, make_output_private, print, print_bytes};
-use crate::cli::past::{Calendars, ZoneOption};
+use crate::cli::past::ZoneOption;
 use crate::cli::unit::Unit;
 
 /// The first day that ledger accepts.
@@ -54,62 +50,36 @@ impl Export {
     /// Prints the journal. Prints nothing if a request fails.
     pub async fn run(self, global: &Global) -> Result {
         make_output_private()?;
-        let (client, selection) = (global.client()?, &self.selection);
         let (ledgers, _) = whole_list::<Ledger>(global, "/v1/ledgers").await?;
-        let scales = ledgers.iter().map(|ledger| (&*ledger.id, ledger.scale));
-        let scales: BTreeMap<_, _> = scales.collect();
-        selection.check(|id| scales.contains_key(id))?;
-        let selected = Vec::from_iter(scales.keys().copied().filter(|id| selection.has_ledger(id)));
-        let calendars = Calendars::read(global, self.zone, &selected).await?;
-        let mut writer = Writer::new(self.form);
-        let (mut sources, mut openings) = (Sources::default(), Openings::default());
-        let add = |state: AccountState| {
-            let account = &state.account;
-            if !selection.has_ledger(&account.ledger) {
-                return;
-            }
-            sources.add(account);
-            let scale = scales.get(&*account.ledger).copied();
-            // The ledger can be newer than the list of ledgers.
-            let scale = scale.unwrap_or_else(|| Unit::of_account(account).scale);
-            writer.add(&state, scale);
-            let sums = account.balance.sums;
-            if sums != Sums::default() {
-                let of_ledger = openings.0.entry(account.ledger.clone()).or_default();
-                of_ledger.insert(
-                    account.id.clone(),
-                    Opening {
-                        listed: sums,
-                        rest: sums,
-                    },
-                );
-            }
-        };
-        let index = each(global, "/v1/accounts", add).await?;
-        writer.name_accounts();
-        let mut spool = Spool::default();
-        let mut transactions = Transactions::open(global, &sources, self.zone).await?;
-        let mut entries = Entries {
+        let scales =
+            BTreeMap::from_iter(ledgers.into_iter().map(|ledger| (ledger.id, ledger.scale)));
+        self.selection.check(|id| scales.contains_key(id))?;
+        let mut journal = Journal {
             export: &self,
-            calendars: &calendars,
-            writer: &mut writer,
-            openings: &mut openings,
-            spool: &mut spool,
+            scales,
+            writer: Writer::new(self.form),
+            openings: BTreeMap::new(),
+            spool: Spool::default(),
         };
-        entries.read(&mut transactions, index).await?;
-        if let Some(gap) = &transactions.gap {
-            self.check_gap(global, &client, gap, &openings).await?;
+        let from = self
+            .selection
+            .from
+            .as_deref()
+            .filter(|_| self.author.is_none());
+        let index = match journal.read_accounts(global, from).await? {
+            Some(index) => index,
+            // Closed days show the accounts and the log index of their close, and the period can have later ones.
+            None => journal
+                .read_accounts(global, None)
+                .await?
+                .unwrap_or_default(),
+        };
+        journal.writer.name_accounts();
+        journal.read_transactions(global, index).await?;
+        if let Some(date) = from {
+            journal.write_openings(date.max(FIRST_DAY))?;
         }
-        if let Some(date) = selection.from.as_deref().filter(|_| self.author.is_none()) {
-            let date = date.max(FIRST_DAY);
-            for (ledger, accounts) in openings.0.iter().rev() {
-                let balances = balances(ledger, accounts)?;
-                if !balances.is_empty() {
-                    let entry = writer.opening(ledger, date, &balances)?;
-                    spool.add(date, entry)?;
-                }
-            }
-        }
+        let Journal { writer, spool, .. } = journal;
         print("; Exported from Quorate. Prices and balance assertions are not kept.\n");
         if let Some(date) = &spool.first_date {
             print(&writer.declarations(date));
@@ -122,31 +92,9 @@ impl Export {
         Ok(())
     }
 
-    /// Fails unless all transfers in the missing files have dates before the period. The sums of the node show that.
-    async fn check_gap(
-        &self,
-        global: &Global,
-        client: &Client,
-        gap: &Gap,
-        openings: &Openings,
-    ) -> Result {
-        let from = self.selection.from.clone();
-        let as_of = AsOf::DatedBefore(from.unwrap_or_else(|| Day::FIRST.to_string()));
-        for (ledger, accounts) in &openings.0 {
-            let ask = as_of.of(global.read(&path("ledgers", ledger, "/sums")));
-            let before = match global.try_ask(client, &self.zone.of(ask)).await {
-                Ok(answer) => Some(decode::<PrefixSums>(&answer)?.total.debits_posted),
-                Err(error) if error.code() == Some("history_archived") => None,
-                Err(error) => return Err(Failure::of(error, client)),
-            };
-            let debits = accounts.values().map(|opening| opening.rest.debits_posted);
-            if before != Some(debits.fold(0, u128::saturating_add)) {
-                return Err(Failure::refused(format!(
-                    "{gap}, so the journal would differ from the books of {ledger}: let --from begin after their dates, or restore the files (see `quorate period list`)"
-                )));
-            }
-        }
-        Ok(())
+    /// Returns the request for a list of the node, limited to the selected ledger if there is just one.
+    fn list(&self, target: &str) -> Ask {
+        Ask::read(target, Level::Leader).param("ledger", self.selection.only_ledger())
     }
 }
 
@@ -170,45 +118,97 @@ impl Spool {
     }
 }
 
-/// Divides the posted transactions into the entries of the journal and its opening balances.
-struct Entries<'a> {
+/// A journal while it is being read from the node.
+struct Journal<'a> {
     export: &'a Export,
-    calendars: &'a Calendars,
-    writer: &'a mut Writer,
-    openings: &'a mut Openings,
-    spool: &'a mut Spool,
+    /// By the id of the ledger.
+    scales: BTreeMap<String, u8>,
+    writer: Writer,
+    /// The sums before the period, by ledger and account.
+    openings: BTreeMap<String, Vec<(String, Sums)>>,
+    spool: Spool,
 }
 
-impl Entries<'_> {
-    /// Reads all `transactions`. The journal shows the state at the log index `index`.
-    async fn read(&mut self, transactions: &mut Transactions<'_>, index: u64) -> Result {
-        let mut reversals = Reversals::default();
-        while let Some(posted) = transactions.next().await? {
-            if posted.index() > index {
-                self.openings.subtract(&posted, |_| true);
-            } else {
-                self.add(reversals.add(posted, self.calendars))?;
+impl Journal<'_> {
+    /// Reads the accounts, and their opening balances if the period has a first day `from`. Returns the log index of the list, unless it
+    /// can be that of a close.
+    async fn read_accounts(&mut self, global: &Global, from: Option<&str>) -> Result<Option<u64>> {
+        let (client, export) = (global.client()?, self.export);
+        let mut ask = export.list("/v1/accounts");
+        if from.is_some() {
+            ask = export.zone.of(ask.bounds(&[("at", from)], true));
+        }
+        let (mut pages, mut index, mut is_present) = (Pages::asked_by(ask), None, from.is_none());
+        while let Some(page) = pages.next::<AccountState>(global, &client).await? {
+            index.get_or_insert(page.index);
+            for state in page.data {
+                is_present |= state.is_final == Some(false);
+                if !export.selection.has_ledger(&state.ledger) {
+                    continue;
+                }
+                // The ledger can be newer than the list of ledgers.
+                let scale = self.scales.get(&state.ledger).copied();
+                let scale = scale.unwrap_or_else(|| Unit::of_account(&state.account).scale);
+                self.writer.add(&state, scale);
+                let account = state.account;
+                if from.is_some() && account.balance.sums != Sums::default() {
+                    let of_ledger = self.openings.entry(account.ledger).or_default();
+                    of_ledger.push((account.id, account.balance.sums));
+                }
             }
         }
-        self.add(reversals.finish())
+        Ok(index.filter(|_| is_present))
     }
 
-    fn add(&mut self, decided: Decided) -> Result {
-        let (selection, calendars) = (&self.export.selection, self.calendars);
-        let is_early = |date: Day| selection.is_early(&date.to_string());
-        match decided {
-            Decided::Shown(transactions) => {
-                for posted in &transactions {
-                    self.openings
-                        .subtract(posted, |transfer| !is_early(calendars.date_of(transfer)));
-                    self.write(posted)?;
+    /// Reads the transactions with a posting in the period, as they were at the log `index`. In a later state, a transfer whose date has
+    /// changed could count both here and in the opening balances.
+    async fn read_transactions(&mut self, global: &Global, index: u64) -> Result {
+        let (client, export) = (global.client()?, self.export);
+        let (selection, posted) = (&export.selection, Status::Posted.name());
+        let days = [
+            ("from", selection.from.as_deref()),
+            ("to", selection.to.as_deref()),
+        ];
+        let ask = export
+            .list("/v1/transactions?sort=-created_at")
+            .param("status", Some(posted))
+            .param("at_index", Some(&index.to_string()))
+            .bounds(&days, false);
+        let (mut pages, mut reversals) =
+            (Pages::asked_by(export.zone.of(ask)), Reversals::default());
+        while let Some(page) = pages.next::<TransactionBody>(global, &client).await? {
+            for TransactionBody {
+                postings: mut transfers,
+                ..
+            } in page.data
+            {
+                transfers.retain(|transfer| {
+                    let ledger = transfer.ledger.as_deref();
+                    transfer.status == posted && ledger.is_some_and(|id| selection.has_ledger(id))
+                });
+                transfers.iter().try_for_each(check_whole)?;
+                if !transfers.is_empty() {
+                    let shown = reversals.add(Posted {
+                        transfers,
+                        is_cancelled: false,
+                    });
+                    shown.iter().try_for_each(|posted| self.write(posted))?;
                 }
             }
-            Decided::Cancelled(pair) => {
-                for posted in &pair {
-                    self.openings
-                        .subtract(posted, |transfer| !is_early(calendars.date_of(transfer)));
-                }
+        }
+        reversals
+            .finish()
+            .iter()
+            .try_for_each(|posted| self.write(posted))
+    }
+
+    /// Writes the opening balances of each ledger as an entry with this `date`.
+    fn write_openings(&mut self, date: &str) -> Result {
+        for (ledger, accounts) in self.openings.iter().rev() {
+            let balances = balances(ledger, accounts)?;
+            if !balances.is_empty() {
+                let entry = self.writer.opening(ledger, date, &balances)?;
+                self.spool.add(date, entry)?;
             }
         }
         Ok(())
@@ -225,7 +225,7 @@ impl Entries<'_> {
             .iter()
             .filter_map(|transfer| transfer.metadata.as_ref()?.get(DATE));
         let has_odd_date = own_dates.any(|text| !is_day(text) || text.as_str() < FIRST_DAY);
-        for chain in posted.chains_by_date(self.calendars) {
+        for chain in posted.chains_by_date() {
             let changes = changes(&chain);
             if !self.export.selection.has(&chain) || changes.is_empty() {
                 continue;
@@ -246,58 +246,11 @@ impl Entries<'_> {
     }
 }
 
-/// The opening balances, by ledger and account. They are the present balances without the later transfers, because the earlier transfers
-/// may be in missing files.
-#[derive(Default)]
-struct Openings(BTreeMap<String, BTreeMap<String, Opening>>);
-
-struct Opening {
-    /// The sums in the list of accounts.
-    listed: Sums,
-    /// What is left of them.
-    rest: Sums,
-}
-
-impl Openings {
-    /// Takes the postings that `is_later` selects out of the balances. Sums only grow, so they show whether the list of accounts
-    /// included a transfer.
-    fn subtract(&mut self, posted: &Posted, is_later: impl Fn(&TransferBody) -> bool) {
-        for transfer in posted
-            .transfers
-            .iter()
-            .filter(|transfer| is_later(transfer))
-        {
-            let Some(accounts) = transfer.ledger.as_ref().and_then(|id| self.0.get_mut(id)) else {
-                continue;
-            };
-            // An archived transfer has no sums, and is older than the list.
-            let after = transfer.balances_after.unwrap_or_default();
-            if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.debit_account)
-                && after
-                    .debit
-                    .is_none_or(|sums| sums.debits_posted <= listed.debits_posted)
-            {
-                rest.debits_posted = rest.debits_posted.saturating_sub(transfer.amount);
-            }
-            if let Some(Opening { listed, rest }) = accounts.get_mut(&transfer.credit_account)
-                && after
-                    .credit
-                    .is_none_or(|sums| sums.credits_posted <= listed.credits_posted)
-            {
-                rest.credits_posted = rest.credits_posted.saturating_sub(transfer.amount);
-            }
-        }
-    }
-}
-
 /// Returns the opening balances of a ledger that are not zero.
-fn balances<'a>(
-    ledger: &str,
-    accounts: &'a BTreeMap<String, Opening>,
-) -> Result<BTreeMap<&'a str, i128>> {
+fn balances<'a>(ledger: &str, accounts: &'a [(String, Sums)]) -> Result<BTreeMap<&'a str, i128>> {
     let (mut balances, mut sum) = (BTreeMap::new(), 0i128);
-    for (id, Opening { rest, .. }) in accounts {
-        let balance = rest.credits_posted.checked_signed_diff(rest.debits_posted);
+    for (id, sums) in accounts {
+        let balance = sums.credits_posted.checked_signed_diff(sums.debits_posted);
         let balance = balance.ok_or_else(|| {
             Failure::refused(format!("the balance of {id} is too large for a journal"))
         })?;
@@ -308,7 +261,7 @@ fn balances<'a>(
     }
     if sum != 0 {
         let why = format!(
-            "the accounts of the ledger {ledger} changed while they were read: run the command again"
+            "the opening balances of {ledger} do not add up to zero: use a token that may read all its accounts"
         );
         return Err(Failure::refused(why));
     }

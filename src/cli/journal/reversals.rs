@@ -4,29 +4,22 @@ use std::collections::BTreeMap;
 
 use quorate_machine::day::Day;
 
-use crate::cli::import::Posted;
+use crate::cli::import::{Posted, date_of};
 use crate::cli::output::note;
-use crate::cli::past::Calendars;
 
-/// Reversals that wait for their transactions, by the ids of these. The lists begin with the newest transaction.
+/// Reversals that wait for their transactions, by the ids of these. The list begins with the newest transaction.
 #[derive(Default)]
 pub struct Reversals(BTreeMap<String, Posted>);
 
-/// Transactions whose place in an export is decided, the newest first.
-pub enum Decided {
-    Shown(Vec<Posted>),
-    Cancelled([Posted; 2]),
-}
-
 impl Reversals {
-    /// Takes the next older transaction.
-    pub fn add(&mut self, posted: Posted, calendars: &Calendars) -> Decided {
+    /// Takes the next older transaction. Returns those that the export shows now, the newest first.
+    pub fn add(&mut self, posted: Posted) -> Vec<Posted> {
         if let Some(id) = posted.reverses() {
             self.0.insert(id.to_owned(), posted);
-            return Decided::Shown(Vec::new());
+            return Vec::new();
         }
         let Some(reversal) = self.0.remove(posted.id()) else {
-            return Decided::Shown(vec![posted]);
+            return vec![posted];
         };
         if total(&reversal) != total(&posted) {
             note(&format!(
@@ -35,16 +28,16 @@ impl Reversals {
             ));
         }
         let pair = [reversal, posted];
-        if cancels_out(&pair, calendars) {
-            Decided::Cancelled(pair)
+        if cancels_out(&pair) {
+            Vec::new()
         } else {
-            Decided::Shown(pair.into())
+            pair.into()
         }
     }
 
-    /// Returns the reversals whose transactions the lists lack, such as those in missing period files.
-    pub fn finish(self) -> Decided {
-        Decided::Shown(self.0.into_values().collect())
+    /// Returns the reversals whose transactions the list lacks, such as those of another period.
+    pub fn finish(self) -> Vec<Posted> {
+        self.0.into_values().collect()
     }
 }
 
@@ -54,10 +47,10 @@ fn total(posted: &Posted) -> u128 {
 }
 
 /// Returns true if `pair` changes no balance on any day. The journal of a month must not depend on whether it is closed.
-fn cancels_out(pair: &[Posted; 2], calendars: &Calendars) -> bool {
+fn cancels_out(pair: &[Posted; 2]) -> bool {
     let mut changes: BTreeMap<(&str, Day), u128> = BTreeMap::new();
     for transfer in pair.iter().flat_map(|posted| &posted.transfers) {
-        let day = calendars.date_of(transfer);
+        let day = date_of(transfer);
         let debited = changes.entry((&transfer.debit_account, day)).or_default();
         *debited = debited.wrapping_sub(transfer.amount);
         let credited = changes.entry((&transfer.credit_account, day)).or_default();

@@ -6,10 +6,10 @@ use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits, NormalSide};
 use quorate_client::api::transfers::{LAST_COLUMNS, SkippedPosting, TransactionBody, TransferBody};
 use quorate_machine::decimal;
+use quorate_machine::id::transaction_of;
 use quorate_machine::kinds::Kind;
 use serde_json::json;
 
-use crate::cli::arguments::transaction_of;
 use crate::cli::format::{Cells, Column, cells_of, nonzero, optional, record_lines, seconds};
 use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;

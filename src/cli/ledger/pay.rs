@@ -11,6 +11,7 @@ use quorate_client::transactions::{
     BankFee, Fee, NewPosting, Remainder, Split, TransactionTerms, lose_ask,
 };
 use quorate_client::{Amount, Ask, Level, Quantity};
+use quorate_machine::id::transaction_of;
 use quorate_machine::{decimal, id};
 use serde::de::DeserializeOwned;
 
@@ -19,7 +20,7 @@ use super::layout;
 use super::show::{print_transaction, print_transfer};
 use crate::cli::Global;
 use crate::cli::amount::Number;
-use crate::cli::arguments::{check_once, checked_id, checked_reference, duration, transaction_of};
+use crate::cli::arguments::{check_once, checked_id, checked_reference, duration};
 use crate::cli::changes::pair;
 use crate::cli::format::decode;
 use crate::cli::output::{Failure, Result};

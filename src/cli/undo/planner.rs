@@ -16,13 +16,13 @@ use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_client::transactions::TransferQuery;
 use quorate_client::{Client, Error, Level};
 use quorate_machine::calendar::rfc3339;
+use quorate_machine::id::transaction_of;
 use quorate_machine::kinds::Kind;
 
 use super::incident::{Incident, UNDO_AUTHOR, UNDO_PREFIX, is_marked_for, undone_author};
 use super::payments::{Grouping, PostedTransaction};
 use super::plan::{Action, Mark, Reason, UndoPlan};
 use super::tree::{Reader, Steps, left_of};
-use crate::cli::arguments::transaction_of;
 
 /// The undo of an earlier transfer that takes a wrong refund back too.
 enum Cover {

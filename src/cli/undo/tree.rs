@@ -10,10 +10,10 @@ use std::rc::Rc;
 use quorate_client::api::transfers::TransferBody;
 use quorate_client::ledgers::path;
 use quorate_client::{Ask, Client, Error, Level};
+use quorate_machine::id::transaction_of;
 use serde::de::DeserializeOwned;
 
 use super::incident::undone_transaction;
-use crate::cli::arguments::transaction_of;
 
 /// Returns the minor units that a refund or a void of `transfer` can take.
 pub fn left_of(transfer: &TransferBody) -> u128 {

@@ -110,7 +110,7 @@ impl<'a> FixedData<'a> {
 
     /// Returns whether the transaction of the posting `id` is recorded.
     pub async fn is_recorded(self, id: &str) -> Result<bool> {
-        let transaction = id.split('/').next().unwrap_or(id).to_owned();
+        let transaction = quorate_machine::id::transaction_of(id).to_owned();
         let read =
             move |recordings: &Recordings<'_>| Ok(recordings.transfer(&transaction)?.is_some());
         self.read(Cost::Short, read).await

@@ -140,6 +140,14 @@ impl StepSearch {
     }
 }
 
+/// Returns whether `rows`, which are sorted, are all postings of the transaction `id`.
+fn is_whole(id: &str, rows: &[TransferRow]) -> bool {
+    let mut later = rows.iter().zip(1..).skip(1);
+    rows.first().is_some_and(|first| first.id == id)
+        && later.all(|(row, number)| row.refusal == 0 && row.id == id::posting(id, number))
+        && rows.last().is_some_and(|last| !last.linked)
+}
+
 /// Returns up to `limit` further transactions.
 fn read_page(
     reading: &Reading<'_>,
@@ -159,16 +167,20 @@ fn read_page(
             matches => matches?,
         };
         let is_short = matches.rows.len() < wanted;
-        for row in matches.rows {
-            let id = row.id.split('/').next().unwrap_or_default().to_owned();
+        let mut rest = matches.rows.into_iter().peekable();
+        while let Some(row) = rest.next() {
+            let (id, mut rows) = (id::transaction_of(&row.id).to_owned(), vec![row]);
+            rows.extend(std::iter::from_fn(|| {
+                rest.next_if(|row| id::transaction_of(&row.id) == id)
+            }));
             if page.transactions.last().is_some_and(|last| last.id == id) {
                 continue;
             }
-            let mut rows = if row.linked || id::is_posting(&row.id) {
-                postings(reading, &id)?
-            } else {
-                vec![row]
-            };
+            rows.sort_by_key(|row| row.position);
+            // Most filters match all postings, which spares a look-up by id for each.
+            if !is_whole(&id, &rows) {
+                rows = postings(reading, &id)?;
+            }
             count += rows.len();
             page.more = order.last(rows.iter().map(|row| row.position));
             let mut steps = match &mut search {

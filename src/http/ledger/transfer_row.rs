@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::day::Day;
-use quorate_machine::id::{named_transfer, posting};
+use quorate_machine::id::{named_transfer, posting, transaction_of};
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Intent, Note};
 use quorate_machine::zone::Zone;
@@ -158,10 +158,9 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
     let left = step.and_then(|step| step.left);
     let expires = step.filter(|step| left.is_some() && step.ends_ns != 0);
     let status = row.status().name();
-    let part_of = note.part_of.map(|number| {
-        let transaction = row.id.split('/').next().unwrap_or_default();
-        named_transfer(&posting(transaction, number)).to_owned()
-    });
+    let part_of = note
+        .part_of
+        .map(|number| named_transfer(&posting(transaction_of(&row.id), number)).to_owned());
     TransferBody {
         id: row.id,
         result: None,

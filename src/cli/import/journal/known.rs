@@ -5,16 +5,15 @@ use std::collections::BTreeMap;
 use quorate_client::transactions::TransferState;
 use quorate_interchange::Transfer;
 use quorate_interchange::journal::{self, ID, PREFIX, Transaction, field};
-use quorate_machine::id;
+use quorate_machine::id::{self, transaction_of};
 use serde::{Deserialize, Serialize};
 
 use super::edits::Versions;
 use crate::cli::Global;
 use crate::cli::import::cluster::{GROUP_LEN_MAX, find};
-use crate::cli::import::posted::{Gap, Posted, REVERSED, Sources, Transactions, transaction_of};
+use crate::cli::import::posted::{Gap, Posted, REVERSED, Sources, Transactions};
 use crate::cli::import::scratch::{DiskMap, Stored, Tape, chunks};
 use crate::cli::output::Result;
-use crate::cli::past::{Calendars, ZoneOption};
 
 /// The state of a transaction of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +67,7 @@ impl Known {
         index: u64,
         transactions: &Tape<Transaction>,
     ) -> Result {
-        let mut lists = Transactions::open(global, sources, ZoneOption::default()).await?;
+        let mut lists = Transactions::open(global, sources).await?;
         while let Some(posted) = lists.next().await? {
             let (id, original) = (posted.id(), posted.reverses().unwrap_or(posted.id()));
             if posted.is_cancelled && !self.has_reversal(original)? {
@@ -83,7 +82,7 @@ impl Known {
             if is_named && posted.index() <= index {
                 // If it has one date, the entry for that replaces the whole.
                 self.named_chains.put(id, posted.chain())?;
-                for chain in posted.chains_by_date(&Calendars::default()) {
+                for chain in posted.chains_by_date() {
                     self.named_chains.put(chain[0].id.clone(), chain)?;
                 }
             }
