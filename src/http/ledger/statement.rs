@@ -83,9 +83,15 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
         let (time_ns, day) = asked.filter.limits()[side];
         line(&account, kind, time_ns, day, frame.balances[side])
     });
-    let closing = StatementLine {
+    let own = account.clone();
+    // By date, the lines themselves add up the closing balance.
+    let closing = move |scan: &TransferScan| StatementLine {
         is_final: Some(end.is_final),
-        ..closing
+        balance: scan.date_place().map_or_else(
+            || closing.balance.clone(),
+            |place| balance_text(&own, place.balance),
+        ),
+        ..closing.clone()
     };
     let is_seen = visibility(&call.caller);
     let scan = move |reading: &Reading<'_>, _: &Shown| frame.scan(reading, is_seen.clone());
@@ -107,7 +113,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
                 let lines = transfers(reading, scan, &account, rows)?;
                 Ok(text(&lines, media))
             }),
-            end: text(&[closing], media),
+            end: Box::new(move |scan| text(&[closing(scan)], media)),
         };
         let list = List::begin(permit, scan).await?;
         return list.answer(layout, call.needs_length).await;
@@ -120,15 +126,7 @@ async fn show(app: &Shared, call: &ClientRequest) -> Result {
             Ok((transfers(reading, &mut scan, &account, rows)?, more))
         })?;
         if more.is_none() {
-            // A page of a statement by date has not added up the whole period before.
-            let balance = scan.date_place().map_or_else(
-                || closing.balance.clone(),
-                |place| balance_text(&account, place.balance),
-            );
-            lines.push(encode_row(&StatementLine {
-                balance,
-                ..closing.clone()
-            }));
+            lines.push(encode_row(&closing(&scan)));
         }
         Ok((
             lines,
@@ -217,13 +215,14 @@ fn spreadsheet_layout(
     account: AccountRow,
     columns: MetadataColumns,
     opening: StatementLine,
-    closing: StatementLine,
+    closing: impl Fn(&TransferScan) -> StatementLine + Send + Sync + 'static,
 ) -> Layout {
     let beginning = columns.header(&SPREADSHEET_COLUMNS) + &spreadsheet_text(&columns, [opening]);
+    let same = columns.clone();
     Layout {
         media: CSV,
         beginning,
-        end: spreadsheet_text(&columns, [closing]),
+        end: Box::new(move |scan| spreadsheet_text(&same, [closing(scan)])),
         lines: Box::new(move |reading, scan, rows| {
             let lines = transfers(reading, scan, &account, rows)?;
             Ok(spreadsheet_text(&columns, lines))

@@ -22,7 +22,7 @@ use crate::openapi::Operation;
 use crate::routes::Routes;
 
 /// Maximum number of groups in a response, at all depths together.
-const GROUPS_MAX: usize = 10_000;
+const GROUPS_MAX: u32 = 10_000;
 /// Maximum of the parameter `depth`. Common JSON parsers refuse much deeper answers.
 const DEPTH_MAX: usize = 16;
 
@@ -171,8 +171,8 @@ pub async fn add_up(
     let read = permit.ledger(Cost::Long, move |reading, shown| {
         let mut balances = cutoff.select(reading.balances(shown.index())?);
         let (prefix, mut tree) = (tree.prefix(), Tree::new(tree.prefix(), tree.depth));
-        balances.for_each(reading, &ledger.id, prefix, |id, limits, own| {
-            tree.add(id, limits.normal_side(), own)
+        let sums = balances.add_up(reading, &ledger.id, prefix, |id, limits| {
+            tree.add(id, limits.normal_side())
         })?;
         Ok(Summed {
             sums: PrefixSums {
@@ -180,7 +180,7 @@ pub async fn add_up(
                 asset: ledger.asset.clone(),
                 scale: ledger.scale,
                 is_final: past.map(|past| past.is_final),
-                total: tree.root.into_group(ledger.scale),
+                total: tree.root.into_group(&sums, ledger.scale),
             },
             ledger: ledger.clone(),
             codes: balances.into_codes(),
@@ -210,7 +210,7 @@ fn check_ledger_seen(reading: &Reading<'_>, prefixes: &[String], id: &str) -> Re
 pub struct Tree {
     root: Branch,
     depth: usize,
-    groups: usize,
+    groups: u32,
 }
 
 impl Tree {
@@ -234,25 +234,25 @@ impl Tree {
 
     fn new(prefix: &str, depth: usize) -> Tree {
         Tree {
-            root: Branch::new(prefix),
+            root: Branch::new(prefix, 0),
             depth,
             groups: 0,
         }
     }
 
-    /// Adds an account. The ids must come in order, so that only the last group can match.
-    fn add(&mut self, id: &str, side: NormalSide, balance: Balance) -> Result<()> {
+    /// Adds an account, and returns the number of its deepest group. The ids must come in order, so that only the last group can match.
+    fn add(&mut self, id: &str, side: NormalSide) -> Result<u32> {
         let mut branch = &mut self.root;
-        branch.add(side, balance);
+        branch.add(side);
         let start = branch.prefix.len();
         for (colon, _) in id[start..].match_indices(':').take(self.depth) {
             let (prefix, groups) = (&id[..=start + colon], &mut branch.groups);
             if groups.last().is_none_or(|last| last.prefix != prefix) {
-                groups.push(Branch::new(prefix));
                 self.groups += 1;
+                groups.push(Branch::new(prefix, self.groups));
             }
             branch = groups.last_mut().expect("it was found or added");
-            branch.add(side, balance);
+            branch.add(side);
         }
         if self.groups > GROUPS_MAX {
             let detail = format!(
@@ -260,7 +260,7 @@ impl Tree {
             );
             return Err(ApiError::invalid(Place::parameter("depth"), detail));
         }
-        Ok(())
+        Ok(branch.number)
     }
 }
 
@@ -270,43 +270,51 @@ struct Branch {
     accounts: u64,
     /// Number of these accounts whose normal side is debit.
     with_debit_side: u64,
-    balance: Balance,
+    /// Its place in the sums, which have only the accounts that are in none of its `groups`.
+    number: u32,
     groups: Vec<Branch>,
 }
 
 impl Branch {
-    fn new(prefix: &str) -> Branch {
+    fn new(prefix: &str, number: u32) -> Branch {
         Branch {
             prefix: prefix.to_owned(),
+            number,
             ..Branch::default()
         }
     }
 
-    fn add(&mut self, side: NormalSide, balance: Balance) {
-        // The sums cannot overflow, because they are at most the totals of the ledger.
-        self.balance.debits = self.balance.debits.saturating_add(balance.debits);
-        self.balance.credits = self.balance.credits.saturating_add(balance.credits);
+    fn add(&mut self, side: NormalSide) {
         self.accounts += 1;
         self.with_debit_side += u64::from(side == NormalSide::Debit);
     }
 
-    fn into_group(self, scale: u8) -> Group {
-        let Balance { debits, credits } = self.balance;
+    fn into_group(self, sums: &[Balance], scale: u8) -> Group {
+        let groups = Vec::from_iter(
+            self.groups
+                .into_iter()
+                .map(|branch| branch.into_group(sums, scale)),
+        );
+        let mut balance = sums.get(self.number as usize).copied().unwrap_or_default();
+        // The sums cannot overflow, because they are at most the totals of the ledger.
+        for group in &groups {
+            balance.debits += group.debits_posted;
+            balance.credits += group.credits_posted;
+        }
         let side = if self.accounts > 0 && self.with_debit_side == self.accounts {
             NormalSide::Debit
         } else {
             NormalSide::Credit
         };
-        let groups = self.groups.into_iter();
         Group {
             prefix: self.prefix,
             accounts: self.accounts,
-            debits_posted: debits,
-            credits_posted: credits,
+            debits_posted: balance.debits,
+            credits_posted: balance.credits,
             normal_side: side,
-            balance: net(side, self.balance, 0),
-            display: net(side, self.balance, scale),
-            groups: groups.map(|branch| branch.into_group(scale)).collect(),
+            balance: net(side, balance, 0),
+            display: net(side, balance, scale),
+            groups,
         }
     }
 }
@@ -358,8 +366,8 @@ mod tests {
 
     #[test]
     fn the_groups_of_all_depths_count_against_the_limit() {
-        let (mut tree, balance) = (Tree::new("s:", 2), Balance::default());
-        let mut add = |id: &str| tree.add(id, NormalSide::Credit, balance);
+        let mut tree = Tree::new("s:", 2);
+        let mut add = |id: &str| tree.add(id, NormalSide::Credit);
         for number in 0..GROUPS_MAX / 2 {
             assert!(add(&format!("s:{number:05}:a:b:c")).is_ok());
         }

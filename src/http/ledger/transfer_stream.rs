@@ -54,8 +54,8 @@ pub struct Layout {
     /// Text before the first transfer.
     pub beginning: String,
     pub lines: Box<Lines>,
-    /// Text after the last transfer.
-    pub end: String,
+    /// Returns the text after the last transfer.
+    pub end: Box<dyn Fn(&TransferScan) -> String + Send + Sync>,
 }
 
 impl Layout {
@@ -111,7 +111,7 @@ impl Layout {
             media,
             beginning,
             lines: Box::new(lines),
-            end: String::new(),
+            end: Box::new(|_| String::new()),
         }
     }
 }
@@ -174,7 +174,7 @@ impl List {
             .next(move |reading, scan, rows| (own.lines)(reading, scan, rows))
             .await?;
         if !self.has_more {
-            text += &layout.end;
+            text += &(layout.end)(&self.download.scan);
         }
         Ok(text)
     }

@@ -19,6 +19,7 @@ use super::memory::fixed_accounts::FixedAccounts;
 use super::memory::gaps::{Gaps, OpenPause};
 use super::memory::key_counts::KeyCounts;
 use super::memory::live::Live;
+use super::memory::read_ahead::ReadAhead;
 use super::options::Tuning;
 use super::stats::Counters;
 use crate::dir_lock::DirLock;
@@ -77,6 +78,8 @@ pub struct Core {
     pub names: Mutex<BoundedCache<u64>>,
     /// Immutable fields of the accounts that readers have asked for lately.
     pub fixed_accounts: Mutex<FixedAccounts>,
+    /// Past balances for the next pages of lists.
+    pub read_ahead: Mutex<ReadAhead>,
     /// Numbers of keys in the ranges that readers have counted lately.
     pub key_counts: Mutex<KeyCounts>,
     /// Log indexes of entries without ledger records.
@@ -137,6 +140,7 @@ impl Core {
             pair_gaps: Mutex::new(Gaps::new()),
             closes: Mutex::default(),
             fixed_accounts: Mutex::new(FixedAccounts::new(tuning.fixed_accounts_max)),
+            read_ahead: Mutex::default(),
             key_counts: Mutex::new(KeyCounts::new(seed)),
             written: Mutex::new(log_id),
             index: AtomicU64::new(log_id.map_or(0, |id| id.index)),

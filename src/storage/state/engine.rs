@@ -12,7 +12,7 @@
 //! 4. `Core::live`. A reader must not take it twice: a waiting writer would block the second read.
 //! 5. [`Core::applied`] or [`Core::names`].
 //! 6. Locks under which no other lock of the state is taken: `Root::engine`, [`Core::written`],
-//!    `Core::durable`, [`Core::fixed_accounts`], [`Core::key_counts`], [`Core::dir_lock`],
+//!    `Core::durable`, [`Core::fixed_accounts`], [`Core::read_ahead`], [`Core::key_counts`], [`Core::dir_lock`],
 //!    `Flusher::thread`, `Flusher::rested_at`, those of [`Catalog`] and [`Folders`], and `Db::alarm`, which any failed
 //!    access to the database can take.
 //!

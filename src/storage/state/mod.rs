@@ -19,6 +19,7 @@
 //!
 //! | module | content |
 //! |---|---|
+//! | `span` | the transfers that a report adds up |
 //! | `db` | RocksDB: tables, layout of rows and of the journal, checksums, and marks of damage |
 //! | `memory` | the live state: balances, recent transfers, caches and filters |
 //! | `options`, `stats`, `read_fault` | settings, statistics, and the errors of reads |
@@ -48,6 +49,7 @@ mod options;
 mod read;
 mod read_fault;
 pub mod scaled;
+mod span;
 mod stats;
 mod stubs;
 #[cfg(test)]
@@ -82,9 +84,10 @@ pub use read::lists::sides::Side;
 pub use read::reading::Reading;
 pub use read::sums::balances::BalanceReader;
 pub use read::sums::closes::{ClosePlace, ClosedPart};
-pub use read::sums::selection::{CODES_MAX, Span};
+pub use read::sums::selection::CODES_MAX;
 pub use read::{AccountRow, AccountWithCredit, At, Order, ReplyRow, StepRow, TransferRow, View};
 pub use read_fault::{Archived, ReadFault};
+pub use span::Span;
 pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};

@@ -94,8 +94,10 @@ pub struct Tuning {
     pub names_max: usize,
     /// Number of accounts whose fixed fields readers keep in memory.
     pub fixed_accounts_max: usize,
-    /// Number of accounts that a report adds up in one pass through the transfers.
+    /// Number of accounts that get a sum of their own in one pass through the transfers.
     pub report_accounts: usize,
+    /// Number of accounts that one pass adds up by groups.
+    pub summed_accounts: usize,
     /// Size of the cache for rows of the key-value store, in bytes.
     pub key_cache_bytes: usize,
     /// Maximum size of the copy of the rows of leases, in bytes.
@@ -131,6 +133,8 @@ impl Tuning {
         const NAME_BYTES: u64 = 64;
         /// Approximate memory that an account takes in the cache of fixed fields, and in a report, in bytes.
         const ACCOUNT_BYTES: u64 = 160;
+        /// The same for an account that only counts for its group.
+        const SUMMED_BYTES: u64 = 32;
         /// With less, a single large batch would replace all old values, and no list could be read beside such batches.
         const OLD_VALUES_BYTES_MIN: usize = 32 << 20;
         let key_cache_bytes = (options.cache_bytes / 16).min(32 << 20);
@@ -168,6 +172,7 @@ impl Tuning {
             names_max: as_index(name_cache_bytes / NAME_BYTES),
             fixed_accounts_max: as_index(fixed_cache_bytes / ACCOUNT_BYTES).max(1),
             report_accounts: as_index(fixed_cache_bytes / ACCOUNT_BYTES).max(1024),
+            summed_accounts: as_index(fixed_cache_bytes / SUMMED_BYTES),
             key_cache_bytes: as_index(key_cache_bytes),
             lease_cache_bytes: as_index(lease_cache_bytes),
             amount_cache_bytes: as_index(amount_cache_bytes),

@@ -68,11 +68,11 @@ impl Report {
             .map(|past| reading.balances(past.index))
             .transpose()?;
         let mut balances = balances.map(|balances| self.cutoff.select(balances));
-        Ok(move |after, count| {
-            let AccountPage { rows, more } = reading.accounts(&self.query, after, count)?;
+        Ok(move |after: Option<String>, count| {
+            let page = reading.accounts(&self.query, after.clone(), count)?;
             let Some(balances) = &mut balances else {
-                let rows = reading.with_sums(rows)?.into_iter().map(account_body);
-                return Ok((rows.collect(), more));
+                let rows = reading.with_sums(page.rows)?.into_iter().map(account_body);
+                return Ok((rows.collect(), page.more));
             };
             // The pending sums of the distant past are not known.
             let body = |row: AccountRow| AccountState {
@@ -82,8 +82,8 @@ impl Report {
                 is_final: self.is_final(reading),
                 ..account_body(row.into())
             };
-            let rows = balances.of(reading, rows)?.into_iter().map(body);
-            Ok((rows.collect(), more))
+            let AccountPage { rows, more } = balances.of_page(reading, &self.query, after, page)?;
+            Ok((rows.into_iter().map(body).collect(), more))
         })
     }
 }

@@ -6,7 +6,7 @@ use axum::body::Body;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_interchange::CsvText;
 use quorate_machine::{Freeze, decimal};
-use quorate_storage::state::{AccountRow, BalanceReader, ReadFault, Reading};
+use quorate_storage::state::{AccountPage, AccountRow, BalanceReader, ReadFault, Reading};
 
 use super::report::Report;
 use crate::core::{ApiError, Permitted, Response, Result, Scan};
@@ -37,7 +37,9 @@ pub(super) async fn answer(permit: Permitted<'_>, report: Report, needs_length: 
     let report = Arc::new(report);
     let begin = permit.download(move |reading, shown| {
         let mut sheet = Sheet {
-            balances: report.cutoff.select(reading.balances(shown.index())?),
+            balances: report
+                .cutoff
+                .select(reading.balances(shown.index())?.for_download()),
             columns: Arc::new(survey(reading, &report)?),
             report: report.clone(),
             more: None,
@@ -144,10 +146,11 @@ impl Sheet {
 
     /// Returns the lines of the next accounts of `sheet`.
     fn next(reading: &Reading<'_>, sheet: &mut Sheet) -> Result<String> {
-        let page = reading.accounts(&sheet.report.query, sheet.more.take(), CHUNK)?;
-        sheet.more = page.more;
+        let (query, after) = (&sheet.report.query, sheet.more.take());
+        let page = reading.accounts(query, after.clone(), CHUNK)?;
         let freezes = reading.freezes(&page.rows)?;
-        let rows = sheet.balances.of(reading, page.rows)?;
+        let AccountPage { rows, more } = sheet.balances.of_page(reading, query, after, page)?;
+        sheet.more = more;
         let is_final = sheet.report.is_final(reading);
         let mut text = CsvText::default();
         for row in rows {

@@ -68,7 +68,7 @@ pub struct Frame {
     pub account: AccountRow,
     /// The state that it shows.
     pub end: PastState,
-    /// The opening balance and the closing one. For a page by date, both are the balance before that page.
+    /// The opening balance and the closing one. By date, both are the balance before the first line of the response.
     pub balances: [Balance; 2],
     start: Start,
     request: Request,
@@ -183,12 +183,7 @@ impl Frame {
                         balance: balance(from)?,
                     },
                 };
-                let closing = if request.limit.is_some() {
-                    place.balance
-                } else {
-                    balance(to)?
-                };
-                (Start::ByDate(dates, place), [place.balance, closing])
+                (Start::ByDate(dates, place), [place.balance; 2])
             }
         };
         Ok(Frame {

@@ -71,9 +71,7 @@ pub fn slot(number: u64) -> usize {
     as_index(number - 1)
 }
 
-/// Returns the hash of the number of an account.
-#[inline]
-pub fn hash(number: u64) -> u64 {
+fn hash(number: u64) -> u64 {
     number.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(26)
 }
 

@@ -14,6 +14,7 @@
 //! | `pending_sums.rs` | the cache of pending sums |
 //! | `old_values.rs` | the undo log, with the values that recent entries have overwritten |
 //! | `closes.rs` | the closes of the ledgers whose dates are being read |
+//! | `read_ahead.rs` | the past balances that lists of accounts will need next |
 //! | `gaps.rs` | ranges that searches can skip |
 //! | `filter.rs` | the Bloom filter over the ids of older transfers |
 //! | `cache.rs` | the bounded cache for keys and account ids |
@@ -37,6 +38,7 @@ pub mod live;
 pub mod old_values;
 pub mod overlay;
 pub mod pending_sums;
+pub mod read_ahead;
 pub mod recent_holds;
 mod sharded;
 pub mod stored_rows;

@@ -54,6 +54,7 @@
 //! | `old_data` | reads that only certain stored data needs |
 
 pub mod events;
+mod group_sums;
 pub mod indexes;
 pub mod journal;
 pub mod keys;

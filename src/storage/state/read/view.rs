@@ -44,6 +44,13 @@ impl View {
         View { deadline, ..self }
     }
 
+    /// Returns a view with half of the remaining time, for work that the read can do without.
+    pub(crate) fn hurried(&self) -> View {
+        let now = Instant::now();
+        let half = |end: Instant| now + end.saturating_duration_since(now) / 2;
+        self.clone().until(self.deadline.map(half))
+    }
+
     /// Fails if the deadline has passed. A long read calls this between its parts.
     pub(crate) fn check_deadline(&self) -> Result<(), ReadFault> {
         if self.deadline.is_some_and(|end| end <= Instant::now()) {

@@ -62,7 +62,7 @@ fn expected(view: &View) -> Expected {
 
 fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, ReadFault> {
     let found = state.view().read(None, |reading| {
-        let (mut reader, mut found) = (reading.balances(index)?, ById::new());
+        let mut reader = reading.balances(index)?;
         if is_selective {
             reader.select(
                 Span::Before {
@@ -72,11 +72,18 @@ fn read(state: &State, index: u64, is_selective: bool) -> Result<ById, ReadFault
                 None,
             );
         }
-        reader.for_each::<ReadFault>(reading, LEDGER, "", |id, _, balance| {
-            assert_eq!(found.insert(id.to_owned(), balance), None);
-            Ok(())
-        })?;
-        Ok(found)
+        let found = present::sums_of_each(&mut reader, reading, LEDGER)?;
+        assert!(found.is_sorted_by(|one, next| one.0 < next.0));
+        // Groups must have the sums of their accounts.
+        let (mut wanted, mut groups) = ([Balance::default(); 2], [0, 1].into_iter().cycle());
+        for ((_, sum), group) in found.iter().zip(groups.clone()) {
+            wanted[group as usize].debits += sum.debits;
+            wanted[group as usize].credits += sum.credits;
+        }
+        let sums =
+            reader.add_up::<ReadFault>(reading, LEDGER, "", |_, _| Ok(groups.next().unwrap()))?;
+        assert_eq!(sums, wanted[..found.len().min(2)]);
+        Ok(ById::from_iter(found))
     });
     found.map(|found| found.value)
 }

@@ -45,12 +45,10 @@ fn reports(state: &State) -> Vec<(Vec<Balance>, BTreeMap<u32, Balance>)> {
     });
     let report = |span| {
         let read = |reading: &Reading<'_>| {
-            let (mut reader, mut sums) = (reading.balances(reading.index())?, Vec::new());
+            let mut reader = reading.balances(reading.index())?;
             reader.select(span, None);
-            reader.for_each::<ReadFault>(reading, LEDGER, "", |_, _, sum| {
-                sums.push(sum);
-                Ok(())
-            })?;
+            let sums = super::present::sums_of_each(&mut reader, reading, LEDGER)?;
+            let sums = Vec::from_iter(sums.into_iter().map(|(_, sum)| sum));
             Ok::<_, ReadFault>((reader, sums))
         };
         let (reader, sums) = state.view().read(None, read).unwrap().value;

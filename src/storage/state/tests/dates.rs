@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Instant;
 
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
@@ -19,7 +20,10 @@ use super::{open, tuning, unsynced_dir};
 use crate::LogEntry;
 use crate::state::db::own_days::DayCoverage;
 use crate::state::db::{ROWS_READ, Table, meta};
-use crate::state::{DatePlace, Dates, Order, ReadFault, Reading, Span, State, TransferQuery};
+use crate::state::memory::read_ahead::ListBalances;
+use crate::state::{
+    AccountQuery, DatePlace, Dates, Order, ReadFault, Reading, Span, State, TransferQuery,
+};
 use crate::testing::commands;
 
 const ACCOUNTS: [&str; 3] = ["ann", "bank", "shop"];
@@ -182,15 +186,12 @@ impl Books {
 }
 
 fn sums(reading: &Reading<'_>, index: u64, span: Option<Span>) -> Result<Vec<Balance>, ReadFault> {
-    let (mut reader, mut found) = (reading.balances(index)?, Vec::new());
+    let mut reader = reading.balances(index)?;
     if let Some(span) = span {
         reader.select(span, None);
     }
-    reader.for_each::<ReadFault>(reading, "usd", "", |_, _, sum| {
-        found.push(sum);
-        Ok(())
-    })?;
-    Ok(found)
+    let found = super::present::sums_of_each(&mut reader, reading, "usd")?;
+    Ok(found.into_iter().map(|(_, sum)| sum).collect())
 }
 
 fn by_date(days: Range<Day>, zone: Zone) -> TransferQuery {
@@ -464,4 +465,51 @@ fn sums_of_many_accounts_read_no_chunk_for_each_transfer() {
     let (all, credits) = (DAYS * IMPORTED_PER_DAY, found.iter().map(|sum| sum.credits));
     assert_eq!(credits.sum::<u128>(), all.into());
     assert!((rows as u64) < all / 8, "{rows} rows for {all} transfers");
+}
+
+#[test]
+fn a_list_of_past_balances_that_continues_reads_ahead() {
+    let books = imported(8);
+    let (to, zone) = (day(5), None);
+    let span = Span::Before { to, zone };
+    let (wanted, _) = books.read(|it| sums(it, it.index(), Some(span)));
+    // A further condition, which all accounts meet, keeps the second list from reading ahead.
+    let [ahead, alone] = [None, Some(0)].map(|code| {
+        let query = AccountQuery {
+            code,
+            ..AccountQuery::default()
+        };
+        let (mut found, mut rows, mut after) = (Vec::new(), 0, None::<String>);
+        while found.is_empty() || after.is_some() {
+            let (page, of_page) = books.read(|it| {
+                let mut reader = it.balances(it.index())?;
+                reader.select(span, None);
+                let page = it.accounts(&query, after.clone(), 1)?;
+                reader.of_page(it, &query, after.clone(), page)
+            });
+            found.extend(page.rows.iter().map(|row| row.balance));
+            (rows, after) = (rows + of_page, page.more);
+        }
+        assert_eq!(found, wanted);
+        rows
+    });
+    assert!(3 * ahead < 2 * alone, "{ahead} rows, against {alone}");
+}
+
+#[test]
+fn a_page_gets_its_own_balances_if_there_is_no_time_to_read_ahead() {
+    let books = imported(2);
+    let view = books.state.view();
+    let late = view.clone().until(Some(Instant::now()));
+    let (mut reader, _) = books.read(|it| it.balances(it.index()));
+    let mut ahead = ListBalances::default();
+    for (hurried, count) in [(&view, 3), (&late, 1)] {
+        let read = reader.read_ahead([&view, hurried], vec![2], vec![3, 4], &mut ahead);
+        read.unwrap();
+        assert_eq!(ahead.balances[&2].debits, (2 * IMPORTED_PER_DAY).into());
+        assert_eq!(
+            (ahead.balances.len(), ahead.is_too_slow),
+            (count, count == 1)
+        );
+    }
 }

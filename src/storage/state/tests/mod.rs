@@ -63,6 +63,7 @@ fn tuning(ingest: bool) -> Tuning {
         names_max: 16,
         fixed_accounts_max: 4,
         report_accounts: 12,
+        summed_accounts: 12,
         rewrite_pause: std::time::Duration::ZERO,
         key_cache_bytes: 2 << 10,
         amount_cache_bytes: 2 << 10,

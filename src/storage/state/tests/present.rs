@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use quorate_machine::{KeyRange, KeyRow, Position, Refusal};
+use quorate_machine::{Balance, KeyRange, KeyRow, Position, Refusal};
 
 use crate::state::{
-    AccountQuery, AccountRow, At, Order, ReadFault, Reading, TransferQuery, TransferRow, View, When,
+    AccountQuery, AccountRow, At, BalanceReader, Order, ReadFault, Reading, TransferQuery,
+    TransferRow, View, When,
 };
 
 pub fn read<T>(view: &View, read: impl FnMut(&Reading<'_>) -> Result<T, ReadFault>) -> T {
@@ -92,4 +93,19 @@ pub fn keys(
         rows.len() < limit
     });
     scanned.unwrap().map(|_| rows)
+}
+
+/// Returns the id and the sum of each account of `ledger`.
+pub fn sums_of_each(
+    reader: &mut BalanceReader,
+    reading: &Reading<'_>,
+    ledger: &str,
+) -> Result<Vec<(String, Balance)>, ReadFault> {
+    let mut ids = Vec::new();
+    let sums = reader.add_up::<ReadFault>(reading, ledger, "", |id, _| {
+        ids.push(id.to_owned());
+        Ok(u32::try_from(ids.len() - 1).unwrap())
+    })?;
+    assert_eq!(ids.len(), sums.len());
+    Ok(ids.into_iter().zip(sums).collect())
 }

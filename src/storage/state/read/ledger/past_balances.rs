@@ -12,6 +12,7 @@ use crate::state::db::layout::{PAGE_ACCOUNTS, page_key, parse_page_row};
 use crate::state::memory::accounts::slot;
 use crate::state::memory::live::Live;
 use crate::state::read::Order;
+use crate::state::read::group_sums::{GroupSums, add, without};
 use crate::state::read::journal::sweep::{PART_COST, SEEK_COST};
 use crate::state::read::places::Places;
 use crate::state::read::reading::Reading;
@@ -34,94 +35,103 @@ impl Reading<'_> {
 }
 
 impl Core {
-    /// Returns different accounts with their balances after the entry at `index`, which are zero for later accounts. All else is of the
-    /// present, and marks can be missing.
-    pub fn accounts_after(
+    /// Adds the balances of `accounts` after the entry at `index` to `sums`, which must be zero. Later accounts have no balance.
+    pub fn add_balances(
         &self,
         index: u64,
-        numbers: &[AccountNumber],
+        accounts: &Places<'_>,
+        sums: &mut GroupSums,
         proceed: Proceed<'_, ReadFault>,
-    ) -> Result<Vec<Account>, ReadFault> {
-        let (mut accounts, mut doubtful) = (Vec::with_capacity(numbers.len()), Vec::new());
+    ) -> Result<(), ReadFault> {
+        let (numbers, present) = (accounts.numbers(), self.read()?.index);
+        let mut allowed = 0;
         for part in numbers.chunks(ACCOUNTS_AT_ONCE) {
+            let live = self.read()?;
+            let doubtful = part
+                .iter()
+                .filter(|number| may_have_changed(&live, **number, index));
+            allowed += doubtful.count() * LOOK_UP_COST;
+        }
+        // An account that is not done has no transfer between `index` and `reached`.
+        let (mut is_done, mut reached) = (vec![false; numbers.len()], index);
+        // The transfers until then add up to the balance, and the next one has recorded it. So the shorter side of the log is swept.
+        if index < present.saturating_sub(index) {
+            let each = |place, side: Side| add(sums.of(place), without(side.after, side.before));
+            if self.sweep_sides([0, index], accounts, allowed, proceed, each)? == index {
+                return Ok(());
+            }
+            sums.clear();
+        } else {
+            reached = self.sweep_sides(
+                [index, present],
+                accounts,
+                allowed,
+                proceed,
+                |place, side| {
+                    if !std::mem::replace(&mut is_done[place], true) {
+                        add(sums.of(place), side.before);
+                    }
+                },
+            )?;
+        }
+        let mut rest = (0..numbers.len())
+            .filter(|place| !is_done[*place])
+            .peekable();
+        while rest.peek().is_some() {
             proceed()?;
-            for (account, is_doubtful) in self.present_accounts(index, part)? {
-                doubtful.extend(is_doubtful.then_some(accounts.len()));
-                accounts.push(account);
+            let places = Vec::from_iter(rest.by_ref().take(ACCOUNTS_AT_ONCE));
+            let part = Vec::from_iter(places.iter().map(|place| numbers[*place]));
+            let found = self.present_accounts(reached, &part)?;
+            for (place, (account, is_doubtful)) in places.into_iter().zip(found) {
+                let earlier =
+                    is_doubtful.then(|| self.before_next_transfer(numbers[place], reached));
+                let earlier = earlier.transpose()?.flatten();
+                add(sums.of(place), earlier.unwrap_or(account.balance));
             }
         }
-        let changed = Vec::from_iter(doubtful.iter().map(|place| numbers[*place]));
-        let earlier = self.earlier_balances(index, &changed, proceed)?;
-        for (place, earlier) in doubtful.into_iter().zip(earlier) {
-            accounts[place].balance = earlier.unwrap_or(accounts[place].balance);
+        Ok(())
+    }
+
+    /// Returns the accounts with these `numbers` as they are now. Marks can be missing.
+    pub fn accounts(&self, numbers: &[AccountNumber]) -> Result<Vec<Account>, Fault> {
+        let mut accounts = Vec::with_capacity(numbers.len());
+        for part in numbers.chunks(ACCOUNTS_AT_ONCE) {
+            let found = self.present_accounts(u64::MAX, part)?;
+            accounts.extend(found.into_iter().map(|(account, _)| account));
         }
         Ok(accounts)
     }
 
-    /// Returns the balance of each account after the entry at `index`. `None` means that it has no later transfer.
-    fn earlier_balances(
-        &self,
-        index: u64,
-        numbers: &[AccountNumber],
-        proceed: Proceed<'_, ReadFault>,
-    ) -> Result<Vec<Option<Balance>>, ReadFault> {
-        let (present, mut found) = (self.read()?.index, vec![None; numbers.len()]);
-        // Both the last transfer until then and the next one have the balance, so the shorter side of the log is swept.
-        if index < present.saturating_sub(index) {
-            let mut last = vec![Some(Balance::default()); numbers.len()];
-            let keep = |place: usize, side: Side| last[place] = Some(side.after);
-            if self.sweep_sides([0, index], numbers, proceed, keep)? {
-                return Ok(last);
-            }
-        } else {
-            let keep = |place: usize, side: Side| found[place] = found[place].or(Some(side.before));
-            if self.sweep_sides([index, present], numbers, proceed, keep)? {
-                return Ok(found);
-            }
-        }
-        for (place, &number) in numbers.iter().enumerate() {
-            if place % ACCOUNTS_AT_ONCE == 0 {
-                proceed()?;
-            }
-            if found[place].is_none() {
-                found[place] = self.before_next_transfer(number, index)?;
-            }
-        }
-        Ok(found)
-    }
-
-    /// Calls `each` with the place of an account in `numbers` and with its side of each transfer in some entries, the oldest first.
-    /// Returns false if it has ended early, because a look-up for each account costs less, or a period file is missing.
+    /// Calls `each` with the place of an account and with its side of each transfer in some entries, the oldest first. Returns the log
+    /// index up to which it has had all of them. It ends early if the rest would cost more than `allowed`, or if a period file is missing.
     fn sweep_sides(
         &self,
         [start, end]: [u64; 2],
-        numbers: &[AccountNumber],
+        accounts: &Places<'_>,
+        allowed: usize,
         proceed: Proceed<'_, ReadFault>,
         mut each: impl FnMut(usize, Side),
-    ) -> Result<bool, ReadFault> {
-        let (places, allowed) = (Places::new(numbers), numbers.len() * LOOK_UP_COST);
+    ) -> Result<u64, ReadFault> {
         let (mut reached, mut spent) = (start, 0);
         while reached < end {
             // Entries differ in size, so only a fair sample can show that the end is too far away.
             let is_hopeless = spent > allowed / 4
                 && (spent as u64).saturating_mul(end - start) / (reached - start) > allowed as u64;
             if spent + PART_COST > allowed || is_hopeless {
-                return Ok(false);
+                break;
             }
             proceed()?;
             let swept = self.sweep([reached, end], |_, _, record| {
                 for side in record.sides().into_iter().flatten() {
-                    if let Some(place) = places.of(side.account) {
+                    if let Some(place) = accounts.of(side.account) {
                         each(place, side);
                     }
                 }
             })?;
-            let Some(swept) = swept else {
-                return Ok(false);
-            };
+            let Some(swept) = swept else { break };
             (reached, spent) = (swept.reached, spent + swept.cost);
         }
-        Ok(true)
+        Ok(reached)
     }
 
     /// Returns the present accounts, and for each whether it may have a transfer after the entry at `index`.

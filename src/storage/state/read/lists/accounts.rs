@@ -67,6 +67,14 @@ impl Standing {
 }
 
 impl AccountQuery {
+    /// Returns whether the list has no conditions but the ledger and the prefix.
+    pub(crate) fn is_range(&self) -> bool {
+        self.ids.is_none()
+            && self.code.is_none()
+            && self.metadata.is_empty()
+            && self.standing.is_none()
+    }
+
     /// Compares all conditions but the standing.
     fn accepts(&self, row: &AccountRow) -> bool {
         self.ledger.as_ref().is_none_or(|id| *id == row.ledger)

@@ -14,11 +14,16 @@ use crate::state::db::journal::{Chunk, chunk_of};
 use crate::state::db::layout::{FIRST, journal_key};
 use crate::state::db::{Range, Table};
 use crate::state::read::Order;
+use crate::state::read_fault::ReadFault;
 
 /// Maximum number of transfers of other ledgers that are skipped at once.
 const SKIPPED_MAX: usize = 100_000;
 /// Skipping a transfer costs about as much as reading this many bytes of the journal.
 const TRANSFER_BYTES: usize = 84;
+/// Number of candidates that show whether an index leads to one ledger.
+const SAMPLE_LEN: usize = if cfg!(test) { 2 } else { 16 };
+/// Number of candidates from which on a sample costs far less than a search for as many.
+const SAMPLED_MIN: usize = 4 * SAMPLE_LEN;
 
 impl Core {
     /// Returns the positions of the transfers in the journal. Reads at most about 8 MiB of it, so the part can be short
@@ -134,6 +139,28 @@ impl Core {
             more: collector.ended_at.or(more),
             complete_ns: 0,
         })
+    }
+
+    /// Returns whether a sample shows that half of the transfers at `positions` belong to `ledger`. A few are not worth one.
+    pub(crate) fn is_mostly_in(
+        &self,
+        ledger: LedgerNumber,
+        positions: &[Position],
+    ) -> Result<bool, ReadFault> {
+        if positions.len() < SAMPLED_MIN {
+            return Ok(false);
+        }
+        // Neighbors share their chunks.
+        let (sample, mut own) = (&positions[positions.len() - SAMPLE_LEN..], 0);
+        self.records(sample, &mut |_, _, found| {
+            let debit = found
+                .record()
+                .transfer()
+                .map_or(0, |transfer| transfer.debit);
+            own += usize::from(debit != 0 && self.fixed(debit)?.ledger == ledger);
+            Ok(())
+        })?;
+        Ok(2 * own >= SAMPLE_LEN)
     }
 
     /// Adds the transfers in the archived `entries`. Returns whether there is room for more.

@@ -20,6 +20,7 @@ mod in_journal;
 mod inheritance;
 mod pairs;
 pub mod part;
+mod past_accounts;
 pub mod plan;
 pub mod query;
 pub mod scan;

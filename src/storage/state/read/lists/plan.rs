@@ -128,6 +128,12 @@ impl ListPlan {
         };
         let mut best = None::<Part<Position>>;
         for source in self.sources.iter().filter(|source| source.covers(&stretch)) {
+            // A ledger has no list, and its search of the journal pays only if the other sources lead to many transfers of others.
+            if let (Source::Ledger(ledger), Some(part)) = (source, &best)
+                && reading.core.is_mostly_in(*ledger, &part.rows)?
+            {
+                continue;
+            }
             let mut found = reading.part_of(source, &stretch)?;
             found.more.take_if(|more| order.is_beyond(*more, entries));
             let leads_further =
@@ -174,8 +180,11 @@ fn add_strays(
                 days,
                 entries,
                 // The lists of days have no refusals.
-                has_refusals: query.status == Some(Status::Refused)
-                    || query.listed == Listed::Transactions,
+                has_refusals: query
+                    .status
+                    .map_or(query.listed == Listed::Transactions, |status| {
+                        status == Status::Refused
+                    }),
             });
         }
     }

@@ -214,8 +214,11 @@ impl TransferScan {
     ) -> Result<bool, ReadFault> {
         let (query, mut compared) = (Arc::clone(&self.query), 0);
         while compared < SCAN_MAX {
-            // One more transfer shows whether any follows a full part. If many are skipped, more and more are read at once.
-            let count = (limit + 1).max(compared).min(SCAN_MAX - compared);
+            // One more transfer shows whether any follows a full part. Rows beyond that are built in vain, so the share of the matches
+            // so far decides how many are read, but their number at most doubles.
+            let missing = limit + 1 - found.len();
+            let likely = missing.saturating_mul(compared) / found.len().max(1);
+            let count = likely.min(compared).max(missing).min(SCAN_MAX - compared);
             let Part { rows, more, .. } =
                 self.plan.candidates(reading, &query, self.after, count)?;
             let is_short = rows.len() < count;

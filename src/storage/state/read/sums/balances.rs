@@ -4,24 +4,31 @@
 //! index, its next transfer has recorded the balance before it.
 
 use std::collections::BTreeMap;
+use std::mem;
 
-use quorate_machine::id::AccountNumber;
-use quorate_machine::{Account, Balance, Fault, Limits};
+use quorate_machine::id::{AccountNumber, LedgerNumber};
+use quorate_machine::{Balance, Fault, Limits};
 
-use super::selection::{Selection, Span};
-use crate::state::read::AccountRow;
+use super::selection::Selection;
+use crate::state::read::View;
+use crate::state::read::group_sums::{GroupSums, add};
 use crate::state::read::indexes::account_ids::IdRange;
-use crate::state::read::ledger::accounts::ListedAccount;
+use crate::state::read::places::Places;
 use crate::state::read::reading::Reading;
 use crate::state::read_fault::ReadFault;
+use crate::state::span::Span;
+
+/// Number of ids that are in memory at once.
+const LISTED_AT_ONCE: usize = if cfg!(test) { 3 } else { 1024 };
 
 /// A reader of the balances at one log index. It needs no old values, so any [`Reading`] from that index on can serve it.
 #[derive(Clone)]
 pub struct BalanceReader {
-    index: u64,
+    pub(crate) index: u64,
     /// Number of the last account that existed at `index`.
-    last_account: AccountNumber,
+    pub(crate) last_account: AccountNumber,
     selection: Option<Selection>,
+    pub(crate) is_for_download: bool,
 }
 
 impl Reading<'_> {
@@ -31,6 +38,7 @@ impl Reading<'_> {
             index,
             last_account: self.last_account(index)?,
             selection: None,
+            is_for_download: false,
         })
     }
 
@@ -56,52 +64,56 @@ impl BalanceReader {
             .unwrap_or_default()
     }
 
-    /// Calls `each` for the accounts of `ledger` whose ids start with `prefix`, sorted by id. Their limits tell their normal side.
-    pub fn for_each<E: From<ReadFault> + From<Fault>>(
+    /// Adds up the accounts of `ledger` whose ids start with `prefix`, and returns the sums by the numbers of their groups. `group_of` gives
+    /// each account such a number. It gets them sorted by id, with the limits that tell their normal side.
+    pub fn add_up<E: From<ReadFault> + From<Fault>>(
         &mut self,
         reading: &Reading<'_>,
         ledger: &str,
         prefix: &str,
-        mut each: impl FnMut(&str, Limits, Balance) -> Result<(), E>,
-    ) -> Result<(), E> {
-        let Some(&ledger) = reading.core.read()?.ledger_numbers.get(ledger) else {
-            return Ok(());
+        mut group_of: impl FnMut(&str, Limits) -> Result<u32, E>,
+    ) -> Result<Vec<Balance>, E> {
+        let core = reading.core;
+        let Some(&ledger) = core.read()?.ledger_numbers.get(ledger) else {
+            return Ok(Vec::new());
         };
         let few = reading.few_early_ids(self.last_account)?;
-        let (mut after, limit) = (None, reading.core.tuning.report_accounts);
+        let (mut totals, mut numbers, mut groups, mut after) =
+            (Vec::new(), Vec::new(), Vec::new(), None);
         loop {
-            let mut listed = reading.core.listed_accounts(IdRange {
+            let mut listed = core.listed_accounts(IdRange {
                 ledger: Some(ledger),
                 prefix,
                 ids: few.as_ref(),
                 after: after.as_deref(),
-                limit,
+                limit: LISTED_AT_ONCE,
             })?;
-            after = listed.get(limit - 1).map(|(id, _)| id.clone());
+            after = listed.get(LISTED_AT_ONCE - 1).map(|(id, _)| id.clone());
             listed.retain(|(_, number)| *number <= self.last_account);
-            let numbers = Vec::from_iter(listed.iter().map(|(_, number)| *number));
-            for ((id, _), account) in listed.iter().zip(self.read(reading, &numbers)?) {
-                each(id, account.limits, account.balance)?;
+            let start = numbers.len();
+            numbers.extend(listed.iter().map(|(_, number)| *number));
+            for ((id, _), account) in listed.iter().zip(core.accounts(&numbers[start..])?) {
+                groups.push(group_of(id, account.limits)?);
+            }
+            if after.is_none() || numbers.len() >= core.tuning.summed_accounts {
+                let sums = GroupSums::new(mem::take(&mut groups));
+                let sums = self.of_ledger(reading.view, ledger, &mem::take(&mut numbers), sums)?;
+                totals.resize(sums.len().max(totals.len()), Balance::default());
+                totals
+                    .iter_mut()
+                    .zip(sums)
+                    .for_each(|(total, sum)| add(total, sum));
             }
             if after.is_none() {
-                return Ok(());
+                return Ok(totals);
             }
             reading.check_deadline()?;
         }
     }
 
-    /// Returns the `accounts` that existed at the log index, with their balances and without pending sums.
-    pub fn of(
-        &mut self,
-        reading: &Reading<'_>,
-        mut accounts: Vec<ListedAccount>,
-    ) -> Result<Vec<AccountRow>, ReadFault> {
-        accounts.retain(|account| account.number <= self.last_account);
-        let numbers = Vec::from_iter(accounts.iter().map(|account| account.number));
-        let found = accounts.into_iter().zip(self.read(reading, &numbers)?);
-        found
-            .map(|(account, read)| account.at(self.index, read.balance))
-            .collect()
+    /// Returns the span and the code of the transfers that count, unless all do.
+    pub(crate) fn terms(&self) -> Option<(Span, Option<u32>)> {
+        self.selection.as_ref().map(Selection::terms)
     }
 
     /// Returns the balance of the account `id`, which is zero if it did not exist yet.
@@ -109,36 +121,49 @@ impl BalanceReader {
         let number = reading.core.account_number(id)?;
         let number = number.filter(|number| *number <= self.last_account);
         Ok(self
-            .read(reading, number.as_slice())?
+            .read(reading.view, number.as_slice())?
             .pop()
-            .map(|account| account.balance)
             .unwrap_or_default())
     }
 
-    fn read(
+    /// Returns the balance of each of the accounts with these different `numbers`.
+    pub(crate) fn read(
         &mut self,
-        reading: &Reading<'_>,
+        view: &View,
         numbers: &[AccountNumber],
-    ) -> Result<Vec<Account>, ReadFault> {
-        let (core, in_time) = (reading.core, || reading.check_deadline());
-        let Some(selection) = &mut self.selection else {
-            return core.accounts_after(self.index, numbers, &in_time);
-        };
-        let mut accounts = core.accounts_after(u64::MAX, numbers, &in_time)?;
+    ) -> Result<Vec<Balance>, ReadFault> {
         let mut of_ledgers = BTreeMap::<_, Vec<_>>::new();
-        for (place, account) in accounts.iter().enumerate() {
-            of_ledgers.entry(account.ledger).or_default().push(place);
+        for (place, account) in view.core.accounts(numbers)?.iter().enumerate() {
+            // Only a selection depends on the ledger, so all others share one pass.
+            let ledger = self.selection.as_ref().map_or(0, |_| account.ledger);
+            of_ledgers.entry(ledger).or_default().push(place);
         }
+        let mut balances = vec![Balance::default(); numbers.len()];
         for (ledger, places) in of_ledgers {
             let own = Vec::from_iter(places.iter().map(|place| numbers[*place]));
-            for (place, sum) in
-                places
-                    .into_iter()
-                    .zip(selection.read(reading.view, ledger, &own)?)
-            {
-                accounts[place].balance = sum;
+            let sums = self.of_ledger(view, ledger, &own, GroupSums::of_each(own.len()))?;
+            for (place, sum) in places.into_iter().zip(sums) {
+                balances[place] = sum;
             }
         }
-        Ok(accounts)
+        Ok(balances)
+    }
+
+    /// Fills the `sums` of the accounts with these `numbers` in one pass through the transfers.
+    fn of_ledger(
+        &mut self,
+        view: &View,
+        ledger: LedgerNumber,
+        numbers: &[AccountNumber],
+        mut sums: GroupSums,
+    ) -> Result<Vec<Balance>, ReadFault> {
+        let (accounts, in_time) = (&Places::new(numbers), || view.check_deadline());
+        match &mut self.selection {
+            Some(selection) => selection.add(view, ledger, accounts, &mut sums)?,
+            None => view
+                .core
+                .add_balances(self.index, accounts, &mut sums, &in_time)?,
+        }
+        Ok(sums.into_vec())
     }
 }

@@ -15,11 +15,12 @@ use quorate_machine::store::parse_row;
 use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Fault, Position};
 
-use super::movements::{AccountPosting, Movements, Wanted, add};
+use super::movements::{AccountPosting, Movements, Wanted};
 use crate::state::core::Core;
 use crate::state::memory::closes::Closes;
 use crate::state::memory::live::Live;
 use crate::state::read::View;
+use crate::state::read::group_sums::add;
 use crate::state::read::indexes::account_ids::IdRange;
 use crate::state::read::indexes::dated::DaysAt;
 use crate::state::read::indexes::regions::Region;

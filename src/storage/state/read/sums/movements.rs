@@ -21,6 +21,7 @@ use quorate_machine::{
 use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::journal::chunk_of;
+use crate::state::db::layout::previous_position;
 use crate::state::db::{Caching, Table};
 use crate::state::read::Order;
 use crate::state::read::indexes::dated::{DatedTransfers, DaysAt};
@@ -53,13 +54,6 @@ pub struct AccountPosting {
     pub date: Day,
     pub code: u32,
     pub amount: Balance,
-}
-
-/// Adds `amount` to `sum`. Sums cannot overflow, because they are at most the totals of their ledger.
-#[inline]
-pub fn add(sum: &mut Balance, amount: Balance) {
-    sum.debits += amount.debits;
-    sum.credits += amount.credits;
 }
 
 /// A posted transfer of a wanted account, whose metadata may have been changed.
@@ -241,11 +235,13 @@ impl<E: From<ReadFault>> Walk<'_, E> {
         };
         let at_once = self.movements.at_once;
         while !self.rest.is_empty()
-            && let Some(positions) = dated.next(core, at_once).map_err(ReadFault::Store)?
+            && let Some(mut positions) = dated.next(core, at_once).map_err(ReadFault::Store)?
         {
+            let (listed, reached) = (positions.len(), positions.get(at_once - 1).copied());
+            self.skip_others(&mut positions)?;
             let chunk = |at: &Position| (at.index, chunk_of(at.record));
             let chunks = positions.chunk_by(|a, b| chunk(a) == chunk(b)).count();
-            let cost = positions.len() + chunks * SEEK_COST;
+            let cost = listed + chunks * SEEK_COST;
             if !self.can_spend(cost)? {
                 break;
             }
@@ -263,8 +259,23 @@ impl<E: From<ReadFault>> Walk<'_, E> {
                 Ok(())
             })?;
             self.end_part(cost)?;
-            self.rest.after = positions.get(at_once - 1).copied().unwrap_or(end_of(last));
+            self.rest.after = reached.unwrap_or(end_of(last));
         }
+        Ok(())
+    }
+
+    /// Removes from the next `positions` those that the list of a single wanted account lacks. Reads no more of that list than they are.
+    fn skip_others(&self, positions: &mut Vec<Position>) -> Result<(), ReadFault> {
+        let (&[account], Some(&first)) = (self.wanted.accounts.numbers(), positions.first()) else {
+            return Ok(());
+        };
+        let (after, count) = (Some(previous_position(first)), positions.len());
+        let own = self
+            .core
+            .positions_of(account, Order::Ascending, after, count)?;
+        let known_to = own.get(count - 1);
+        positions
+            .retain(|at| known_to.is_some_and(|last| at > last) || own.binary_search(at).is_ok());
         Ok(())
     }
 

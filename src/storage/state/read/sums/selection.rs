@@ -10,42 +10,20 @@ use quorate_machine::Balance;
 use quorate_machine::closes::Close;
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
-use quorate_machine::id::{AccountNumber, LedgerNumber};
-use quorate_machine::zone::Zone;
+use quorate_machine::id::LedgerNumber;
 
-use super::movements::{AccountPosting, Movements, Wanted, add};
+use super::movements::{AccountPosting, Movements, Wanted};
 use crate::state::core::Core;
 use crate::state::read::View;
+use crate::state::read::group_sums::{GroupSums, add, without};
 use crate::state::read::indexes::dated::DaysAt;
 use crate::state::read::indexes::regions::Region;
 use crate::state::read::places::Places;
 use crate::state::read_fault::ReadFault;
+use crate::state::span::Span;
 
 /// Sums by code end when there is one code more than this.
 pub const CODES_MAX: usize = 10_000;
-
-/// The transfers that count for a sum. A `zone` of `None` stands for that of each ledger.
-#[derive(Clone, Copy, Debug)]
-pub enum Span {
-    /// Those whose date is before a day. There are no sums by code, so closed days cost nothing.
-    Before {
-        /// The day after the last one.
-        to: Day,
-        /// The time zone of the days.
-        zone: Option<Zone>,
-    },
-    /// Those whose date is in a period.
-    Dates {
-        /// The first day.
-        from: Day,
-        /// The day after the last one.
-        to: Day,
-        /// The time zone of the days.
-        zone: Option<Zone>,
-    },
-    /// Those from this log time on, in nanoseconds since 1970.
-    Since(u64),
-}
 
 /// How the days of one ledger are read.
 #[derive(Clone)]
@@ -72,7 +50,7 @@ pub struct Selection {
 /// The sums of some accounts, while they are being added up.
 struct Sums<'a> {
     code: Option<u32>,
-    by_place: Vec<Balance>,
+    by_group: &'a mut GroupSums,
     by_code: Option<&'a mut BTreeMap<u32, Balance>>,
 }
 
@@ -80,7 +58,7 @@ impl Sums<'_> {
     #[inline]
     fn add(&mut self, place: usize, code: u32, amount: Balance) {
         if self.code.is_none_or(|wanted| wanted == code) {
-            add(&mut self.by_place[place], amount);
+            add(self.by_group.of(place), amount);
             if let Some(by_code) = &mut self.by_code
                 && by_code.len() <= CODES_MAX
             {
@@ -103,20 +81,26 @@ impl Selection {
         }
     }
 
-    /// Returns the sum for each of `numbers`, which are different accounts of `ledger`.
-    pub fn read(
+    /// Returns the span and the code of the transfers that count.
+    pub fn terms(&self) -> (Span, Option<u32>) {
+        (self.span, self.code)
+    }
+
+    /// Adds the transfers of `accounts`, which are of `ledger`, to the sums `by_group`. These must be zero.
+    pub fn add(
         &mut self,
         view: &View,
         ledger: LedgerNumber,
-        numbers: &[AccountNumber],
-    ) -> Result<Vec<Balance>, ReadFault> {
+        accounts: &Places<'_>,
+        by_group: &mut GroupSums,
+    ) -> Result<(), ReadFault> {
         let Calendar { dating, closed } = &self.calendar(&view.core, ledger)?;
         let mut report = Report {
             view,
             index: self.index,
             movements: &mut self.movements,
             wanted: Wanted {
-                accounts: &Places::new(numbers),
+                accounts,
                 dating,
                 closed: closed.as_ref(),
             },
@@ -124,15 +108,14 @@ impl Selection {
         };
         let mut sums = Sums {
             code: self.code,
-            by_place: vec![Balance::default(); numbers.len()],
+            by_group,
             by_code: self.by_code.as_mut(),
         };
         match self.span {
-            Span::Before { to, .. } => report.add_days_before(to, &mut sums)?,
-            Span::Dates { from, to, .. } => report.add_days(from..to, &mut sums)?,
-            Span::Since(time_ns) => report.add_since(time_ns, &mut sums)?,
+            Span::Before { to, .. } => report.add_days_before(to, &mut sums),
+            Span::Dates { from, to, .. } => report.add_days(from..to, &mut sums),
+            Span::Since(time_ns) => report.add_since(time_ns, &mut sums),
         }
-        Ok(sums.by_place)
     }
 
     fn calendar(&mut self, core: &Core, ledger: LedgerNumber) -> Result<Calendar, ReadFault> {
@@ -157,7 +140,7 @@ impl Selection {
     }
 }
 
-/// One call of [`Selection::read`].
+/// One call of [`Selection::add`].
 struct Report<'a> {
     view: &'a View,
     index: u64,
@@ -205,14 +188,11 @@ impl Report<'_> {
     }
 
     fn add_days_before(&mut self, to: Day, sums: &mut Sums<'_>) -> Result<(), ReadFault> {
-        match self.corrected_balances(to) {
-            Ok(Some(balances)) => {
-                sums.by_place = balances;
-                return Ok(());
-            }
-            Ok(None) => {}
+        match self.add_corrected_balances(to, sums.by_group) {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
             // A close can have made a period file needless that has a recorded balance.
-            Err(fault) if fault.lacks_file() => {}
+            Err(fault) if fault.lacks_file() => sums.by_group.clear(),
             Err(fault) => return Err(fault),
         }
         let closed_to = to.min(self.open);
@@ -225,37 +205,35 @@ impl Report<'_> {
         self.add_days(closed_to..to, sums)
     }
 
-    /// Returns the balances before the day `to`: those that were recorded when it began, corrected by the strays. Returns `None` if
-    /// the strays are unknown, or if stored sums cost less.
-    fn corrected_balances(&mut self, to: Day) -> Result<Option<Vec<Balance>>, ReadFault> {
+    /// Adds the balances before the day `to`: those that were recorded when it began, corrected by the strays. Adds nothing and returns
+    /// false if the strays are unknown, or if stored sums cost less.
+    fn add_corrected_balances(&mut self, to: Day, sums: &mut GroupSums) -> Result<bool, ReadFault> {
         let (view, core, index) = (self.view, &*self.view.core, self.index);
         if to <= self.open {
-            return Ok(None);
+            return Ok(false);
         }
         let closed = (Bound::Unbounded, Bound::Excluded(self.open));
         let Some(closed_days) = core.own_days(closed, DaysAt::Index(index))? else {
-            return Ok(None);
+            return Ok(false);
         };
         let end = core.last_entry_before(self.wanted.dating, to, index)?;
         // In books that were imported and then closed, all closed transfers are strays.
         if closed_days.iter().any(|(_, [_, last])| *last > end) {
-            return Ok(None);
+            return Ok(false);
         }
-        let numbers = self.wanted.accounts.numbers();
-        let recorded = core.accounts_after(end, numbers, &|| view.check_deadline())?;
-        let mut balances = Vec::from_iter(recorded.into_iter().map(|account| account.balance));
+        core.add_balances(end, self.wanted.accounts, sums, &|| view.check_deadline())?;
         self.for_each(Region::strays([0, end], &(to..)), |early| {
             if early.date >= to {
-                balances[early.place].debits -= early.amount.debits;
-                balances[early.place].credits -= early.amount.credits;
+                let sum = sums.of(early.place);
+                *sum = without(*sum, early.amount);
             }
         })?;
         self.for_each(Region::strays([end, index], &(..to)), |late| {
             if late.date < to {
-                add(&mut balances[late.place], late.amount);
+                add(sums.of(late.place), late.amount);
             }
         })?;
-        Ok(Some(balances))
+        Ok(true)
     }
 
     fn for_each(
