@@ -418,11 +418,13 @@ impl Csv {
             header = csv_line(names.clone().map(String::as_str));
             names.cloned().collect()
         });
-        let cell = |name: &String| {
-            let found = cells.iter().find(|(known, _)| known == name);
+        let cell = |(place, name): (usize, &String)| {
+            // Most rows have the fields of the first one, in the same order.
+            let mut candidates = cells.get(place).into_iter().chain(cells);
+            let found = candidates.find(|(known, _)| known == name);
             found.map_or("", |(_, value)| value)
         };
-        header + &csv_line(columns.iter().map(cell))
+        header + &csv_line(columns.iter().enumerate().map(cell))
     }
 }
 

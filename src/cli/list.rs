@@ -48,11 +48,9 @@ impl Length {
     }
 }
 
-/// A page of any list, with the fields that say what it lacks.
+/// The fields of a page that say what it lacks. Flattened into one type with the page, they would make `serde` copy each row.
 #[derive(Deserialize)]
-struct AnyPage<T> {
-    #[serde(flatten)]
-    page: Page<T>,
+struct Lacks {
     complete_from: Option<String>,
     #[serde(default)]
     omitted: u64,
@@ -111,13 +109,18 @@ pub async fn list_with<T: DeserializeOwned, R, I: IntoIterator<Item = WithJson<R
             .param("limit", Some(&limit))
             .param("cursor", cursor.as_deref());
         let answer = global.ask(&asked).await?;
-        let AnyPage {
-            page,
-            complete_from,
-            omitted,
-        } = decode(&answer).map_err(|_| {
-            Failure::refused("the answer is not a list: is the node of another version?")
-        })?;
+        let (
+            Ok(page),
+            Ok(Lacks {
+                complete_from,
+                omitted,
+            }),
+        ) = (decode::<Page<WithJson<T>>>(&answer), decode(&answer))
+        else {
+            return Err(Failure::refused(
+                "the answer is not a list: is the node of another version?",
+            ));
+        };
         all_omitted += omitted;
         since = since.or(page.since);
         let mut rows = Vec::new();

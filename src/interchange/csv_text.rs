@@ -31,19 +31,21 @@ impl CsvText {
     /// Appends a record.
     pub fn push<'a>(&mut self, cells: impl IntoIterator<Item = &'a str>) {
         self.cells.clear();
-        let mut quotes_all = false;
         for cell in cells {
-            // Spreadsheets also split at these characters, and a formula could follow them. A cell with a quotation mark is quoted anyway.
-            let splits = cell
-                .bytes()
-                .fold(false, |splits, byte| splits | matches!(byte, b';' | b'\t'));
-            quotes_all |= splits && !cell.contains('"');
             if needs_apostrophe(cell) {
                 self.cells.push_field(format!("'{cell}").as_bytes());
             } else {
                 self.cells.push_field(cell.as_bytes());
             }
         }
+        // Spreadsheets also split at these characters, and a formula could follow them. A cell with a quotation mark is quoted anyway.
+        // One search of the whole record costs far less than one of each cell.
+        let splits = |text: &[u8]| text.contains(&b';') || text.contains(&b'\t');
+        let quotes_all = splits(self.cells.as_slice())
+            && self
+                .cells
+                .iter()
+                .any(|cell| splits(cell) && !cell.contains(&b'"'));
         if quotes_all != self.quotes_all {
             let style = if quotes_all {
                 csv::QuoteStyle::NonNumeric
@@ -78,6 +80,7 @@ fn written(writer: csv::Writer<Vec<u8>>) -> Vec<u8> {
 
 /// Returns true if `cell` begins as a formula does, unless it is a negative number. A cell that begins with an apostrophe needs another
 /// one, so that a program always gets the value back by removing the first.
+#[inline]
 fn needs_apostrophe(cell: &str) -> bool {
     // Nearly all cells end here.
     if cell
