@@ -1,11 +1,14 @@
 """The measurement of benches/soak/reports.sh: `reports.py BINARY PORT`."""
 
+import copy
 import json
 import statistics
 import sys
 import tempfile
 import time
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
 
 from single_node import SingleNode
 
@@ -17,6 +20,9 @@ ROUNDS, ROUND_SECONDS, RATIO_MAX = 41, 0.025, 1.5
 RARE = 10
 FILTERS = ["kind=hold", "kind=capture", "kind=void", "kind=refund", "forced=true", "author=support", "prefix=users:", "metadata.customer=ann"]
 FILTERS += [f"status={status}" for status in ["held", "captured", "voided", "expired", "refused"]]
+# It adds up all transfers, because a close says nothing about times of posting.
+LONG_REPORT = "/v1/ledgers/usd/turnover?from=2000-01-01T00:00:00Z"
+P99_RATIO_MAX = 2
 TARGETS = [
     "ledgers/usd/trial-balance?by=date&at=2025-03-01",
     "ledgers/usd/trial-balance?by=date&at=2025-02-01",
@@ -92,6 +98,30 @@ def compare(target: str, small: Node, large: Node) -> bool:
     return many <= RATIO_MAX * few
 
 
+def compare_writes(node: Node) -> bool:
+    """Posts single transfers beside a long report, and then as many alone."""
+
+    def write() -> float:
+        start = time.monotonic()
+        node.ask("/v1/transfers", {"id": f"w{time.monotonic_ns()}", "debit_account": "bank", "credit_account": "c:0", "amount": "0.01"})
+        return time.monotonic() - start
+
+    other = copy.copy(node)
+    other.connection = HTTPConnection(node.address, timeout=60)
+    alone: list[float] = []
+    beside: list[float] = []
+    with ThreadPoolExecutor(1) as reader:
+        for _ in range(ROUNDS):
+            report = reader.submit(other.ask, LONG_REPORT)
+            while not report.done():
+                beside.append(write())
+            report.result()
+            alone += [write() for _ in range(len(beside) - len(alone))]
+    quiet, busy = (statistics.quantiles(times, n=100)[-1] for times in (alone, beside))
+    print(f"{quiet * 1000:8.2f} ms {busy * 1000:8.2f} ms  ratio {busy / quiet:.2f}  the p99 of {len(alone)} transfers, alone and beside a report")
+    return busy <= P99_RATIO_MAX * quiet
+
+
 def main() -> None:
     with tempfile.TemporaryDirectory(prefix="quorate-reports.") as folder:
         small, large = Node(folder, PORT), Node(folder, PORT + 1)
@@ -99,8 +129,9 @@ def main() -> None:
             small.fill(FEW)
             large.fill(MANY)
             verdicts = [compare(target, small, large) for target in TARGETS]
+            verdicts.append(compare_writes(large))
     if not all(verdicts):
-        sys.exit(f"FAILED: a ratio is above {RATIO_MAX}")
+        sys.exit(f"FAILED: the ratio of a read is above {RATIO_MAX}, or that of the p99 above {P99_RATIO_MAX}")
 
 
 if __name__ == "__main__":

@@ -112,6 +112,11 @@ def without_epoch(position: str) -> str:
     return position.rpartition("-")[2]
 
 
+def storable(data):
+    """Returns JSON without the character U+0000, which the released program has replaced too."""
+    return re.sub(r"\\(\\|u0000)", lambda escape: escape[0].replace("u0000", "ufffd"), json.dumps(data))
+
+
 def released_copy(query="", file="released.sql"):
     """Returns tables as the released program leaves them. Their position is some entries after their last change."""
     for _ in range(3):
@@ -120,7 +125,7 @@ def released_copy(query="", file="released.sql"):
     while page["has_more"]:
         page = ask("GET", f"/v1/feed?since={page['since']}{query}")
         events += page["events"]
-    rows = (f"({without_epoch(event['id']).replace('.', ',')}, '{event['event']}', $json${json.dumps(event['data'])}$json$)" for event in events)
+    rows = (f"({without_epoch(event['id']).replace('.', ',')}, '{event['event']}', $json${storable(event['data'])}$json$)" for event in events)
     schema = (HERE / file).read_text()
     copy.sql(f"{schema} insert into quorate_events values {','.join(rows)}; update quorate_feed set position = {without_epoch(page['since'])}")
     return copy
