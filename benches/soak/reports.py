@@ -46,7 +46,7 @@ class Node(SingleNode):
         for n in (f"{tag}{number}" for number in range(RARE)):
             self.post(*({**hold, "id": f"{n}-{end}"} for end in "abc"), {**hold, "id": f"{n}-d", "expires_in": "1ms"})
             self.post({"id": f"{n}-paid", "kind": "capture", "of": f"{n}-a"}, {"id": f"{n}-void", "kind": "void", "of": f"{n}-b"})
-            self.post({"id": f"{n}-back", "kind": "refund", "of": f"{n}-paid", "force": True})
+            self.post({"id": f"{n}-back", "kind": "refund", "of": f"{n}-paid", "force": True, "chargeback": False})
             try:
                 self.post({**hold, "id": f"{n}-no", "debit_account": "nobody"})
             except OSError as error:
