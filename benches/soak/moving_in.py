@@ -58,7 +58,8 @@ def write_books(folder: Path, rows: int) -> None:
 
 def write_batch_and_journal(folder: Path, rows: int) -> None:
     """Writes transfers between the accounts of the books, and a journal with two postings for each transaction."""
-    draw = random.Random(1)
+    # The seed of the books would give some of their ids again.
+    draw = random.Random(2)
     with (folder / "batch.csv").open("w") as file:
         file.write("id,debit_account,credit_account,amount\n")
         file.writelines(f"{draw.getrandbits(128):032x},bank,fees,1.25\n" for _ in range(rows))
@@ -74,7 +75,9 @@ def peak_of_import(node: SingleNode, folder: Path, arguments: list[str], label: 
     env = node.env | {"QUORATE_TOKEN": node.headers.get("Authorization", "").removeprefix("Bearer "), "TMPDIR": str(folder)}
     command = [BINARY, *arguments, "--timeout", "60s", "-o", "json"]
     begun, peak, on_disk = time.monotonic(), 0, 0
-    with subprocess.Popen(command, env=env, stdout=subprocess.PIPE, text=True) as child:
+    # A long list of refusals would fill a pipe, and the import would never end.
+    result = folder / "result.json"
+    with result.open("w") as output, subprocess.Popen(command, env=env, stdout=output) as child:
         # The peak in the usage of a child begins with the memory of this process, so only /proc has the true one.
         while child.poll() is None:
             with suppress(OSError):
@@ -82,9 +85,9 @@ def peak_of_import(node: SingleNode, folder: Path, arguments: list[str], label: 
                 files = [file for file in Path(f"/proc/{child.pid}/fd").iterdir() if str(file.readlink()).endswith("(deleted)")]
                 on_disk = max(on_disk, sum(file.stat().st_size for file in files))
             time.sleep(0.1)
-        printed = child.communicate()[0]
+    printed = result.read_text()
     if child.returncode != 0 or (tally := json.loads(printed)).get("balances_compared") != tally.get("accounts"):
-        sys.exit(f"FAILED: the import of {label} has ended with {child.returncode}: {printed}")
+        sys.exit(f"FAILED: the import of {label} has ended with {child.returncode}: {printed[:1000]}")
     print(f"{label}: {time.monotonic() - begun:.0f} s, {peak / 1024:.1f} MiB of memory, {on_disk >> 20} MiB of temporary files", flush=True)
     return peak
 
