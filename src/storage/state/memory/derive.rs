@@ -283,6 +283,11 @@ impl Live {
             lists.each_of(self.seed, step, at, is_in_page, |list| {
                 self.transfer_index.push_pair(list)
             });
+            // Holds and voids have no sides, so `derive_pairs` has not seen their days.
+            if !step.step.moves() {
+                let day = Day::in_metadata(step.transfer.metadata);
+                self.own_days.get_mut().extend(day, at.index);
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use quorate_machine::day::Day;
+use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::position::end_of;
 use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::testing::{account, ledger, transfer};
@@ -16,13 +17,13 @@ use quorate_machine::{
 use tempfile::TempDir;
 
 use super::workload::Workload;
-use super::{open, tuning, unsynced_dir};
+use super::{open, present, tuning, unsynced_dir};
 use crate::LogEntry;
 use crate::state::db::own_days::DayCoverage;
 use crate::state::db::{ROWS_READ, Table, meta};
 use crate::state::memory::read_ahead::ListBalances;
 use crate::state::{
-    AccountQuery, DatePlace, Dates, Order, ReadFault, Reading, Span, State, TransferQuery,
+    AccountQuery, DatePlace, Dates, Listed, Order, ReadFault, Reading, Span, State, TransferQuery,
 };
 use crate::testing::commands;
 
@@ -120,7 +121,10 @@ impl Books {
         let payment = Payment {
             id: format!("t{index}"),
             sides,
-            amount: index.into(),
+            amount: match step {
+                Step::Void { .. } => 0,
+                _ => index.into(),
+            },
             time_ns,
             first_metadata: metadata(own),
             own,
@@ -190,7 +194,7 @@ fn sums(reading: &Reading<'_>, index: u64, span: Option<Span>) -> Result<Vec<Bal
     if let Some(span) = span {
         reader.select(span, None);
     }
-    let found = super::present::sums_of_each(&mut reader, reading, "usd")?;
+    let found = present::sums_of_each(&mut reader, reading, "usd")?;
     Ok(found.into_iter().map(|(_, sum)| sum).collect())
 }
 
@@ -252,6 +256,82 @@ fn statement(
         }
     }
     Ok(ids)
+}
+
+/// Compares the lists of `days` that have more than posted transfers with the matching rows of the whole list. Returns the kinds of these.
+fn check_unposted(books: &Books, days: Range<Day>, zone: Zone) -> Vec<(Kind, Status)> {
+    let everything = TransferQuery {
+        listed: Listed::Transactions,
+        ..TransferQuery::default()
+    };
+    let (mut rows, _) = books.read(|reading| {
+        let mut scan = reading.scan(everything.clone(), reading.index(), Arc::new(|_| true))?;
+        Ok(scan.next(reading, 1000)?.rows)
+    });
+    rows.retain(|row| {
+        days.contains(&Day::in_metadata(&row.metadata).unwrap_or(zone.day(row.time_ns)))
+    });
+    for status in [None, Some(Status::Held), Some(Status::Refused)] {
+        for order in [Order::Ascending, Order::Descending] {
+            let query = TransferQuery {
+                listed: Listed::Transactions,
+                status,
+                order,
+                ..by_date(days.clone(), zone)
+            };
+            let matches = rows
+                .iter()
+                .filter(|row| status.is_none_or(|status| status == row.status()));
+            let mut wanted = Vec::from_iter(matches.map(|row| &*row.id));
+            if order == Order::Descending {
+                wanted.reverse();
+            }
+            assert_eq!(books.read(|it| list(it, &query)).0, wanted, "{query:?}");
+        }
+    }
+    Vec::from_iter(rows.iter().map(|row| (row.kind(), row.status())))
+}
+
+#[test]
+fn holds_voids_and_refusals_are_listed_on_their_dates() {
+    let (mut books, mut random, mut seen) = (Books::new(), Workload::new(4), Vec::new());
+    let limits = Limits {
+        debits_must_not_exceed_credits: true,
+        ..Limits::default()
+    };
+    books.apply(1, &[account("empty", "usd", limits)]);
+    let mut open = Vec::new();
+    for step in 1..=120 {
+        let time_ns = DAY_NS + step * DAY_NS / 10;
+        let own = (random.below(3) > 0).then(|| day(random.below(18)));
+        let sides = ["bank", "shop"];
+        match random.below(6) {
+            0 => books.post(time_ns, sides, own, Step::Transfer),
+            1 => books.post(time_ns, ["empty", "shop"], own, Step::Transfer),
+            2 if !open.is_empty() => {
+                let of = open.pop().unwrap();
+                books.post(time_ns, sides, own, Step::Void { of });
+            }
+            _ => {
+                books.post(time_ns, sides, own, Step::Hold { lasts_ns: 0 });
+                let view = books.state.view();
+                let hold = present::transfer(&view, &format!("t{}", view.index() - 1));
+                open.push(hold.unwrap().position);
+            }
+        }
+        if step % 40 == 0 {
+            books = books.restart(step != 80);
+        }
+        let first = random.below(14);
+        let days = day(first)..day(first + random.below(8));
+        seen.extend(check_unposted(&books, days, Zone::default()));
+    }
+    for wanted in [Kind::Hold, Kind::Void] {
+        let is_accepted =
+            |(kind, status): &(Kind, Status)| *kind == wanted && *status != Status::Refused;
+        assert!(seen.iter().any(is_accepted), "{wanted:?}");
+    }
+    assert!(seen.contains(&(Kind::Transfer, Status::Refused)));
 }
 
 /// Compares the reports of some days in the state at `index` with its `payments`.

@@ -14,7 +14,7 @@ use quorate_machine::day::Day;
 use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::{Position, Record, metadata};
 
-use super::part::{Part, Positions, Stretch};
+use super::part::{ListScope, Part, Positions, Stretch};
 use super::query::{Dates, Listed, TransferQuery};
 use super::sides::Side;
 use super::sources::Source;
@@ -162,6 +162,10 @@ fn add_strays(
     let Some(Dates { from, to }) = query.dates else {
         return Ok(());
     };
+    // The lists of days lack the holds and voids from before the lists of steps.
+    if query.recorded() == ListScope::All && reading.core.steps_complete_ns()? > 0 {
+        return Ok(());
+    }
     let from = from.unwrap_or(Day::FIRST);
     let days = (
         Bound::Included(from),
