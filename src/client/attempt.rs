@@ -1,7 +1,7 @@
 //! Classifies the result of each attempt to send a request, and combines the results of all attempts of a call. After an attempt that
 //! may have been applied, the outcome stays unknown until a later response proves whether the request was applied.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hyper::{Response, StatusCode};
 
@@ -13,6 +13,14 @@ use crate::api::problem::Outcome;
 
 /// The error code for a server that refuses the certificate of this client.
 const CERTIFICATE_REFUSED: &str = "certificate_refused";
+
+/// An attempt that is not classified yet.
+#[derive(Debug)]
+pub(super) struct RawAttempt {
+    pub(super) address: String,
+    pub(super) begun: Instant,
+    pub(super) result: Result<Response<Content>, Lost>,
+}
 
 /// The result of one attempt.
 #[derive(Debug)]

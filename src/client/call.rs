@@ -22,7 +22,7 @@ use tokio::sync::SemaphorePermit;
 use tokio::time::{sleep, sleep_until, timeout_at};
 
 use super::answer::{Answer, Error, OF_A_NODE, Read, Unavailable, Unknown, Written};
-use super::attempt::{Attempt, Fate, Step, judge};
+use super::attempt::{Attempt, Fate, RawAttempt, Step, judge};
 use super::balancer::Contact;
 use super::bare_digits;
 use super::client::{CALLS_MAX, Client, Options};
@@ -73,37 +73,31 @@ impl Client {
         let needs_key = matches!(ask.repeat(), Repeat::ByKey(_));
         let mut keyless = (needs_key && !self.options.keys).then(|| ask.without_key());
         self.meet(ask.place(), deadline).await;
+        let (mut joined, _flight) = self.join(keyless.as_ref().unwrap_or(ask), deadline).await;
         let mut earliest = Instant::now();
         let mut bare = None;
-        let is_report = ask.is_report();
         loop {
             let asked = bare.as_ref().or(keyless.as_ref()).unwrap_or(ask);
-            let Some(address) = self.next(asked, &fate, earliest, deadline).await else {
-                return Err(fate.end(asked));
-            };
-            let begun = Instant::now();
-            let until = match asked.repeat() {
-                // The request cannot be repeated after a timeout, so this attempt gets all the remaining time.
-                Repeat::Never => deadline,
-                _ if streams || is_report => deadline,
-                Repeat::Read | Repeat::ById | Repeat::ByKey(_) => deadline.min(begun + share),
-            };
-            // Only another node is a reason to give up a response that is still arriving.
-            let is_alone = self.endpoints().len() == 1;
-            let deadlines = Deadlines {
-                response: until,
-                arriving_body: if is_alone { deadline } else { until },
-            };
-            let sent = if is_report && !is_alone {
-                Box::pin(self.send_while_ready(&address, asked, deadlines, streams, share)).await?
-            } else {
-                self.send(&address, asked, deadlines, streams).await?
+            let RawAttempt {
+                address,
+                begun,
+                result: sent,
+            } = match joined.take() {
+                Some(first) => first,
+                None => match self.next(asked, &fate, earliest, deadline).await {
+                    Some(to) => self.attempt(to, asked, streams, share, deadline).await?,
+                    None => return Err(fate.end(asked)),
+                },
             };
             match &sent {
                 Ok(response) if contact(response) == Contact::Node => {
                     self.whom.seek_leader(&address, response.headers());
                 }
                 _ => self.whom.avoid(&address, begun.elapsed()),
+            }
+            if let Err(Lost::Other(SendError::NoAnswer(_))) = sent {
+                // Whatever has killed this connection has probably killed the idle ones too, and each would cost another attempt.
+                self.pool.forget(&address);
             }
             let mut attempt = judge(asked, &address, sent);
             let is_mixed = bare.is_some() && bare_digits::excuse_refusal(&mut attempt);
@@ -128,6 +122,40 @@ impl Client {
                 Step::WithoutKey => (keyless, bare) = (Some(ask.without_key()), None),
             }
         }
+    }
+
+    /// Makes one attempt of a call that ends at `deadline`. It usually has the time `share`.
+    async fn attempt(
+        &self,
+        address: String,
+        ask: &Ask,
+        streams: bool,
+        share: Duration,
+        deadline: Instant,
+    ) -> Result<RawAttempt, Error> {
+        let (begun, is_report) = (Instant::now(), ask.is_report());
+        let until = match ask.repeat() {
+            // The request cannot be repeated after a timeout, so this attempt gets all the remaining time.
+            Repeat::Never => deadline,
+            _ if streams || is_report => deadline,
+            Repeat::Read | Repeat::ById | Repeat::ByKey(_) => deadline.min(begun + share),
+        };
+        // Only another node is a reason to give up a response that is still arriving.
+        let is_alone = self.endpoints().len() == 1;
+        let deadlines = Deadlines {
+            response: until,
+            arriving_body: if is_alone { deadline } else { until },
+        };
+        let result = if is_report && !is_alone {
+            Box::pin(self.send_while_ready(&address, ask, deadlines, streams, share)).await?
+        } else {
+            self.send(&address, ask, deadlines, streams).await?
+        };
+        Ok(RawAttempt {
+            address,
+            begun,
+            result,
+        })
     }
 
     /// Sends the request once to the node at `address` (`host:port`), even if that node failed before.
@@ -214,7 +242,7 @@ impl Client {
         Some(self.whom.choose(ask.place()).0)
     }
 
-    async fn send(
+    pub(super) async fn send(
         &self,
         address: &str,
         ask: &Ask,

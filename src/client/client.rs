@@ -10,6 +10,7 @@ use quorate_net::tls::connector::CertificateFault;
 use tokio::sync::Semaphore;
 
 use super::balancer::{Balancer, Contact};
+use super::joiner::Joiner;
 use super::plain_token::PlainToken;
 use super::pool::{Pool, authority, refuse_password};
 use super::request::Level;
@@ -67,6 +68,8 @@ pub struct Client {
     pub(super) whom: Arc<Balancer>,
     /// Has a permit for each call in flight, and serves the waiting calls in order.
     pub(super) turns: Arc<Semaphore>,
+    /// Clones share it only while they have the same token and the same times.
+    pub(super) joiner: Joiner,
     pub(super) session: Arc<session::Current>,
     pub(super) options: Options,
     pub(super) escapes_keys: bool,
@@ -120,6 +123,7 @@ impl Client {
             whom: Arc::new(Balancer::new(addresses, options.follow_leader)),
             turns: Arc::new(Semaphore::new(CALLS_MAX)),
             pool: Arc::new(Pool::new(connector)),
+            joiner: Joiner::default(),
             session: Arc::default(),
             options,
             escapes_keys: false,
@@ -153,6 +157,7 @@ impl Client {
         }
         Ok(Client {
             pool: Arc::new(self.pool.with_token(token)),
+            joiner: Joiner::default(),
             ..self.clone()
         })
     }
@@ -163,6 +168,7 @@ impl Client {
     pub fn insecure_plain_token(&self) -> Client {
         Client {
             pool: Arc::new(self.pool.trusting_the_network()),
+            joiner: Joiner::default(),
             ..self.clone()
         }
     }
@@ -176,8 +182,11 @@ impl Client {
     /// Returns a clone of this client with other options.
     #[must_use]
     pub fn with(&self, options: Options) -> Client {
+        let times = |options: Options| (options.timeout, options.attempt);
+        let shared = (times(options) == times(self.options)).then(|| self.joiner.clone());
         Client {
             options,
+            joiner: shared.unwrap_or_default(),
             ..self.clone()
         }
     }

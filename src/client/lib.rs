@@ -52,9 +52,11 @@
 //! - **One timeout** covers all attempts of a call. Each request tells the node how much time is left.
 //! - **A burst waits in order.** A client and its clones have at most 64 calls in flight, besides watches and renewals of leases.
 //!   A call that does not get its turn in time is [`Error::Unavailable`].
+//! - **Concurrent calls are joined.** Transfers, transactions and new accounts that arrive while a request is on its way share the next
+//!   one. Each keeps its own result, timeout and outcome. One that is dropped before that is not sent.
 //!
-//! The client stores nothing on disk. Only a [`lock`] sends requests in the
-//! background. A program that must know the outcome after its own crash stores the id or the key
+//! The client stores nothing on disk. Only a [`lock`] and joined calls send requests in
+//! another task. A program that must know the outcome after its own crash stores the id or the key
 //! before it sends the request.
 //!
 //! # The path of a call
@@ -84,6 +86,8 @@ pub mod cluster;
 pub mod end_mark;
 pub mod events;
 pub mod history;
+mod joined;
+mod joiner;
 mod kinds;
 pub mod kv;
 pub mod leases;

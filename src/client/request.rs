@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{HeaderName, HeaderValue};
+use hyper::header::{ACCEPT_ENCODING, HeaderName, HeaderValue, USER_AGENT};
 use hyper::{Method, Request};
 use quorate_machine::bound;
 use serde::Serialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::answer::Error;
+use super::api::joined::{JOINABLE_PATHS, JoinedRequest};
 use super::pool::url;
 
 /// Name of the HTTP header that contains the idempotency key.
@@ -21,6 +23,8 @@ pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 pub(super) const LEVEL: &str = "consistency";
 /// No node grants a request a longer timeout, whatever its settings are.
 const SERVER_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+/// A longer body is sent alone, because it would delay the calls beside it.
+const JOINED_BYTES_MAX: usize = 4096;
 
 /// The read level, which determines how current the data of a read must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -307,6 +311,27 @@ impl Ask {
         !is_renewal && !matches!(path, "/v1/feed" | "/v1/kv-watch")
     }
 
+    /// Returns whether the request can share an HTTP request with others.
+    pub(super) fn can_join(&self) -> bool {
+        // A `POST` always has a body of JSON, and its type as the first header.
+        let is_plain = self.method == Method::POST && self.headers.len() == 1;
+        is_plain
+            && JOINABLE_PATHS.contains(&&*self.target)
+            && self.body.len() <= JOINED_BYTES_MAX
+            && (self.repeat != Repeat::Never && self.mistake.is_none())
+    }
+
+    /// Returns the text of a request that [can join](Ask::can_join) others.
+    pub(super) fn joined(&self) -> Box<RawValue> {
+        let key = self.key().map(|key| key.text().to_owned());
+        let request = JoinedRequest {
+            path: self.target.as_str().into(),
+            headers: BTreeMap::from_iter(key.map(|key| (IDEMPOTENCY_KEY.to_owned(), key))),
+            body: serde_json::from_slice(&self.body).expect("the body is JSON"),
+        };
+        serde_json::value::to_raw_value(&request).expect("our own types are JSON")
+    }
+
     /// Returns all headers except the one for the timeout, which differs between attempts.
     fn all_headers(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let given = self.headers.iter().map(|(name, value)| (*name, &**value));
@@ -323,6 +348,11 @@ impl Ask {
         let mut request = Request::new(Full::new(self.body.clone()));
         *request.method_mut() = self.method.clone();
         *request.uri_mut() = self.target.parse().map_err(|error| invalid(&error))?;
+        // Firewalls refuse requests without the first, and without the second a proxy may compress the response.
+        for (name, value) in [(USER_AGENT, "quorate-rust"), (ACCEPT_ENCODING, "identity")] {
+            let value = HeaderValue::from_static(value);
+            request.headers_mut().insert(name, value);
+        }
         for (name, value) in self.all_headers() {
             let value = HeaderValue::from_str(value).map_err(|_| {
                 invalid(&format_args!(

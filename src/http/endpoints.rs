@@ -11,7 +11,7 @@ use crate::ledger::{
 };
 use crate::routes::Routes;
 use crate::watch::events;
-use crate::{console, idempotency};
+use crate::{console, idempotency, joined};
 
 /// Returns all endpoints for clients. Their descriptions contain values from `limits`.
 pub fn routes(limits: &Limits) -> Routes {
@@ -21,6 +21,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(transfers::routes())
         .merge(batch::routes(limits))
         .merge(transactions::routes())
+        .merge(joined::routes())
         .merge(changes::routes())
         .merge(transfer_list::routes())
         .merge(transaction_list::routes())

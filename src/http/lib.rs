@@ -54,6 +54,7 @@ mod gateway;
 mod grpc;
 mod idempotency;
 mod input;
+mod joined;
 mod kv;
 mod ledger;
 pub mod listener;

@@ -27,7 +27,7 @@ pub struct Route {
     pub operation: Operation,
     /// Rules for the requests to the endpoint.
     pub rules: Rules,
-    handler: Box<dyn Handle>,
+    handler: Option<Box<dyn Handle>>,
 }
 
 /// An `async fn` that answers the requests to an endpoint. Its future borrows the arguments, so the type of the future depends on
@@ -77,9 +77,26 @@ impl Routes {
         handler: impl for<'a> Handler<'a> + Send + Sync + 'static,
         operation: Operation,
     ) -> Routes {
-        let (method, path) = endpoint.split_once(' ').expect("a method and a path");
-        let method = method.parse().expect("the name of a method");
+        let (method, path) = method_and_path(endpoint);
         self.add(method, path, rules, handler, operation)
+    }
+
+    /// Adds an endpoint without a handler. Its requests consist of others, and only the service can take these through all steps.
+    pub fn served_by_service(
+        mut self,
+        endpoint: &'static str,
+        rules: Rules,
+        operation: Operation,
+    ) -> Routes {
+        let (method, path) = method_and_path(endpoint);
+        self.0.push(Route {
+            method,
+            path,
+            operation,
+            rules,
+            handler: None,
+        });
+        self
     }
 
     /// Adds an endpoint as [`Routes::route`] does.
@@ -96,7 +113,7 @@ impl Routes {
             path,
             operation,
             rules,
-            handler: Box::new(handler),
+            handler: Some(Box::new(handler)),
         });
         self
     }
@@ -138,6 +155,11 @@ impl Routes {
     }
 }
 
+fn method_and_path(endpoint: &'static str) -> (Method, &'static str) {
+    let (method, path) = endpoint.split_once(' ').expect("a method and a path");
+    (method.parse().expect("the name of a method"), path)
+}
+
 /// Finds the endpoint of a request, and calls its handler.
 pub struct Router {
     /// Each method has its own paths, so that `POST /v1/transfers/batch` does not hide the transfer with the id `batch`.
@@ -150,7 +172,7 @@ type Paths = matchit::Router<Matched>;
 
 /// A handler, and the media types of its responses.
 struct Destination {
-    handler: Box<dyn Handle>,
+    handler: Option<Box<dyn Handle>>,
     made: &'static [&'static str],
 }
 
@@ -186,18 +208,29 @@ impl Router {
         Some(value.expect("methods are visible ASCII"))
     }
 
-    /// Calls the handler of the endpoint that the request `call` matches. The handler is called only if the client accepts one of
-    /// the media types of the response. For a write, the body must also be neither compressed nor partial.
+    /// Returns whether the route of `call` is [served by the service](Routes::served_by_service).
+    pub fn lacks_handler(&self, call: &ClientRequest) -> bool {
+        call.route
+            .is_some_and(|route| self.targets[route.place].handler.is_none())
+    }
+
+    /// Checks that the client accepts one of the media types of the response. The body of a write must be neither compressed nor partial.
+    pub fn check_media(&self, call: &ClientRequest, matched: Matched) -> Result<()> {
+        choose_media(&call.headers, self.targets[matched.place].made)?;
+        match matched.rules.repeat {
+            Repeat::Read => Ok(()),
+            _ => check_content(&call.headers),
+        }
+    }
+
+    /// Calls the handler of the endpoint that the request `call` matches, if it passes [`Router::check_media`].
     pub async fn serve(&self, app: &Shared, call: &ClientRequest, matched: Matched) -> Result {
         let Destination { handler, made } = &self.targets[matched.place];
-        choose_media(&call.headers, made)?;
-        let repeat = matched.rules.repeat;
-        if repeat != Repeat::Read {
-            check_content(&call.headers)?;
-        }
+        self.check_media(call, matched)?;
         if call.is_keyed() {
             Box::pin(find_quoted_key(app, call)).await?;
         }
+        let handler = handler.as_ref().expect("the service has served it");
         let response = handler.call(app, call).await?;
         Ok(match made {
             [_] => response,

@@ -10,6 +10,7 @@ mod end_mark;
 mod finish;
 mod forward;
 mod gate;
+mod joined;
 mod listener_errors;
 mod overload;
 mod probe;

@@ -152,6 +152,14 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         }
     }
 
+    /// Checks that this node is the leader.
+    ///
+    /// # Errors
+    /// If it is not, or cannot serve writes yet.
+    pub fn check_may_write(&self) -> Result<(), WriteError> {
+        self.node.check_may_write()
+    }
+
     /// Checks whether this node would accept a command of about `bytes` bytes now. With this check, a caller can refuse a large
     /// request before it reads and parses the body. The check always succeeds on a node that is not the leader, because such a
     /// node forwards the command.

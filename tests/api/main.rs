@@ -37,6 +37,7 @@ mod headers;
 mod history;
 mod holds;
 mod idempotency;
+mod joined;
 mod journals;
 mod kv;
 mod laws;

@@ -16,6 +16,8 @@ pub mod batch;
 pub mod cluster;
 pub mod events;
 pub mod history;
+#[doc(hidden)]
+pub mod joined;
 pub mod kv;
 pub mod ledgers;
 pub mod problem;

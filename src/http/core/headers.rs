@@ -111,6 +111,12 @@ impl Headers {
         self.names.contains(name)
     }
 
+    /// Returns the value of the header `name`.
+    pub fn get(&self, name: &HeaderName) -> Option<&HeaderValue> {
+        let place = self.names.iter().rposition(|own| own == name)?;
+        Some(&self.values[place])
+    }
+
     /// Adds the headers to `map`.
     pub fn add_to(self, map: &mut HeaderMap) {
         if !map.is_empty() {

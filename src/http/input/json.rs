@@ -10,6 +10,7 @@
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::fmt;
+use std::marker::PhantomData;
 
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
@@ -271,6 +272,11 @@ pub fn too_deep(error: &serde_json::Error) -> Option<String> {
     // The library has no category for this error.
     let is_too_deep = error.to_string().starts_with("recursion limit exceeded");
     is_too_deep.then(|| format!("the body has more than {DEPTH_MAX} levels of arrays and objects"))
+}
+
+/// Parses a body with serde's own rules. `T` must need little more memory than its text.
+pub fn read_typed<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T> {
+    parse(body, PhantomData, &Tally::new(VALUES_MAX))
 }
 
 /// Checks that `body` is JSON within the limits of this parser.

@@ -16,7 +16,7 @@ use crate::service::ClientService;
 pub enum Payload<B> {
     /// A body that is still on its way. It is absent once the node has begun to read it.
     Body(Option<B>),
-    /// A message of gRPC with this number of bytes, which is already decoded.
+    /// Content with this number of bytes that has arrived within something else: a message of gRPC, or the body of a joined request.
     Message(usize),
 }
 

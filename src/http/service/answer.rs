@@ -84,7 +84,13 @@ impl ClientService {
                 if call.rules().is_audited {
                     return Box::pin(self.act(call, turn)).await;
                 }
-                self.serve_in_budget(&call, turn).await
+                if self.router.lacks_handler(&call) {
+                    let here = || self.serve_joined(&call);
+                    Box::pin(self.serve_in_budget(&call, turn, here)).await
+                } else {
+                    self.serve_in_budget(&call, turn, || self.route(&call))
+                        .await
+                }
             }
             Err(NotAdmitted::Refused(refused)) => {
                 return Box::pin(self.turn_away(&call, refused, payload)).await;
@@ -119,7 +125,9 @@ impl ClientService {
     async fn act(&self, call: Box<ClientRequest>, turn: Option<Turn>) -> HttpResponse {
         let edge = self.clone();
         let acting = tokio::spawn(async move {
-            let response = edge.serve_in_budget(&call, turn).await;
+            let response = edge
+                .serve_in_budget(&call, turn, || edge.route(&call))
+                .await;
             let response = edge.finish(&call, response);
             audit::note(&edge.app.raft, &call, response).await
         });

@@ -25,13 +25,10 @@ impl ClientService {
     pub(super) fn finish(&self, call: &ClientRequest, answer: Result) -> HttpResponse {
         // The cluster would refuse the token of an earlier epoch. Another node only learns from a token who has answered.
         let gives_token = self.app.raft.knows_lineage() || call.is_forwarded();
+        let answer = answer.unwrap_or_else(|error| self.refuse(call, error));
         let standing = self.app.raft.standing();
         let stopping = self.app.phase();
         let applied = self.app.state.index();
-        let answer = answer.unwrap_or_else(|error| {
-            let raft = raft_json(&standing, applied);
-            self.count_error(self.render(call, error, &raft))
-        });
         let Response {
             mut response,
             mut headers,
@@ -82,6 +79,12 @@ impl ClientService {
             site::permit_origin(origin, &self.app.raft, response.headers_mut());
         }
         response
+    }
+
+    /// Returns the response with this `error`, without the headers that every response has.
+    pub(super) fn refuse(&self, call: &ClientRequest, error: ApiError) -> Response {
+        let raft = raft_json(&self.app.raft.standing(), self.app.state.index());
+        self.count_error(self.render(call, error, &raft))
     }
 
     /// Counts and logs an error, and returns what the client must learn of it.

@@ -51,16 +51,17 @@ impl ClientService {
         Ok(Some(turn))
     }
 
-    /// Serves `call`. A read whose response does not fit waits for memory and starts again. `parse_turn` lasts until the handler first waits.
-    pub(super) async fn serve_in_budget(
+    /// Serves `call` with `here`. A read whose response does not fit waits for memory and starts again. `parse_turn` lasts until the handler first waits.
+    pub(super) async fn serve_in_budget<F: Future<Output = Result>>(
         &self,
         call: &ClientRequest,
         mut parse_turn: Option<Turn>,
+        here: impl Fn() -> F,
     ) -> Result {
         loop {
             let response = {
-                let (here, body) = (|| self.route(call), || call.body.clone());
-                let serving = pin!(self.serve(call, here, body, Response::from));
+                let body = || call.body.clone();
+                let serving = pin!(self.serve(call, &here, body, Response::from));
                 in_turns(call, parse_turn.take(), serving).await
             };
             let turn = call.drawn.lock().turn.take();

@@ -18,10 +18,10 @@ use quorate_test_support::http::{LazyConnection, Lost, Request, Response};
 use quorate_test_support::random::Random;
 
 use crate::api::{self, Asked, Said, Told};
-use crate::broken_requests;
 use crate::roster::Harm;
 use crate::workloads::{Planned, Workload};
 use crate::world::World;
+use crate::{broken_requests, joined};
 
 /// Longer than most faults: an unknown outcome costs the checkers more than waiting.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -29,6 +29,8 @@ const PATIENCE: Duration = Duration::from_secs(8);
 const ATTEMPTS: u32 = 4;
 /// Share of unknown writes that are tried again, in percent.
 const RETRIED: u64 = 70;
+/// Share of the transfers, transactions and new accounts that are joined with another request, in percent.
+const JOINED: u64 = 30;
 /// Most repetitions of acknowledged writes follow within this time, in milliseconds.
 const AGAIN_SOON: u64 = 4_000;
 /// The limit for the other repetitions. By then, a returning node has received their ids in a
@@ -438,7 +440,13 @@ impl Client {
             broken_requests::abandon(connection, addr, &request, PATIENCE);
             return Said::Unknown("the answer was not waited for".to_owned());
         }
-        understood(asked, connection.ask(addr, &request, PATIENCE))
+        match joined::wrap(&request).filter(|_| self.random.percent(JOINED)) {
+            Some(whole) => {
+                let response = connection.ask(addr, &whole, PATIENCE);
+                understood(asked, response.map(joined::unwrap))
+            }
+            None => understood(asked, connection.ask(addr, &request, PATIENCE)),
+        }
     }
 
     /// Sends a request of which no answer comes back.

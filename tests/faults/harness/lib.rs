@@ -32,6 +32,7 @@ mod errors;
 mod faults;
 mod finish;
 mod half;
+mod joined;
 mod known;
 pub mod mutants;
 mod nemesis;

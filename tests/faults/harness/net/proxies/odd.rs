@@ -353,7 +353,7 @@ fn kind(head: &str) -> Kind {
     let (method, target) = (words.next(), words.next().unwrap_or_default());
     match target.split('?').next().unwrap_or_default() {
         path if method == Some("get") || path.starts_with("/raft/") => Kind::Lasting,
-        "/v1/transfers" => Kind::Named,
+        "/v1/transfers" | "/v1/requests" => Kind::Named,
         _ => Kind::Single,
     }
 }
