@@ -401,6 +401,11 @@ impl Row for PostingRow {
                     .moment(name, text)
                     .map(|moment| (moment, text.to_owned()))
             }
+            // Databases say "never" in these ways. East of Greenwich, the end of 9999 is printed in the next year.
+            "expires_at"
+                if ["infinity", "9999-12-31", "10000-01-01"]
+                    .iter()
+                    .any(|never| text.starts_with(never)) => {}
             "expires_at" => match draft.moment(name, text) {
                 Some(Dated::Moment(time_ns)) => draft.row.expires_ns = Some(time_ns),
                 Some(Dated::Day(_)) => draft.refuse(format!(

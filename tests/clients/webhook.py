@@ -96,7 +96,8 @@ class Relay(unittest.TestCase):
         for _, headers, body in Receiver.requests:
             self.assertEqual(headers["webhook-signature"], signature(KEY, headers["webhook-id"], headers["webhook-timestamp"], body))
             self.assertTrue(begun <= int(headers["webhook-timestamp"]) <= time.time())
-        self.assertEqual(json.loads(Receiver.requests[-1][2])["data"]["decimal_amount"], "1.00")
+        last = json.loads(Receiver.requests[-1][2])
+        self.assertEqual((last["data"]["decimal_amount"], last["timestamp"]), ("1.00", last["data"]["created_at"]))
 
 
 if __name__ == "__main__":

@@ -417,6 +417,11 @@ class Feed(unittest.TestCase):
                 self.assertNotIn("syntax", pipe.errors())
         self.assert_continues(copy)
 
+    def test_a_published_copy_is_kept_too(self):
+        for copy in new_copy(), released_copy().create():
+            copy.sql(f"set client_min_messages = error; create publication {copy.name} for table quorate_feed, quorate_events")
+            self.assert_continues(copy)
+
     def test_the_recipe_ignores_the_settings_of_psql(self):
         copy = new_copy()
         (WORK / "psqlrc").write_text("\\timing on\n")

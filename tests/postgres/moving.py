@@ -1,6 +1,8 @@
 """The guide "Move from PostgreSQL": `moving.py POSTGRES-FOLDER`. tests/postgres/moving.sh runs it."""
 
+import json
 import os
+import re
 import sys
 import tempfile
 import unittest
@@ -23,6 +25,15 @@ class Guide(unittest.TestCase):
         # The refund that only Quorate had has come back, with its share of the fee.
         rows = testbed.run("psql", "-XAt", "-c", "select payment, cents, fee_cents from refunds order by id", env=ENV)
         self.assertEqual(rows.stdout.split(), ["p1|1500|50", "p1|3000|100"])
+
+        (WORK / "back").mkdir()
+        notes = {"metadata": {"note": "gift\0", "path": "c:\\u0000", "both": "\\\0"}}
+        hold = {"id": "p9", "kind": "hold", "debit_account": "ann", "credit_account": "shop", "amount": "5.00"}
+        (WORK / "back/transfers.jsonl").write_text(json.dumps(hold | notes) + "\n")
+        (WORK / "back/accounts.jsonl").write_text(json.dumps({"id": "new", "debits_must_not_exceed_credits": True, "balance": "0"} | notes) + "\n")
+        way_back = (testbed.ROOT / "docs/from-postgresql.md").read_text().partition("## The way back")[2]
+        testbed.run("bash", "-c", re.search(r"(?ms)^psql .*?^SQL$", way_back)[0], env=ENV, cwd=WORK)
+        self.assertEqual(testbed.run("psql", "-XAtc", "select cents from payments where id = 'p9'", env=ENV).stdout, "500\n")
 
 
 if __name__ == "__main__":

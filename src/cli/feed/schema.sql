@@ -4,6 +4,8 @@ create table if not exists quorate_events (
   log_index bigint, seq bigint, event text not null, data jsonb not null, fact jsonb, primary key (log_index, seq));
 -- The other columns say what the position belongs to. The first feed sets them. A null ledger stands for all ledgers.
 create table if not exists quorate_feed (position bigint not null, cluster text, epoch bigint, ledger text);
+-- Without a key, PostgreSQL would refuse to update this table in a database with logical replication.
+alter table quorate_feed replica identity full;
 -- include old_data/tables.sql
 insert into quorate_feed select 0 where not exists (select from quorate_feed);
 -- A change names its transfer by the place in the log, because it lacks the id if a period file is missing.

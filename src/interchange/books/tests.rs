@@ -40,6 +40,18 @@ fn rows_and_their_lines_are_the_same_wherever_a_piece_ends() {
 }
 
 #[test]
+fn the_ends_that_databases_write_for_never_are_no_end() {
+    let ends = "infinity\n9999-12-31 23:59:59+00\n10000-01-01 00:59:59+01\n2030-01-01 00:00:00+00";
+    let rows = ends.lines().map(|end| format!("a,hold,1.00,{end}\n"));
+    let file = format!("id,kind,amount,expires_at\n{}", String::from_iter(rows));
+    let mut reader = RowReader::new(file.as_bytes(), Options::default()).unwrap();
+    let rows: Vec<PostingRow> = reader.next_rows().unwrap().unwrap();
+    assert_eq!(reader.problems().to_string(), "");
+    let ends = Vec::from_iter(rows.iter().map(|row| row.expires_ns));
+    assert_eq!(ends, [None, None, None, parse_time("2030-01-01T00:00:00Z")]);
+}
+
+#[test]
 fn a_line_end_that_two_pieces_share_counts_once() {
     let heading = "id,amount,metadata.note";
     let padding = " ".repeat((256 << 10) - heading.len() - "\na,1,b\r".len());
