@@ -21,6 +21,7 @@ from pathlib import Path
 import testbed
 from amounts import Amounts
 from disturbances import Disturbances, Forks
+from joining import Connections, Greetings, Joining
 from operations import Operations, ProxiedOperations, new
 from payments import Payments, ProxiedPayments
 from round_trip import RoundTrip  # noqa: F401
@@ -485,7 +486,10 @@ class Kills:
         print(f"\n{type(self).__name__}: {total} transfers, {kills} leaders killed, {dict(sum(counts, Counter()))}", file=sys.stderr)
 
 
-class Library(Rules, Bursts, Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances, Kills):
+class Library(
+    Rules, Greetings, Bursts, Connections, Joining, Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances,
+    Kills,
+):
     """The tests for Python and TypeScript."""
 
 
@@ -535,11 +539,11 @@ class Browser(Requests, Operations, Payments, Case):
 
 
 @unittest.skipUnless(os.environ["RECIPES"], "the driver for Rust is not compiled; set QUORATE_RECIPES")
-class Rust(Rules, Bursts, Case):
+class Rust(Rules, Greetings, Bursts, Connections, Joining, Case):
     command = [Path(os.environ["RECIPES"]).parent / "client-driver"]
 
 
-class CommandLine(Rules, Case):
+class CommandLine(Rules, Greetings, Case):
     command = [sys.executable, HERE / "driver_command.py", BINARY]
 
     def pay_each(self, client, count):

@@ -110,6 +110,17 @@ class Forks:
             with self.subTest(scenario):
                 run(PYTHON, HERE / "forks.py", scenario, CLUSTER.urls[0], self.name)
 
+    def test_a_cancellation_an_interruption_and_a_fork_concern_only_their_own_call(self):
+        for scenario, posted in {"cancel": 11, "connect": 0, "fork": 7}.items():
+            with self.subTest(scenario):
+                self.open_books(CLUSTER)
+                run(PYTHON, HERE / "interruptions.py", scenario, CLUSTER.urls[0], self.bank, self.wallet)
+                self.assertEqual(self.balance(), f"{100 + posted}.00")
+        self.open_books(CLUSTER)
+        run(PYTHON, HERE / "interruptions.py", "interrupt", CLUSTER.urls[0], self.bank, self.wallet)
+        # The outcome of the interrupted call is unknown.
+        self.assertIn(self.balance(), ("105.00", "106.00"))
+
     def test_a_client_moves_to_the_next_event_loop(self):
         run(PYTHON, HERE / "loops.py", CLUSTER.urls[0], self.name)
 

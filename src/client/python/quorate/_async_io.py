@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import ssl
+import time
 from collections.abc import Coroutine
 from contextlib import suppress
-from typing import Any, Callable, cast
+from contextvars import Context
+from typing import Any, Callable, TypeVar, cast
 
 from ._endpoints import Address
 from ._io import PIECE_BYTES, Signal, Stream, TimedOut, readiness_test, time_left
+
+T = TypeVar("T")
 
 
 class AsyncSignal:
@@ -28,6 +33,29 @@ class AsyncSignal:
             await self._future
         finally:
             timer.cancel()
+
+    async def follow(self, seconds: float) -> None:
+        await self._future
+
+
+async def within(work: Coroutine[Any, Any, T], until: float, undo: Callable[[T], object]) -> T:
+    """Awaits `work` until a time. `undo` gets a result that comes too late. Before Python 3.12, `wait_for` can lose a cancellation."""
+
+    def end(task: asyncio.Task[T]) -> None:
+        if not task.cancelled() and not task.exception():
+            undo(task.result())
+
+    task, is_done = asyncio.ensure_future(work), False
+    try:
+        done, _ = await asyncio.wait([task], timeout=until - time.monotonic())
+        is_done = bool(done)
+    finally:
+        if not is_done:
+            task.cancel()
+            task.add_done_callback(end)
+    if not is_done:
+        raise TimedOut("timed out")
+    return task.result()
 
 
 class AsyncStream(asyncio.Protocol):
@@ -94,6 +122,8 @@ class AsyncIo:
 
     def __init__(self) -> None:
         self._loop: asyncio.AbstractEventLoop | None = None
+        # An event loop keeps only weak references to its tasks.
+        self._shared: set[asyncio.Task[None]] = set()
 
     def is_usable(self) -> bool:
         # A connection of another event loop would send a request, and fail only afterwards.
@@ -103,12 +133,14 @@ class AsyncIo:
             raise RuntimeError("nothing was sent, because another event loop uses this client")
         return loop is self._loop
 
-    async def connect(self, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream:
-        loop, left = asyncio.get_running_loop(), time_left(until)
-        try:
-            _, stream = await asyncio.wait_for(loop.create_connection(lambda: AsyncStream(loop), address.host, address.port, ssl=tls), left)
-        except asyncio.TimeoutError:
-            raise TimedOut("timed out") from None
+    async def resolve(self, address: Address, until: float) -> list[str]:
+        look_up = asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+        return [str(found[4][0]) for found in await within(look_up, until, lambda _: None)]
+
+    async def connect(self, ip: str, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream:
+        loop = asyncio.get_running_loop()
+        opening = loop.create_connection(lambda: AsyncStream(loop), ip, address.port, ssl=tls, server_hostname=address.host if tls else None)
+        _, stream = await within(opening, until, lambda opened: opened[0].abort())
         return stream
 
     def signal(self) -> Signal:
@@ -119,3 +151,10 @@ class AsyncIo:
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> Callable[[], object]:
         return asyncio.ensure_future(work).cancel
+
+    async def share(self, work: Coroutine[Any, Any, None], end: Callable[[], None]) -> None:
+        # The task must neither end with the call that begins it, nor count for its trace.
+        task = Context().run(asyncio.get_running_loop().create_task, work)
+        self._shared.add(task)
+        task.add_done_callback(self._shared.discard)
+        task.add_done_callback(lambda _: end())

@@ -19,10 +19,12 @@ from ._end_mark import END_MARK, without_mark
 from ._endpoints import Endpoints
 from ._errors import Unavailable
 from ._events import EventParser
-from ._fate import Fate, MadeKey, Request
+from ._fate import Attempt, Fate, MadeKey, Request
 from ._headers import Headers
 from ._http import Connection, Pool, encode
 from ._io import Io, NotSent, TimedOut
+from ._joined import JOINED_BYTES_MAX, hand_out, joined_request, joined_text, own_attempt, post_request, refuses_joining
+from ._joiner import WAIT_MAX, Call
 from ._minor_units import drop_names, restore_names
 from ._patience import ask_while_ready
 from ._token import File, Token, plain_token_refusal
@@ -50,18 +52,6 @@ WAITING_SHARE = 0.9
 # The client itself decides how a body is framed and encoded.
 OWN_HEADERS = ("content-length", "transfer-encoding", "accept-encoding")
 ENCODER, DECODER = json.JSONEncoder(separators=(",", ":")), json.JSONDecoder()
-
-
-class Answer(NamedTuple):
-    """The success of a request. `sent` is the time at which the successful attempt began. A stream has `connection` and no data."""
-
-    data: Json
-    status: int
-    headers: Headers
-    body: bytes
-    endpoint: int
-    sent: float
-    connection: Connection | None = None
 
 
 class Source(NamedTuple):
@@ -100,6 +90,11 @@ def is_success_of_node(status: int, headers: Headers) -> bool:
     return (200 <= status < 300 or status == 304) and "quorate-served-by" in headers
 
 
+def first_share(timeout: float) -> float:
+    """Returns the seconds of the first attempt."""
+    return min(2, timeout / 4)
+
+
 async def await_turn(pool: Pool, timeout: float) -> None:
     if not await pool.turns.take(time.monotonic() + timeout * WAITING_SHARE):
         raise Unavailable(f"the request was not sent, because {CALLS_MAX} earlier calls of this client were still in flight")
@@ -127,7 +122,7 @@ class Caller:
         if session is not None and not SESSION.fullmatch(session):
             raise ValueError(f"session must be the session of another client, not {session!r}")
         self._token = Token(token, token_file)
-        self._timeout = timeout
+        self._timeout, self._joining_seconds = timeout, WAIT_MAX + first_share(timeout)
         self._guard = threading.Lock()
         self.level = level
         self.escapes_keys = escapes_keys
@@ -183,7 +178,7 @@ class Caller:
     async def call(
         self, method: str, path: str, query: Mapping[str, object] = {}, body: Json | bytes | None = None,
         headers: Mapping[str, str] = {}, timeout: float | None = None, *, is_raw: bool = False, is_repeatable: bool = True,
-    ) -> Answer:
+    ) -> Attempt:
         """Sends a request. A repeatable write needs an id or an idempotency key. The answer to a raw request need not be JSON."""
         request = self._request(method, path, query, body, headers, is_raw, is_repeatable)
         timeout = self._timeout if timeout is None else timeout
@@ -196,6 +191,41 @@ class Caller:
             return await self._attempts(pool, request, timeout, deadline)
         finally:
             pool.turns.pass_on()
+
+    async def post(self, path: str, body: Json, headers: Mapping[str, str] = {}) -> Json:
+        """Sends a write with an id to a path whose requests can be joined."""
+        text, timeout = ENCODER.encode(body), self._timeout
+        pool, deadline = self.pool, time.monotonic() + timeout
+        call, first = Call(joined_text(path, text, headers), deadline), None
+        if not pool.turns.try_take():
+            await await_turn(pool, timeout)
+        try:
+            # A call that has little time left would shorten the attempt of the others.
+            if len(text) <= JOINED_BYTES_MAX and time.monotonic() < deadline - self._joining_seconds:
+                await pool.joiner.join(call, self._send_joined)
+            if call.response:
+                whole, own = call.response
+                # Nearly all calls end here, and need no more than this.
+                if own and own["status"] in (200, 201) and own["body"] and "quorate-warning" not in own["headers"]:
+                    data: Json = own["body"]
+                    return data
+                first = own_attempt(whole, own)
+            elif call.may_be_sent:
+                first = Attempt(self._endpoints.first(needs_leader=True), time.monotonic(), None, ConnectionError("the request was interrupted"))
+            return (await self._attempts(pool, post_request(path, text, headers), timeout, deadline, first)).data
+        finally:
+            pool.turns.pass_on()
+            pool.joiner.leave(call)
+
+    async def _send_joined(self, calls: list[Call]) -> None:
+        pool, endpoint, deadline = self.pool, self._endpoints.first(needs_leader=True), min(call.deadline for call in calls)
+        whole = await self._attempt(pool, joined_request(calls), endpoint, first_share(self._timeout), deadline)
+        if refuses_joining(whole):
+            pool.joiner.pause()
+            for call in calls:
+                call.may_be_sent = False
+        else:
+            hand_out(whole, calls)
 
     async def read_unless(self, is_known: Callable[[], object], path: str, query: Mapping[str, object]) -> Json | None:
         """Reads, unless another call has made that needless while this one waited for its turn."""
@@ -230,38 +260,31 @@ class Caller:
         needs_leader = not is_read or not (is_stream or query.get("consistency", self.level) == "follower")
         return Request(method, path, sent, body, is_stream, needs_leader, is_raw, is_repeatable, is_read and bool(REPORT.search(path)))
 
-    async def _attempts(self, pool: Pool, request: Request, timeout: float, deadline: float) -> Answer:
+    async def _attempts(self, pool: Pool, request: Request, timeout: float, deadline: float, joined: Attempt | None = None) -> Attempt:
+        """Returns the attempt that has succeeded. `joined` is the first one, if the call has had it with others."""
         endpoints, fate = self._endpoints, Fate(request, len(self._endpoints.all))
-        endpoint, share, pause_max = endpoints.first(request.needs_leader), min(2, timeout / 4), 0.02
-        while (began := time.monotonic()) < deadline:
-            url, token, asked_pause = endpoints.all[endpoint].url, self._token.header(), 0
-            try:
-                status, headers, body, stream = await self._attempt(pool, request, endpoint, token, share, deadline)
-            except OSError as error:
-                fate.broke(url, error)
-                endpoints.avoid(endpoint, time.monotonic() - began)
-            else:
-                is_success = is_success_of_node(status, headers)
-                # The body of a raw success can be the value of a key, which may look like a problem.
-                data = {} if is_success and (request.is_raw or stream) else document(body)
-                self._saw(headers.get("quorate-session"), data.get("code") == "history_changed")
-                endpoints.answered(endpoint, headers)
-                if is_success and (data or request.is_raw or stream):
-                    if "quorate-warning" in headers:
-                        logging.getLogger("quorate").warning("%s", headers.to_dict()["quorate-warning"])
-                    return Answer(data, status, headers, body, endpoint, began, stream)
-                if status == 401 and self._token.header(was_refused=True) != token:
+        endpoint, share, pause_max = endpoints.first(request.needs_leader), first_share(timeout), 0.02
+        while joined or time.monotonic() < deadline:
+            attempt, joined = joined or await self._attempt(pool, request, endpoint, share, deadline), None
+            endpoint, began, token, error, is_success, status, headers, _, data, _ = attempt
+            if is_success:
+                if "quorate-warning" in headers:
+                    logging.getLogger("quorate").warning("%s", headers.to_dict()["quorate-warning"])
+                return attempt
+            if status == 401 and self._token.header(was_refused=True) != token:
+                continue
+            if status >= 400 and "code" in data and "outcome" in data:
+                if drop_names(request, data):
                     continue
-                if status >= 400 and "code" in data and "outcome" in data:
-                    if drop_names(request, data):
-                        continue
-                    fate.node_answered(status, restore_names(request, data))
+                fate.node_answered(status, restore_names(request, data))
+            else:
+                if error:
+                    fate.broke(endpoints.all[endpoint].url, error)
                 else:
-                    fate.stranger_answered(endpoint, url, status)
-                    endpoints.avoid(endpoint, time.monotonic() - began)
-                # The leader is overloaded. Another node would only forward the request to it.
-                if status == 429 and re.fullmatch(r"[0-9]{1,9}", rest := headers.get("retry-after")):
-                    asked_pause = int(rest)
+                    fate.stranger_answered(endpoint, endpoints.all[endpoint].url, status)
+                endpoints.avoid(endpoint, time.monotonic() - began)
+            # The leader is overloaded. Another node would only forward the request to it.
+            asked_pause = int(rest) if status == 429 and re.fullmatch(r"[0-9]{1,9}", rest := headers.get("retry-after")) else 0
             if time.monotonic() - began >= share * 0.9:
                 share *= 2
             pause = random.uniform(0, pause_max) + asked_pause * random.uniform(1, 1.2)
@@ -272,7 +295,25 @@ class Caller:
             await pool.io.sleep(pause)
         raise fate.end()
 
-    async def _attempt(
+    async def _attempt(self, pool: Pool, request: Request, endpoint: int, share: float, deadline: float) -> Attempt:
+        """Sends a request once, and notes what its answer says about the session and the leader."""
+        began, token = time.monotonic(), self._token.header()
+        try:
+            status, headers, body, stream = await self._exchange(pool, request, endpoint, token, share, deadline)
+        except OSError as error:
+            if not isinstance(error, NotSent):
+                # Whatever has killed this connection has probably killed the idle ones too, and each would cost another attempt.
+                pool.forget(self._endpoints.all[endpoint].address)
+            return Attempt(endpoint, began, token, error)
+        # The body of a raw success can be the value of a key, which may look like a problem.
+        is_opaque = stream is not None or (request.is_raw and is_success_of_node(status, headers))
+        data = {} if is_opaque else document(body)
+        self._saw(headers.get("quorate-session"), data.get("code") == "history_changed")
+        self._endpoints.answered(endpoint, headers)
+        is_success = is_opaque or (bool(data) and is_success_of_node(status, headers))
+        return Attempt(endpoint, began, token, None, is_success, status, headers, body, data, stream)
+
+    async def _exchange(
         self, pool: Pool, request: Request, endpoint: int, token: str | None, share: float, deadline: float,
     ) -> tuple[int, Headers, bytes, Connection | None]:
         """Returns the status, the headers, and the body or the connection of a stream."""
@@ -308,7 +349,7 @@ class Caller:
 
     async def raw(
         self, method: str, path: str, query: Mapping[str, object], body: Json | bytes | None, headers: Mapping[str, str], is_repeatable: bool,
-    ) -> Answer:
+    ) -> Attempt:
         """Checks and sends a request that the program has composed."""
         if method not in ("GET", "POST", "PUT", "PATCH", "DELETE"):
             raise ValueError(f"the method must be GET, POST, PUT, PATCH or DELETE, not {method!r}")

@@ -136,7 +136,7 @@ class AsyncClient:
             "id": id, "ledger": ledger, "limits": limits_row(debits_must_not_exceed_credits, credits_must_not_exceed_debits),
             "normal_side": normal_side, **amount_field("credit_limit", credit_limit), "code": code, "metadata": dict(metadata),
         })
-        return self._account((await self._caller.call("POST", "/v1/accounts", body=body, headers=keyed())).data)
+        return self._account(await self._caller.post("/v1/accounts", body, keyed()))
 
     async def account(
         self, id: str, *, at: Time | None = None, at_index: str | None = None, time_zone: Zone | None = None,
@@ -541,7 +541,7 @@ class AsyncClient:
                 # The result needs this unit. After the write, a failed read would turn a success into `Unknown`.
                 await self._certain_scale(posting)
         try:
-            return await self._write("POST", path, id, {"id": id, **body(rows)})
+            return await self._written(id, await self._caller.post(path, {"id": id, **body(rows)}))
         except Refused as refusal:
             if is_about_amount(refusal):
                 for posting in postings:
@@ -596,12 +596,14 @@ class AsyncClient:
         return [row for row in postings if row.get("name") == part] or postings
 
     async def _write(self, method: str, path: str, id: str, body: Json, headers: Mapping[str, str] = {}) -> Transaction:
-        data = (await self._caller.call(method, path, body=body, headers=headers)).data
+        return await self._written(id, (await self._caller.call(method, path, body=body, headers=headers)).data, headers.get("idempotency-key"))
+
+    async def _written(self, id: str, data: Json, idempotency_key: str | None = None) -> Transaction:
         try:
             return await self._transaction(data, data.get("result") == "created")
         except (Error, KeyError) as error:
             # The error of a read would tell the caller that nothing was written.
-            raise Unknown(f"a node has accepted {id}, but its answer cannot be read: {error}", headers.get("idempotency-key")) from error
+            raise Unknown(f"a node has accepted {id}, but its answer cannot be read: {error}", idempotency_key) from error
 
     async def _batch(self, path: str, body: Json, idempotency_key: str | None) -> list[BatchResult]:
         # Not every refusal of a row is remembered. Without the key, a delayed attempt could still post such a row.

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._errors import Error, Unavailable, Unknown, describe, to_refusal
+from ._headers import Headers
+from ._http import NO_HEADERS, Connection
 from ._io import NotSent, TimedOut
 
 
@@ -30,6 +32,22 @@ class Request:
     is_report: bool
     #: The body as the call has written it, while `body` has the spelling of `drop_names`.
     named_body: bytes | None = None
+
+
+class Attempt(NamedTuple):
+    """One exchange with an endpoint, which began at the time `sent`. It has an `error`, or an answer of any program."""
+
+    endpoint: int
+    sent: float
+    token: str | None
+    error: OSError | None = None
+    is_success: bool = False
+    status: int = 0
+    headers: Headers = NO_HEADERS
+    body: bytes = b""
+    data: dict[str, Any] = {}  # noqa: RUF012
+    #: A stream has this and no data.
+    connection: Connection | None = None
 
 
 class Fate:

@@ -18,6 +18,11 @@ class Headers:
     def __contains__(self, name: str) -> bool:
         return f"\n{name}:" in self._lowered
 
+    def with_first(self, headers: dict[str, str]) -> Headers:
+        """Returns these headers and the further `headers`, which `get` finds first."""
+        lines = "".join(f"\r\n{name}: {value}" for name, value in headers.items())
+        return Headers(lines.encode() + b"\r\n" + self._text.partition("\n")[2][:-1].encode("latin-1"))
+
     def to_dict(self) -> dict[str, str]:
         """The names are in lower case, and several values of one name are joined by commas."""
         headers: dict[str, str] = {}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import ssl
 import time
 from collections import deque
@@ -12,7 +13,8 @@ import httptools
 
 from ._endpoints import Address, Endpoint
 from ._headers import Headers
-from ._io import Io, NotSent, Stream
+from ._io import Io, NotSent, Stream, time_left
+from ._joiner import Joiner
 from ._turns import CALLS_MAX, Turns
 
 # Servers close idle connections. If that happens while a request is being sent, the outcome of the request is unknown.
@@ -21,14 +23,17 @@ IDLE_SECONDS_MAX = 20
 JUST_USED_SECONDS = 0.0005
 HEAD_BYTES_MAX = 256 * 1024
 NO_HEADERS = Headers(b"")
+IP_ADDRESS = re.compile(r"[0-9.]+|.*:.*")
 
 
 def encode(method: str, target: str, endpoint: Endpoint, headers: Mapping[str, str], body: bytes | None) -> bytes:
     """The caller has checked the target and the headers."""
     host = "" if "host" in headers else f"host: {endpoint.authority}\r\n"
     length = "" if body is None and method in ("GET", "DELETE") else f"content-length: {len(body or b'')}\r\n"
+    # Firewalls refuse requests without an agent. Without a list of encodings, a proxy may compress the answer.
+    agent = "" if "user-agent" in headers else "user-agent: quorate-python\r\n"
     fields = "\r\n".join(map(": ".join, headers.items()))
-    return f"{method} {target} HTTP/1.1\r\n{host}{length}{fields}\r\n\r\n".encode() + (body or b"")
+    return f"{method} {target} HTTP/1.1\r\n{host}{length}{agent}accept-encoding: identity\r\n{fields}\r\n\r\n".encode() + (body or b"")
 
 
 class Parser:
@@ -123,7 +128,7 @@ class Pool:
     """The connections of one process and event loop. Threads need no lock for them, because each operation of a deque is atomic."""
 
     def __init__(self, io: Io, tls: ssl.SSLContext | None) -> None:
-        self.io, self.turns = io, Turns(io.signal)
+        self.io, self.turns, self.joiner = io, Turns(io.signal), Joiner(io)
         self._tls = tls
         self._idle: dict[Address, deque[Connection]] = {}
         self._open: set[Connection] = set()
@@ -144,12 +149,31 @@ class Pool:
 
     async def connect(self, address: Address, until: float) -> Connection:
         try:
-            stream = await self.io.connect(address, self._tls if address.is_encrypted else None, until)
+            stream = await self._open_stream(address, until)
         except OSError as error:
             raise NotSent(str(error) or type(error).__name__) from error
         connection = Connection(stream, address)
         self._open.add(connection)
         return connection
+
+    async def _open_stream(self, address: Address, until: float) -> Stream:
+        """Each IP address of a name gets its part of the time, because a dead machine would use all of it."""
+        ips = [address.host] if IP_ADDRESS.fullmatch(address.host) else await self.io.resolve(address, until)
+        tls, failure = self._tls if address.is_encrypted else None, OSError(f"{address.host} has no address")
+        for place, ip in enumerate(ips):
+            try:
+                return await self.io.connect(ip, address, tls, time.monotonic() + time_left(until) / (len(ips) - place))
+            except OSError as error:
+                # A wrong certificate says more than a closed port.
+                failure = failure if isinstance(failure, ssl.SSLError) else error
+        raise failure
+
+    def forget(self, address: Address) -> None:
+        """Closes the idle connections to `address`."""
+        idle = self._idle.get(address)
+        with suppress(IndexError):
+            while idle:
+                self.discard(idle.pop())
 
     def give_back(self, connection: Connection) -> None:
         """Keeps a connection whose answer was read completely."""

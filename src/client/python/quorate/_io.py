@@ -53,12 +53,18 @@ class Signal(Protocol):
 
     async def wait(self, seconds: float) -> None: ...
 
+    async def follow(self, seconds: float) -> None:
+        """Waits for the end of `Io.share`. Only a thread needs the limit, because an interruption can hit it between any two steps."""
+
 
 class Io(Protocol):
     def is_usable(self) -> bool:
         """False if the connections belong to an earlier event loop."""
 
-    async def connect(self, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream: ...
+    async def resolve(self, address: Address, until: float) -> list[str]:
+        """Returns the IP addresses of a host."""
+
+    async def connect(self, ip: str, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream: ...
 
     def signal(self) -> Signal: ...
 
@@ -66,6 +72,9 @@ class Io(Protocol):
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> Callable[[], object]:
         """Runs `work` in the background, and returns the function that cancels it."""
+
+    async def share(self, work: Coroutine[Any, Any, None], end: Callable[[], None]) -> None:
+        """Begins `work` that serves several calls. `end` follows, even if the work fails or is cancelled."""
 
 
 def finish(work: Coroutine[Any, Any, T]) -> T:
@@ -153,6 +162,8 @@ class BlockingSignal:
     async def wait(self, seconds: float) -> None:
         self._lock.acquire(timeout=min(max(0, seconds), threading.TIMEOUT_MAX))
 
+    follow = wait
+
 
 class BlockingIo:
     """Waits in the calling thread."""
@@ -160,8 +171,11 @@ class BlockingIo:
     def is_usable(self) -> bool:
         return True
 
-    async def connect(self, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream:
-        connection = socket.create_connection((address.host, address.port), time_left(until))
+    async def resolve(self, address: Address, until: float) -> list[str]:
+        return [str(found[4][0]) for found in socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)]
+
+    async def connect(self, ip: str, address: Address, tls: ssl.SSLContext | None, until: float) -> Stream:
+        connection = socket.create_connection((ip, address.port), time_left(until))
         try:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tls:
@@ -182,3 +196,10 @@ class BlockingIo:
         threading.Thread(target=finish, args=(work,), daemon=True).start()
         # A thread cannot be cancelled, so the work must also end by itself.
         return lambda: None
+
+    async def share(self, work: Coroutine[Any, Any, None], end: Callable[[], None]) -> None:
+        # The calling thread would only wait.
+        try:
+            await work
+        finally:
+            end()

@@ -2,7 +2,9 @@
 
 import { Endpoints } from "./endpoints.js";
 import { EventParser } from "./events.js";
-import { Fate, HAS_MADE_KEY, type Request } from "./fate.js";
+import { type Attempt, type Failure, Fate, HAS_MADE_KEY, type Received, type Request } from "./fate.js";
+import { JOINED_BYTES_MAX, joinedRequest, joinedText, postRequest, refusesJoining, split } from "./joined.js";
+import { Joiner, WAIT_MAX } from "./joiner.js";
 import type { Json } from "./json.js";
 import { dropNames, restoreNames } from "./minor-units.js";
 import { Probes } from "./probes.js";
@@ -53,15 +55,8 @@ interface Ask {
   isRepeatable?: boolean;
 }
 
-/** An answer of any program. The body of a stream is still to be read, and `limit` can end it. */
-interface Received {
-  reply: Reply;
-  content: Uint8Array;
-  limit: Limit;
-}
-
 /** The success of a request. `began` is the time at which the successful attempt began. */
-interface Answer extends Received {
+interface Success extends Received {
   data: Json;
   endpoint: number;
   began: number;
@@ -126,6 +121,11 @@ export function sleep(milliseconds: number, signal?: AbortSignal): Promise<void>
   });
 }
 
+/** Returns the milliseconds of the first attempt. */
+function firstShare(timeout: number): number {
+  return Math.min(2000, timeout / 4);
+}
+
 function isSuccessOfNode(reply: Reply): boolean {
   return ((reply.status >= 200 && reply.status < 300) || reply.status === 304) && reply.header("quorate-served-by") !== undefined;
 }
@@ -149,6 +149,7 @@ export class Caller {
   readonly #tokenRefusal: string | undefined;
   readonly #timeout: number;
   readonly #turns = new Turns();
+  readonly #joiner = new Joiner((texts, deadline) => this.#sendJoined(texts, deadline));
 
   constructor(transport: Transport, endpoints: string | readonly string[], token: Token, options: Omit<Options, "token" | "tokenFile">) {
     const { timeout = 10, consistency = "leader", session, escapedKeys = false, ca, insecurePlainToken, ...rest } = options;
@@ -199,6 +200,31 @@ export class Caller {
     return (await this.#send(method, path, ask)).data;
   }
 
+  /** Sends a write with an id to a path whose requests can be joined. */
+  post(path: string, body: Json, headers?: Record<string, string>): Promise<Json> {
+    const [text, timeout] = [JSON.stringify(body), this.#timeout];
+    const deadline = performance.now() + timeout;
+    return this.#turns.run(timeout * WAITING_SHARE, undefined, async () => {
+      // A call that has little time left would shorten the attempt of the others.
+      const canJoin = text.length <= JOINED_BYTES_MAX && performance.now() + WAIT_MAX + firstShare(timeout) < deadline;
+      const joining = canJoin ? this.#joiner.join(() => joinedText(path, text, headers), deadline) : undefined;
+      const first = joining && (await joining);
+      // Nearly all joined calls end here, and need no more than this.
+      if (first?.answer?.isSuccess && !first.answer.warning) return first.answer.data!;
+      const attempts = this.#attempts(postRequest(path, text, headers), timeout, deadline, undefined, first);
+      return (await (canJoin && !first ? this.#joiner.alone(attempts) : attempts)).data;
+    });
+  }
+
+  async #sendJoined(texts: string[], deadline: number): Promise<Attempt[]> {
+    // A busy event loop can have used up the time of a call, which must then stay unsent.
+    if (performance.now() >= deadline) return [];
+    const whole = await this.#attempt(joinedRequest(texts), this.#endpoints.first(true), firstShare(this.#timeout), deadline);
+    if (!refusesJoining(whole)) return split(whole, texts.length);
+    this.#joiner.pause();
+    return [];
+  }
+
   /** Sends a request as `call` does, and returns the time at which its successful attempt began. */
   async confirm(method: string, path: string, ask: Ask): Promise<number> {
     return (await this.#send(method, path, ask)).began;
@@ -235,7 +261,7 @@ export class Caller {
     return this.#send(method, path, { ...ask, headers, isRaw: true, isRepeatable: ask.isRepeatable || method === "GET" });
   }
 
-  #send(method: string, path: string, ask: Ask): Promise<Answer> {
+  #send(method: string, path: string, ask: Ask): Promise<Success> {
     const { timeout = this.#timeout, signal } = ask;
     const request = this.#request(method, path, ask);
     const deadline = performance.now() + timeout;
@@ -266,45 +292,37 @@ export class Caller {
     return { method, target, headers: sent, body: isJson ? JSON.stringify(body) : body, isStream, needsLeader, isRaw, isRepeatable, isReport };
   }
 
-  async #attempts(request: Request, timeout: number, deadline: number, signal?: AbortSignal): Promise<Answer> {
+  /** `joined` is the first attempt, if the call has had it with others. */
+  async #attempts(request: Request, timeout: number, deadline: number, signal?: AbortSignal, joined?: Attempt): Promise<Success> {
     const endpoints = this.#endpoints;
     const fate = new Fate(request, endpoints.all.length);
-    let endpoint = endpoints.first(request.needsLeader);
-    let share = Math.min(2000, timeout / 4);
+    let next = endpoints.first(request.needsLeader);
+    let share = firstShare(timeout);
     let pauseMax = 20;
-    for (let began; (began = performance.now()) < deadline; ) {
+    while (joined || performance.now() < deadline) {
       signal?.throwIfAborted();
-      const url = endpoints.all[endpoint]!;
-      const token = this.#token(false);
-      const received = await this.#attempt(request, url, token, share, deadline, fate, signal);
-      let pause = Math.random() * pauseMax;
-      if (received) {
-        const { reply, content, limit } = received;
-        const isSuccess = isSuccessOfNode(reply);
-        // The body of a raw success can be the value of a key, which may look like a problem.
-        const data = isSuccess && (request.isRaw || request.isStream) ? {} : document(content);
-        this.#saw(reply.header("quorate-session"), data?.code === "history_changed");
-        endpoints.answered(endpoint, reply);
-        if (isSuccess && data) {
-          const warning = reply.header("quorate-warning");
-          if (warning) console.warn(warning);
-          return { reply, content, limit, data, endpoint, began };
-        }
-        if (reply.status === 401 && this.#token(true) !== token) continue;
-        if (reply.status >= 400 && data?.code && data.outcome) {
-          if (dropNames(request, data)) continue;
-          fate.nodeAnswered(reply.status, restoreNames(request, data));
-        } else {
-          fate.strangerAnswered(endpoint, url.origin, reply.status);
-          endpoints.avoid(endpoint, performance.now() - began);
-        }
-        // The leader is overloaded. Another node would only forward the request to it.
-        if (reply.status === 429) pause += (Number(reply.header("retry-after")) || 0) * (1000 + Math.random() * 200);
+      const { endpoint, began, token, answer, failure } = joined ?? (await this.#attempt(request, next, share, deadline, signal));
+      [next, joined] = [endpoint, undefined];
+      const { status = 0, data } = answer ?? {};
+      if (answer?.isSuccess && data) {
+        if (answer.warning) console.warn(answer.warning);
+        const { reply, content, limit } = answer.received;
+        return { reply, content, limit, data, endpoint, began };
+      }
+      if (status === 401 && this.#token(true) !== token) continue;
+      if (status >= 400 && data?.code && data.outcome) {
+        if (dropNames(request, data)) continue;
+        fate.nodeAnswered(status, restoreNames(request, data));
       } else {
+        if (failure) fate.broke(failure);
+        else fate.strangerAnswered(endpoint, endpoints.all[endpoint]!.origin, status);
         endpoints.avoid(endpoint, performance.now() - began);
       }
+      let pause = Math.random() * pauseMax;
+      // The leader is overloaded. Another node would only forward the request to it.
+      if (status === 429) pause += (Number(answer?.retryAfter) || 0) * (1000 + Math.random() * 200);
       if (performance.now() - began >= share * 0.9) share *= 2;
-      [endpoint, pauseMax] = [endpoints.leave(endpoint), Math.min(1000, pauseMax * 2)];
+      [next, pauseMax] = [endpoints.leave(endpoint), Math.min(1000, pauseMax * 2)];
       // An attempt without time for its answer could only turn a certain outcome into an unknown one.
       if (!fate.mayRepeat || performance.now() + pause + 50 > deadline) break;
       await sleep(pause, signal);
@@ -312,10 +330,24 @@ export class Caller {
     throw fate.end();
   }
 
-  /** Without an answer, it adds the failure to `fate` and returns undefined. */
-  async #attempt(
-    request: Request, url: URL, token: string | undefined, share: number, deadline: number, fate: Fate, signal?: AbortSignal,
-  ): Promise<Received | undefined> {
+  /** Sends a request once, and notes what its answer says about the session and the leader. */
+  async #attempt(request: Request, endpoint: number, share: number, deadline: number, signal?: AbortSignal): Promise<Attempt> {
+    const [began, token] = [performance.now(), this.#token(false)];
+    const received = await this.#exchange(request, this.#endpoints.all[endpoint]!, token, share, deadline, signal);
+    if ("why" in received) return { endpoint, began, token, failure: received };
+    const { reply, content } = received;
+    const isSuccess = isSuccessOfNode(reply);
+    // The body of a raw success can be the value of a key, which may look like a problem.
+    const data = isSuccess && (request.isRaw || request.isStream) ? {} : document(content);
+    this.#saw(reply.header("quorate-session"), data?.code === "history_changed");
+    this.#endpoints.answered(endpoint, reply);
+    const [warning, retryAfter] = [reply.header("quorate-warning"), reply.header("retry-after")];
+    return { endpoint, began, token, answer: { status: reply.status, isSuccess, data, warning, retryAfter, received } };
+  }
+
+  async #exchange(
+    request: Request, url: URL, token: string | undefined, share: number, deadline: number, signal?: AbortSignal,
+  ): Promise<Received | Failure> {
     const { method, target, body, isRepeatable, isReport } = request;
     const now = performance.now();
     const until = Math.min(now + share, deadline);
@@ -347,9 +379,10 @@ export class Caller {
     } catch (error) {
       limit.clear();
       signal?.throwIfAborted();
-      const failure = `${url.origin}: ${limit.hasEnded ? "no answer in time" : (error as Error).message}`;
-      fate.broke(failure, { isTimeout: limit.hasEnded, mayBeSent: exchange.mayBeSent() });
-      return undefined;
+      const why = `${url.origin}: ${limit.hasEnded ? "no answer in time" : (error as Error).message}`;
+      // Whatever has killed this connection has probably killed the idle ones too, and each would cost another attempt.
+      if (exchange.mayBeSent()) exchange.closeIdle();
+      return { why, isTimeout: limit.hasEnded, mayBeSent: exchange.mayBeSent() };
     } finally {
       probes?.stop();
     }

@@ -157,7 +157,7 @@ export class Client {
     if (isDoubtful(creditLimit)) checkAmounts([creditLimit], await this.#scaleOfLedger(ledger));
     const limits = limitFields({ debitsMustNotExceedCredits, creditsMustNotExceedDebits, creditLimit });
     const body = { id, ledger, ...limits, normal_side: normalSide, code, metadata };
-    return this.#account(await this.#caller.call("POST", "/v1/accounts", { body, headers: keyed() }));
+    return this.#account(await this.#caller.post("/v1/accounts", body, keyed()));
   }
 
   /** Reads an account that must exist, as it is now or as it was. */
@@ -592,7 +592,7 @@ export class Client {
       if (posting.of === undefined && posting.amount !== undefined && !this.#knownUnit(rows[place]!)) await this.#certainScale(posting);
     }
     try {
-      return await this.#write("POST", path, id, body(rows));
+      return await this.#written(id, await this.#caller.post(path, body(rows)));
     } catch (error) {
       if (!isAboutAmount(error)) throw error;
       for (const posting of postings) {
@@ -655,12 +655,15 @@ export class Client {
   }
 
   async #write(method: string, path: string, id: string, body: Json, headers: Record<string, string> = {}): Promise<Transaction> {
-    const data = await this.#caller.call(method, path, { body, headers });
+    return this.#written(id, await this.#caller.call(method, path, { body, headers }), headers["idempotency-key"]);
+  }
+
+  async #written(id: string, data: Json, idempotencyKey?: string): Promise<Transaction> {
     try {
       return await this.#transaction(data, data.result === "created");
     } catch (error) {
       // The error of a read would tell the caller that nothing was written.
-      throw new Unknown(`a node has accepted ${id}, but its answer cannot be read: ${(error as Error).message}`, headers["idempotency-key"]);
+      throw new Unknown(`a node has accepted ${id}, but its answer cannot be read: ${(error as Error).message}`, idempotencyKey);
     }
   }
 

@@ -2,7 +2,7 @@
 
 import { type QuorateError, Unavailable, Unknown, describe, toRefusal } from "./errors.js";
 import type { Json } from "./json.js";
-import type { Message } from "./transport.js";
+import type { Limit, Message, Reply } from "./transport.js";
 
 /** Marks headers whose idempotency key the client has made, so that no earlier call can have used it. */
 export const HAS_MADE_KEY = Symbol();
@@ -18,6 +18,39 @@ export interface Request extends Message {
   isReport: boolean;
   /** The body as the call has written it, while `body` has the spelling of `dropNames`. */
   namedBody?: string;
+}
+
+/** An answer of any program. The body of a stream is still to be read, and `limit` can end it. */
+export interface Received {
+  reply: Reply;
+  content: Uint8Array;
+  limit: Limit;
+}
+
+/** What an answer says about one call. `received` can also answer others. */
+interface Answer {
+  status: number;
+  isSuccess: boolean;
+  data: Json | undefined;
+  warning: string | undefined;
+  retryAfter: string | undefined;
+  received: Received;
+}
+
+/** Why an attempt has no answer. */
+export interface Failure {
+  why: string;
+  isTimeout: boolean;
+  mayBeSent: boolean;
+}
+
+/** One exchange with an endpoint. It has an answer or a failure. */
+export interface Attempt {
+  endpoint: number;
+  began: number;
+  token: string | undefined;
+  answer?: Answer;
+  failure?: Failure;
 }
 
 /** After an attempt that may have been applied, the outcome stays unknown until a later answer proves it. */
@@ -36,10 +69,10 @@ export class Fate {
   }
 
   /** Adds an attempt without an answer. */
-  broke(failure: string, { isTimeout, mayBeSent }: { isTimeout: boolean; mayBeSent: boolean }): void {
+  broke({ why, isTimeout, mayBeSent }: Failure): void {
     // An answer says more than an error, and an error more than a timeout: the last attempt can have only milliseconds.
-    if (!this.#why || !(this.#wasAnswered || isTimeout)) this.#why = failure;
-    if (mayBeSent) this.#mayBeApplied(failure);
+    if (!this.#why || !(this.#wasAnswered || isTimeout)) this.#why = why;
+    if (mayBeSent) this.#mayBeApplied(why);
   }
 
   /** Adds the error of a node. Throws the outcome if a repetition would get the same answer. */

@@ -43,7 +43,8 @@ function toReply(response: globalThis.Response): Reply {
 const transport: Transport = ({ origin }, { method, target, headers, body }) => {
   const ending = new AbortController();
   const sent = fetch(origin + target, { method, headers, body: body as BodyInit, signal: ending.signal, cache: "no-store", redirect: "manual" });
-  return { reply: sent.then(toReply), mayBeSent: () => true, abort: () => ending.abort() };
+  // Only the browser knows its connections.
+  return { reply: sent.then(toReply), mayBeSent: () => true, abort: () => ending.abort(), closeIdle: () => {} };
 };
 
 /** Creates a client. `endpoints` are the URLs of the nodes, as a list or separated by commas. It connects at the first request. */

@@ -7,6 +7,8 @@ import { type Message, type Reply, type Transport, concatenate } from "./transpo
 
 const SWEEP_INTERVAL = 10_000;
 
+const idleSockets = (agent: http.Agent) => Object.values(agent.freeSockets).flatMap((list) => list ?? []);
+
 /**
  * Closes the connections that stay idle from one sweep to the next. If the server closed one while a request is being sent, the outcome of
  * the request would be unknown. The option `timeout` of an agent would cost a timer for each request.
@@ -15,7 +17,7 @@ class Sweeper {
   readonly #bytesRead = new WeakMap<object, number>();
   #isDue = false;
 
-  constructor(private readonly agents: http.Agent[]) {}
+  constructor(private readonly agents: Map<string, http.Agent>) {}
 
   schedule(): void {
     if (!this.#isDue) setTimeout(() => this.#sweep(), SWEEP_INTERVAL).unref();
@@ -24,14 +26,14 @@ class Sweeper {
 
   #sweep(): void {
     this.#isDue = false;
-    for (const { freeSockets, sockets } of this.agents) {
-      const idle = Object.values(freeSockets).flatMap((list) => list ?? []);
+    for (const agent of this.agents.values()) {
+      const idle = idleSockets(agent);
       for (const socket of idle) {
         if (this.#bytesRead.get(socket) === socket.bytesRead) socket.destroy();
         this.#bytesRead.set(socket, socket.bytesRead);
       }
       // Without connections, no timer may keep an abandoned client in memory.
-      if (idle.length > 0 || Object.keys(sockets).length > 0) this.schedule();
+      if (idle.length > 0 || Object.keys(agent.sockets).length > 0) this.schedule();
     }
   }
 }
@@ -55,21 +57,31 @@ function toReply(answer: http.IncomingMessage): Reply {
 function toList({ method, headers, body }: Message, authority: string): string[] {
   const list = "host" in headers ? [] : ["host", authority];
   if (body !== undefined || method !== "GET") list.push("content-length", String(Buffer.byteLength(body ?? "")));
+  // Firewalls refuse requests without an agent. Without a list of encodings, a proxy may compress the answer.
+  if (!("user-agent" in headers)) list.push("user-agent", "quorate-typescript");
+  list.push("accept-encoding", "identity");
   for (const name in headers) list.push(name, headers[name]!);
   return list;
 }
 
 export function transport(ca: Buffer | undefined): Transport {
-  // Without an empty `servername`, Node.js derives one for each request, although only TLS needs it.
-  const plain = new http.Agent({ keepAlive: true, servername: "" } as http.AgentOptions);
-  const encrypted = new https.Agent({ keepAlive: true, ca });
-  const sweeper = new Sweeper([plain, encrypted]);
-  return ({ protocol, hostname, port, host: authority }, message) => {
+  // Each endpoint has its own agent, so that its connections can be closed together.
+  const agents = new Map<string, http.Agent>();
+  const sweeper = new Sweeper(agents);
+  const agentOf = (origin: string, isEncrypted: boolean) => {
+    // Only from Node.js 20 on does each address of a name get its chance by default.
+    const options = { keepAlive: true, autoSelectFamily: true };
+    // Without an empty `servername`, Node.js derives one for each request, although only TLS needs it.
+    const agent = isEncrypted ? new https.Agent({ ...options, ca }) : new http.Agent({ ...options, servername: "" } as http.AgentOptions);
+    agents.set(origin, agent);
+    return agent;
+  };
+  return ({ origin, protocol, hostname, port, host: authority }, message) => {
     const { method, target: path, body } = message;
     const isEncrypted = protocol === "https:";
     const host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
-    const headers = toList(message, authority);
-    const request = (isEncrypted ? https : http).request({ host, port, path, method, headers, agent: isEncrypted ? encrypted : plain });
+    const [headers, agent] = [toList(message, authority), agents.get(origin) ?? agentOf(origin, isEncrypted)];
+    const request = (isEncrypted ? https : http).request({ host, port, path, method, headers, agent });
     sweeper.schedule();
     let isConnected = request.reusedSocket;
     if (!isConnected) {
@@ -79,12 +91,23 @@ export function transport(ca: Buffer | undefined): Transport {
       });
     }
     let answer: http.IncomingMessage | undefined;
+    let fail: (error: Error) => void;
     const reply = new Promise<Reply>((resolve, reject) => {
+      fail = reject;
       request.on("error", (error: NodeJS.ErrnoException) => reject(error.message ? error : new Error(error.code)));
       request.on("response", (begun) => resolve(toReply((answer = begun))));
+      // After an answer with the status 101, Node.js closes the connection and emits neither of these.
+      request.on("close", () => answer ?? reject(new Error("the connection ended without an answer")));
     });
     request.end(body);
-    // If only the request were destroyed, a body without a length would seem complete.
-    return { reply, mayBeSent: () => isConnected, abort: () => (answer ?? request).destroy(new Error("aborted")) };
+    const abort = () => {
+      const error = new Error("aborted");
+      // If only the request were destroyed, a body without a length would seem complete.
+      (answer ?? request).destroy(error);
+      // The time limit must not depend on an event of Node.js.
+      fail(error);
+    };
+    const closeIdle = () => idleSockets(agent).forEach((socket) => socket.destroy());
+    return { reply, mayBeSent: () => isConnected, abort, closeIdle };
   };
 }

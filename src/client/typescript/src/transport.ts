@@ -16,6 +16,8 @@ export interface Exchange {
   mayBeSent(): boolean;
   /** Lets `reply` or the reading of its body fail. */
   abort(): void;
+  /** Closes the idle connections to the same endpoint. */
+  closeIdle(): void;
 }
 
 export interface Message {
