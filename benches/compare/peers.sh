@@ -144,6 +144,10 @@ fill_zookeeper() { fill_peer zookeeper "${1%%,*}"; }
 
 PG_PORT=$((PEER_PORT + 61))
 
+# The usual drivers for Python and Node.js.
+# shellcheck disable=SC2034
+PSYCOPG='psycopg[binary]==3.2.10' NODE_PG=pg@8.16.3
+
 install_postgres() {
   PG_BIN=${PG_BIN:-$(postgres_folder)}
   VERSIONS[postgres]="PostgreSQL $("$PG_BIN/postgres" --version | grep --only-matching '[0-9.]*' | head -1)"
@@ -187,6 +191,13 @@ C
   done
   sql --command "alter system set synchronous_standby_names = 'ANY 1 (n2, n3)'" --command 'select pg_reload_conf()' >/dev/null
   PIDS[postgres]=$(for node in 1 2 3; do head -1 "$DIR/postgres/n$node/postmaster.pid"; done | paste --serial --delimiters ' ')
+}
+
+stop_postgres() {
+  local file
+  for file in "$DIR"/postgres/n?/postmaster.pid; do
+    [[ ! -f $file ]] || as_postgres "$PG_BIN/pg_ctl" -D "${file%/*}" -m immediate stop >/dev/null
+  done
 }
 
 postgres_ready() { [[ $(sql --command "select count(*) from pg_stat_replication where state = 'streaming'") == 2 ]]; }

@@ -26,7 +26,6 @@ source "$ROOT/benches/compare/peers.sh"
 # shellcheck source=benches/compare/newest.sh
 source "$ROOT/benches/compare/newest.sh"
 
-PSYCOPG='psycopg[binary]==3.2.10' NODE_PG=pg@8.16.3
 DIR='' options=()
 while (($# > 0)); do
   case $1 in

@@ -62,6 +62,7 @@ impl Client {
     async fn send_group(self, group: CallGroup) {
         let (calls, flight) = group.close().await;
         let mut attempts = self.attempt_together(&calls).await.into_iter();
+        flight.land();
         let flight = Arc::new(flight);
         for call in calls {
             let _ = call.answer.send((attempts.next(), flight.clone()));

@@ -123,6 +123,16 @@ impl CallGroup {
     }
 }
 
+impl Flight {
+    /// Notes that the request has ended. However long it has taken, the calls that follow its own must find each other.
+    pub(super) fn land(&self) {
+        let mut traffic = self.joiner.0.lock();
+        if traffic.newest == self.number {
+            traffic.busy_until = Some(Instant::now() + WAIT_MAX);
+        }
+    }
+}
+
 impl Drop for Flight {
     fn drop(&mut self) {
         let mut traffic = self.joiner.0.lock();

@@ -115,6 +115,9 @@ class Joiner:
             # The sender can be interrupted while it waits.
             if self._open is group:
                 self._open = None
+            # However long the request has taken, the calls that follow its own must find each other.
+            if self._newest is group:
+                self._busy_until = time.monotonic() + WAIT_MAX
             calls = list(group.calls)
         for call in calls:
             if call.signal:

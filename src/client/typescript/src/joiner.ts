@@ -80,7 +80,8 @@ export class Joiner<Attempt> {
     } catch (error) {
       wakers.forEach((wake) => wake(Promise.reject(error)));
     }
-    // The calls that follow these can then join the next group.
+    // However long the request has taken, the calls that follow its own must find each other.
+    if (number === this.#newest) this.#busyUntil = performance.now() + WAIT_MAX;
     soon(() => this.#end(number));
   };
 }
