@@ -22,7 +22,7 @@ FILTERS = ["kind=hold", "kind=capture", "kind=void", "kind=refund", "forced=true
 FILTERS += [f"status={status}" for status in ["held", "captured", "voided", "expired", "refused"]]
 # It adds up all transfers, because a close says nothing about times of posting.
 LONG_REPORT = "/v1/ledgers/usd/turnover?from=2000-01-01T00:00:00Z"
-P99_RATIO_MAX = 4
+P99_RATIO_MAX = 3
 TARGETS = [
     "ledgers/usd/trial-balance?by=date&at=2025-03-01",
     "ledgers/usd/trial-balance?by=date&at=2025-02-01",

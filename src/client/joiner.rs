@@ -144,3 +144,37 @@ impl Drop for Flight {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_group_waits_for_the_earlier_request_and_leaves_out_a_cancelled_call() {
+        let joiner = Joiner::default();
+        let CallPart::Alone(Some(earlier)) = joiner.enter(|| unreachable!()) else {
+            panic!("a lone call must go at once");
+        };
+        // Only the end of the earlier request can then close the group.
+        let deadline = Instant::now() + Duration::from_secs(3600);
+        joiner.0.lock().busy_until = Some(deadline);
+        let enter = |text: &str| {
+            let (answer, answered) = oneshot::channel();
+            let request = RawValue::from_string(text.to_owned()).unwrap();
+            let call = || WaitingCall {
+                request,
+                deadline,
+                answer,
+            };
+            (joiner.enter(call), answered)
+        };
+        let (CallPart::Opens(group), cancelled) = enter("1") else {
+            panic!("the second call must open a group");
+        };
+        let _others = [enter("2"), enter("3")];
+        drop((cancelled, earlier));
+        let (calls, _) = group.close().await;
+        let texts = Vec::from_iter(calls.iter().map(|call| call.request.get()));
+        assert_eq!(texts, ["2", "3"]);
+    }
+}

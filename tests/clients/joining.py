@@ -38,6 +38,8 @@ class Balancer:
         self.listener = socket.create_server((host, port or spare_port()), backlog=256)
         self.url, self.target = f"http://{host}:{self.listener.getsockname()[1]}", ("127.0.0.1", int(target.rpartition(":")[2]))
         self.sockets, self.dead, self.swallowed = [], set(), set()
+        #: If set, a dead connection ends when it is used, as it does at a firewall that has forgotten it.
+        self.resets = False
         self.open = threading.Event()
         self.open.set()
         threading.Thread(target=self.accept, daemon=True).start()
@@ -66,6 +68,8 @@ class Balancer:
                 self.open.wait()
                 if source in self.dead:
                     self.swallowed.add(source)
+                    if self.resets:
+                        source.shutdown(socket.SHUT_RDWR)
                 else:
                     sink.sendall(data)
         if source not in self.dead:
@@ -87,16 +91,18 @@ class Connections:
         return balancer
 
     def test_one_dead_connection_is_the_last_one_that_costs_an_attempt(self):
-        balancer = self.balancer(CLUSTER.urls[0])
-        client = self.connect(balancer)
-        balancer.open.clear()
-        reads = [client.begin("get", self.name) for _ in range(6)]
-        wait_for("six connections", lambda: len(balancer.sockets) >= 12)
-        balancer.open.set()
-        self.assertEqual([read.result(PATIENCE) for read in reads], [None] * 6)
-        balancer.cut()
-        client.put(self.name, "v")
-        self.assertEqual(len(balancer.swallowed), 1)
+        for resets in False, True:
+            with self.subTest(resets=resets):
+                balancer = self.balancer(CLUSTER.urls[0])
+                client, balancer.resets = self.connect(balancer), resets
+                balancer.open.clear()
+                reads = [client.begin("get", "missing") for _ in range(6)]
+                wait_for("six connections", lambda balancer=balancer: len(balancer.sockets) >= 12)
+                balancer.open.set()
+                self.assertEqual([read.result(PATIENCE) for read in reads], [None] * 6)
+                balancer.cut()
+                client.put(self.name, "v")
+                self.assertEqual(len(balancer.swallowed), 1)
 
     def test_each_address_of_a_name_gets_its_chance(self):
         hosts = WORK / f"{self.name}.hosts"

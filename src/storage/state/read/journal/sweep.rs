@@ -47,6 +47,11 @@ impl Core {
                 Ok(())
             },
         );
+        // A write that wakes on this core would wait for the rest of the time slice. More frequent turns would starve the sweep
+        // on a busy machine.
+        if read.as_ref().is_ok_and(|reached| *reached < entries[1]) {
+            std::thread::yield_now();
+        }
         match read {
             Err(fault) if fault.lacks_file() => Ok(None),
             read => Ok(Some(Swept {
