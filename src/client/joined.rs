@@ -42,7 +42,9 @@ impl Client {
             // The others must not depend on this call, which can be cancelled.
             CallPart::Opens(group) => drop(tokio::spawn(self.clone().send_group(group))),
         }
-        if let Ok(Ok((sent, flight))) = tokio::time::timeout_at(deadline.into(), answered).await {
+        // The sender may belong to a runtime that no longer runs.
+        let until = deadline.min(Instant::now() + WAIT_MAX + self.joined_share() * 5 / 4);
+        if let Ok(Ok((sent, flight))) = tokio::time::timeout_at(until.into(), answered).await {
             return (sent, Some(flight));
         }
         let why = "the runtime that sends joined calls has stopped".to_owned();

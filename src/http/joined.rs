@@ -2,10 +2,11 @@
 
 use std::borrow::Cow;
 
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, header};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use http_body_util::BodyExt;
+use quorate_client::answer::parsed;
 use quorate_client::api::joined::{
     JOINABLE_PATHS, JoinedRequest, JoinedRequests, JoinedResponse, JoinedResponses,
 };
@@ -15,12 +16,13 @@ use serde_json::value::RawValue;
 use utoipa::openapi::schema::{AdditionalProperties, Object, ObjectBuilder, Type};
 
 use crate::access::Need;
-use crate::core::headers::{REPLAYED, TIMEOUT_HEADER};
+use crate::core::headers::{APPLIED, REPLAYED, TIMEOUT_HEADER};
 use crate::core::request::IDEMPOTENCY_KEY;
 use crate::core::{
     ApiError, BodyLimit, Code, INDEX, Place, Problem, REQUEST_ID, Repeat, Response, Result, Rules,
 };
 use crate::input::json::read_typed;
+use crate::ledger::refusals::REFUSED_EARLIER;
 use crate::ledger::transfers::example;
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -34,10 +36,12 @@ pub const OWN_HEADERS: [HeaderName; 3] = [
     REQUEST_ID,
 ];
 /// The headers of a response that tell of its own request.
-static TOLD_HEADERS: [HeaderName; 4] = [
+static TOLD_HEADERS: [HeaderName; 6] = [
     INDEX,
     REPLAYED,
-    axum::http::header::RETRY_AFTER,
+    REFUSED_EARLIER,
+    header::LOCATION,
+    header::RETRY_AFTER,
     HeaderName::from_static("quorate-warning"),
 ];
 
@@ -154,6 +158,9 @@ pub fn combine(mut responses: Vec<Response>) -> Response {
         body.expect("the answer to a write is in memory").to_bytes()
     };
     let bodies = Vec::from_iter(responses.iter_mut().map(take_body));
+    // If this node has lost the lead meanwhile, it has forwarded requests singly. The session must cover what their leader has shown.
+    let applied = |own: &Response| parsed(own.response.headers(), APPLIED).max(own.index);
+    let index = responses.iter().filter_map(applied).max();
     let responses = responses.iter().zip(&bodies).map(|(own, body)| {
         let told = TOLD_HEADERS.iter().filter_map(|name| {
             let value = own.headers.get(name).or(own.response.headers().get(name))?;
@@ -167,7 +174,24 @@ pub fn combine(mut responses: Vec<Response>) -> Response {
                 .unwrap_or_else(|_| serde_json::from_str("{}").expect("an object")),
         }
     });
-    Response::json(&JoinedResponses {
-        responses: responses.collect(),
-    })
+    let responses = responses.collect();
+    Response {
+        index,
+        ..Response::json(&JoinedResponses { responses })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::response::IntoResponse;
+
+    use super::*;
+
+    #[test]
+    fn the_whole_shows_the_newest_state_of_its_responses() {
+        let own = |index| Response::json(&json!({})).index(index);
+        let forwarded = own(8).header(APPLIED, 9.into()).into_response();
+        assert_eq!(combine(vec![own(5), forwarded.into()]).index, Some(9));
+        assert_eq!(combine(vec![own(5), own(4)]).index, Some(5));
+    }
 }

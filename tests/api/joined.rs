@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use hyper::header::HeaderName;
 use quorate_client::{Ask, Client, Repeat};
 use quorate_test_support::random::Random;
 use serde_json::{Value, json};
@@ -96,9 +97,11 @@ async fn send_alone(market: &Market, request: &Value) -> Value {
     let header = key.map_or(("accept", "*/*"), |key| ("idempotency-key", key));
     let body = request["body"].to_string();
     let answer = market.ask_with(header, "POST", path, &body).await;
-    let names = ["quorate-index", "idempotency-replayed", "retry-after"];
-    let told = names.map(|name| (name.to_owned(), json!(answer.header(name))));
-    let headers = Value::from_iter(told.into_iter().filter(|(_, value)| value != ""));
+    // These describe the node and the connection, or are in the body too.
+    let shared = market.ask("GET", "ledgers", Value::Null).await.headers;
+    let is_own = |name: &&HeaderName| *name == "quorate-index" || !shared.contains_key(*name);
+    let names = answer.headers.keys().filter(is_own);
+    let headers = Value::from_iter(names.map(|name| (name.as_str(), answer.header(name.as_str()))));
     json!({ "status": answer.status, "headers": headers, "body": answer.json() })
 }
 

@@ -31,16 +31,19 @@ async def cancel():
         tasks[1].cancel()
         await send(self, calls)
 
-    _call.Caller._send_joined = observed
+    def begin_group(self, group, begin=_joiner.Joiner._begin):
+        # This is the last moment before the group is sent, in the same round of the event loop.
+        if is_early and group.earlier_ended:
+            tasks[1].cancel()
+        begin(self, group)
+
+    _call.Caller._send_joined, _joiner.Joiner._begin = observed, begin_group
     tracing.set("the caller's")
     async with quorate.connect_async(url, timeout=60) as client:
         await client.account(wallet)
         for is_early in True, False:
             ids, sizes = [new_id() for _ in range(6)], []
             tasks = [asyncio.ensure_future(client.transfer(id, bank, wallet, "1.00")) for id in ids]
-            await asyncio.sleep(0)
-            if is_early:
-                tasks[1].cancel()
             await asyncio.wait(tasks)
             assert tasks[1].cancelled() and all(task.result().created for task in tasks[2:])
             assert sizes == [5 - is_early], sizes

@@ -27,6 +27,9 @@ class AsyncSignal:
         if not self._future.done() and not self._loop.is_closed():
             self._future.set_result(None)
 
+    def is_cancelled(self) -> bool:
+        return self._future.cancelled()
+
     async def wait(self, seconds: float) -> None:
         timer = self._loop.call_later(seconds, self.set)
         try:

@@ -157,12 +157,12 @@ class Pool:
         return connection
 
     async def _open_stream(self, address: Address, until: float) -> Stream:
-        """Each IP address of a name gets its part of the time, because a dead machine would use all of it."""
+        """A dead machine would use all the time, so each IP address but the last gets half of the rest. Equal parts could all be too short."""
         ips = [address.host] if IP_ADDRESS.fullmatch(address.host) else await self.io.resolve(address, until)
         tls, failure = self._tls if address.is_encrypted else None, OSError(f"{address.host} has no address")
         for place, ip in enumerate(ips):
             try:
-                return await self.io.connect(ip, address, tls, time.monotonic() + time_left(until) / (len(ips) - place))
+                return await self.io.connect(ip, address, tls, time.monotonic() + time_left(until) / min(2, len(ips) - place))
             except OSError as error:
                 # A wrong certificate says more than a closed port.
                 failure = failure if isinstance(failure, ssl.SSLError) else error

@@ -51,6 +51,9 @@ class Signal(Protocol):
 
     def set(self) -> None: ...
 
+    def is_cancelled(self) -> bool:
+        """True as soon as the waiting call is cancelled, although it ends only in a later round of the event loop."""
+
     async def wait(self, seconds: float) -> None: ...
 
     async def follow(self, seconds: float) -> None:
@@ -158,6 +161,9 @@ class BlockingSignal:
 
     def set(self) -> None:
         self._lock.release()
+
+    def is_cancelled(self) -> bool:
+        return False
 
     async def wait(self, seconds: float) -> None:
         self._lock.acquire(timeout=min(max(0, seconds), threading.TIMEOUT_MAX))

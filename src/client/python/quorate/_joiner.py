@@ -104,7 +104,7 @@ class Joiner:
         await earlier_ended.wait(group.due - time.monotonic())
         with self._guard:
             self._begin(group)
-            calls = list(group.calls)
+            calls = [call for call in group.calls if call.signal and not call.signal.is_cancelled()]
         if len(calls) > 1:
             for call in calls:
                 call.may_be_sent = True
