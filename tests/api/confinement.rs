@@ -230,6 +230,11 @@ impl Dealer {
             (_, "/v1/transfers/batch") => json!({ "transfers": [own_id(self)] }),
             (_, "/v1/transactions") => self.transaction(),
             (_, "/v1/transactions/batch") => json!({ "transactions": [self.transaction()] }),
+            (_, "/v1/requests") => {
+                let paths = ["/v1/accounts", "/v1/transactions", "/v1/transfers"];
+                let own = |path| json!({ "path": path, "body": self.body(method, path) });
+                json!({ "requests": paths.map(own) })
+            }
             (_, "/v1/accounts") => {
                 let (id, side) = (self.account(), self.one_of(&["credit", "credit", "debit"]));
                 with(

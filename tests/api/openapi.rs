@@ -87,6 +87,7 @@ fn every_example_of_a_body_is_understood() {
             "/v1/transfers/batch",
             "/v1/transactions",
             "/v1/transactions/batch",
+            "/v1/requests",
             "/v1/kv-txn",
             "/v1/leases",
         ] {

@@ -334,7 +334,12 @@ fn staff_is_refused_every_other_write() {
             writes.extend(methods.map(|method| (method.to_uppercase(), path.clone())));
         }
         writes.retain(|(method, path)| method != "POST" || !POSTING.contains(&path.as_str()));
+        writes.retain(|(_, path)| path != "/v1/requests");
         assert!(writes.len() >= 25, "{writes:?}");
+        let account = json!({ "path": "/v1/accounts", "body": { "id": "new", "ledger": "usd" } });
+        let joined = json!({ "requests": [account] });
+        let joined = market.must("POST", "requests", joined).await;
+        assert_eq!(joined["responses"][0]["status"], 403);
         for (method, path) in writes {
             let target = path.replace(['{', '}'], "");
             let answer = ask(
