@@ -479,10 +479,20 @@ clean() {
   done
 }
 
+# hide_mounts "$@": runs the script again in a mount namespace of its own, if this user may mount at all. Otherwise a namespace that another
+# test creates would copy the disks of a run. That keeps a file system alive after its power cut, and the next mount gets the same dead one.
+hide_mounts() {
+  [[ -z ${MOUNTS_ARE_HIDDEN:-} ]] && unshare --mount true 2>/dev/null || return 0
+  MOUNTS_ARE_HIDDEN=yes exec unshare --mount "$0" "$@"
+}
+
 COMMAND=${1:-help}
 case $COMMAND in
   check | list | clean | totals | help | --help | -h) ;;
-  *) watch_itself 120 "$@" ;;
+  *)
+    watch_itself 120 "$@"
+    hide_mounts "$@"
+    ;;
 esac
 shift || true
 case $COMMAND in

@@ -32,7 +32,7 @@ if [[ -z ${QUORATE_BIN:-} && -z $RECIPES ]]; then
   cargo_step "building the recipes in Rust" 20 build --release --locked --package quorate --example recipes --example client-driver
   RECIPES=$(realpath "$(dirname "$(binary)")/examples/recipes")
 fi
-prepare_nodes 800
+prepare_nodes 1000
 tolerate_load
 WORK=$(mktemp --directory "${TMPDIR:-/tmp}/quorate-clients.XXXXXX")
 export PYTHON_TOOLS NODE_TOOLS CHROMIUM POSTGRES RECIPES WORK
