@@ -507,6 +507,8 @@ fn imported(days: u64) -> Books {
         });
         books.apply(100 * DAY_NS, &Vec::from_iter(payments));
     }
+    // Rows that still wait in memory are not counted, and their number depends on a thread in the background.
+    books.state.flush_index().unwrap();
     books
 }
 
