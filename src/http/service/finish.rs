@@ -25,10 +25,10 @@ impl ClientService {
     pub(super) fn finish(&self, call: &ClientRequest, answer: Result) -> HttpResponse {
         // The cluster would refuse the token of an earlier epoch. Another node only learns from a token who has answered.
         let gives_token = self.app.raft.knows_lineage() || call.is_forwarded();
-        let answer = answer.unwrap_or_else(|error| self.refuse(call, error));
         let standing = self.app.raft.standing();
         let stopping = self.app.phase();
         let applied = self.app.state.index();
+        let answer = answer.unwrap_or_else(|error| self.refuse(call, error, &standing, applied));
         let Response {
             mut response,
             mut headers,
@@ -82,8 +82,14 @@ impl ClientService {
     }
 
     /// Returns the response with this `error`, without the headers that every response has.
-    pub(super) fn refuse(&self, call: &ClientRequest, error: ApiError) -> Response {
-        let raft = raft_json(&self.app.raft.standing(), self.app.state.index());
+    pub(super) fn refuse(
+        &self,
+        call: &ClientRequest,
+        error: ApiError,
+        standing: &Standing,
+        applied: u64,
+    ) -> Response {
+        let raft = raft_json(standing, applied);
         self.count_error(self.render(call, error, &raft))
     }
 

@@ -79,7 +79,14 @@ impl ClientService {
                 .await
         };
         let response = serving.await;
-        let response = response.unwrap_or_else(|error| self.refuse(&call, error));
+        let response = response.unwrap_or_else(|error| {
+            self.refuse(
+                &call,
+                error,
+                &self.app.raft.standing(),
+                self.app.state.index(),
+            )
+        });
         let (status, place) = (response.response.status(), call.route.map(|it| it.place));
         self.app.meter.count(place, status, call.received.elapsed());
         if let Some(line) = line {
