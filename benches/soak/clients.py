@@ -56,8 +56,8 @@ class Sender(NamedTuple):
 
 CROWD = Load(64, 64)
 LOADS = {"alone": Load(1, 200), "64 in flight": CROWD, "batches of 1,000": Load(1, 5, 1000)}
-# The share of the rate of the earlier client. That one does not check whether an amount of a batch may be meant as minor units.
-RATIOS_MIN = {"alone": 0.95, "batches of 1,000": 0.8}
+# The share of the rate of the earlier client.
+RATIOS_MIN = {"alone": 0.95, "batches of 1,000": 0.9}
 
 
 def take_turn(sender: Sender, load: Load) -> Turn:

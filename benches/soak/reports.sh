@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures the CPU time that a node needs for the reports of the month after a close, and for the
 # first page of each list for support. With 2,000,000 earlier transfers, it may be 1.5 times as high
-# as with 200,000. Beside a long report, the p99 of single transfers may be four times as high.
+# as with 200,000. Beside a long report, the p99 of single transfers may be three times as high.
 #
 #   benches/soak/reports.sh
 #
