@@ -18,6 +18,8 @@ pub enum TransferKind {
     Void,
     /// Moves money back.
     Refund,
+    /// Changes how much a hold reserves, or until when.
+    Adjust,
     /// A kind that only a newer node knows.
     #[serde(other)]
     Other,
@@ -45,6 +47,7 @@ impl TransferKind {
             Kind::Capture => Some(TransferKind::Capture),
             Kind::Void => Some(TransferKind::Void),
             Kind::Refund => Some(TransferKind::Refund),
+            Kind::Adjust => Some(TransferKind::Adjust),
         }
     }
 }
@@ -61,10 +64,12 @@ pub enum TransferStatus {
     Held,
     /// A capture has ended the hold.
     Captured,
-    /// A void has ended the hold.
+    /// A void has ended the hold, or an adjustment has lowered it to zero.
     Voided,
     /// The hold has ended by itself.
     Expired,
+    /// The transfer is an accepted adjustment.
+    Adjusted,
     /// A status that only a newer node knows.
     Other,
 }
@@ -84,6 +89,7 @@ impl TransferStatus {
             Status::Voided => TransferStatus::Voided,
             Status::Expired => TransferStatus::Expired,
             Status::Refused => TransferStatus::Refused,
+            Status::Adjusted => TransferStatus::Adjusted,
         }
     }
 }

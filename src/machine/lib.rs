@@ -81,7 +81,7 @@ pub use record::ledgers::{Ledger, LedgerRecord};
 pub use record::limits::{Limits, NormalSide};
 pub use record::replies::{ForgottenRecord, ReplyRecord};
 pub use record::retention::*;
-pub use record::step::{Ending, Step};
+pub use record::step::{Adjustment, Ending, Step};
 pub use record::transfers::{
     METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX,
     TransferRecord,

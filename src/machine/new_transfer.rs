@@ -1,10 +1,10 @@
 //! A transfer as a command asks for it.
 
-use crate::id;
 use crate::record::accounts::Balance;
-use crate::record::holds::StepRecord;
+use crate::record::holds::{FoundHold, StepRecord};
 use crate::record::step::Step;
 use crate::record::transfers::TransferRecord;
+use crate::{id, since};
 
 /// Maximum number of transfers in one command.
 pub const BATCH_LEN_MAX: usize = 8190;
@@ -30,7 +30,7 @@ pub struct NewTransfer<'a> {
     /// Account to credit.
     pub credit: AccountRef<'a>,
     /// Amount in minor units of the asset. It must be more than zero. In a step that refers to an earlier transfer, zero means all
-    /// that is left. In a sweep, this is the maximum.
+    /// that is left. In a sweep, this is the maximum. In an adjustment, it can be zero: see [`Adjustment`](crate::Adjustment).
     pub amount: u128,
     /// A number that the client chooses, such as the type of a payment.
     pub code: u32,
@@ -45,10 +45,12 @@ pub struct NewTransfer<'a> {
 }
 
 impl<'a> NewTransfer<'a> {
-    /// Returns true if the transfer is a hold, a sweep, a step of an earlier transfer, or a later
-    /// posting of a transaction.
-    pub(crate) fn is_step_or_posting(&self) -> bool {
-        self.step != Step::Transfer || id::is_posting(self.id)
+    /// Returns the cluster version that this transfer needs.
+    pub(crate) fn cluster_version(&self) -> u8 {
+        if self.step == Step::Transfer && id::is_posting(self.id) {
+            return since::HOLDS_AND_POSTINGS;
+        }
+        self.step.cluster_version()
     }
 
     /// Returns the record of this transfer, without its accounts.
@@ -74,7 +76,7 @@ impl<'a> NewTransfer<'a> {
     pub(crate) fn step_record(
         &self,
         transfer: TransferRecord<'a>,
-        ends_ns: u64,
+        (found, ends_ns): (FoundHold, u64),
         left: u128,
         pending: [Balance; 2],
     ) -> StepRecord<'a> {
@@ -82,7 +84,8 @@ impl<'a> NewTransfer<'a> {
         StepRecord {
             transfer,
             step: self.step.recorded(),
-            all: is_sweep || self.amount == 0,
+            all: is_sweep || (self.amount == 0 && !matches!(self.step, Step::Adjust { .. })),
+            found,
             ends_ns,
             left: if is_sweep { self.amount } else { left },
             pending,

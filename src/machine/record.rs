@@ -11,7 +11,7 @@
 //! | 6 reply stored | key length u8, log time u64, fingerprint 32, key, reply |
 //! | 7 reply forgotten | entry u64, record u32, key |
 //! | 8 step | see `record/holds.rs` |
-//! | 9 hold expired | entry u64, record u32, debit account u64, credit account u64, due time u64, pending sums as in a step |
+//! | 9 hold expired | entry u64, record u32, debit account u64, credit account u64, due time u64, pending sums as in a step, and for an adjusted hold the released amount u128 |
 //! | 10 changed | see `record/changes.rs` |
 //! | 11 stood still | total time u64 |
 //! | 12 key written in a revision | first revision u64, revision u64, lease u64, replaced write 12, then as kind 1 |
@@ -81,7 +81,7 @@ pub enum Record<'a> {
     AccountCreated(AccountRecord<'a>),
     /// A transfer was posted or permanently refused.
     Transfer(TransferRecord<'a>),
-    /// A hold, capture, void, refund or sweep was executed or permanently refused.
+    /// A hold, adjustment, capture, void, refund or sweep was executed or permanently refused.
     Step(StepRecord<'a>),
     /// A hold has expired.
     Ended(EndedRecord),

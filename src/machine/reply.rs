@@ -255,7 +255,7 @@ pub enum Refusal {
         /// Pending credits of this account.
         pending: u128,
     },
-    /// The step does not fit the earlier transfer: only a hold can be captured or voided, and only money that moved can be
+    /// The step does not fit the earlier transfer: only a hold can be adjusted, captured or voided, and only money that moved can be
     /// refunded. A credit limit gets this refusal unless its account has exactly one limit.
     WrongKind,
     /// Less is left of the earlier transfer than the step needs.
@@ -328,6 +328,17 @@ pub enum Refusal {
     },
     /// A capture of several holds would take the fixed amount of a fee or a split for each of them.
     FixedPartRepeated,
+    /// The same as [`Refusal::ExceedsRemaining`], for a capture. It is remembered, because an adjustment can raise the hold.
+    ExceedsHold {
+        /// Amount that was held.
+        remaining: u128,
+    },
+    /// The same as [`Refusal::AccountFrozen`], for a hold, an adjustment or a capture. It is remembered, because a card network
+    /// sends a message again that was declined.
+    FrozenForHold {
+        /// True if this is the debit account.
+        is_debit: bool,
+    },
 }
 
 /// For how long a refusal holds, if the request is sent again without an idempotency key.
@@ -368,7 +379,7 @@ pub struct Exceeded {
 /// The bits in [`Refusal::ExistsWithDifferentFields`], one for each field, and the names of these fields.
 pub mod fields {
     /// The name of each bit, beginning with the lowest bit. New names can be added only at the end.
-    pub const NAMES: [&str; 14] = [
+    pub const NAMES: [&str; 15] = [
         "asset",
         "scale",
         "ledger",
@@ -383,6 +394,7 @@ pub mod fields {
         "of",
         "keep",
         "expires_in",
+        "excess",
     ];
     /// A ledger's asset.
     pub const ASSET: u16 = 1 << 0;
@@ -412,6 +424,8 @@ pub mod fields {
     pub const KEEP: u16 = 1 << 12;
     /// The duration of a hold.
     pub const EXPIRES_IN: u16 = 1 << 13;
+    /// The flag with which a capture may exceed its hold.
+    pub const EXCESS: u16 = 1 << 14;
 
     /// Returns the bit of `field` if it differs, and otherwise 0.
     #[inline]
@@ -493,6 +507,9 @@ impl Refusal {
             }
             Refusal::AccountClosed { is_debit: true } => Some(refusal::DEBIT_ACCOUNT_CLOSED),
             Refusal::AccountClosed { is_debit: false } => Some(refusal::CREDIT_ACCOUNT_CLOSED),
+            Refusal::FrozenForHold { is_debit: true } => Some(refusal::DEBIT_ACCOUNT_FROZEN),
+            Refusal::FrozenForHold { is_debit: false } => Some(refusal::CREDIT_ACCOUNT_FROZEN),
+            Refusal::ExceedsHold { .. } => Some(refusal::EXCEEDS_HOLD),
             Refusal::KeyNotFound
             | Refusal::PreconditionFailed { .. }
             | Refusal::LedgerNotFound
@@ -529,13 +546,23 @@ impl Refusal {
         }
     }
 
+    /// Returns the number of this refusal in a record. Only the first posting of a refused transaction has a record for a refusal that
+    /// is not remembered by itself.
+    pub(crate) fn number_in_record(&self) -> u16 {
+        self.remembered_as().unwrap_or(refusal::CHAIN_FAILED)
+    }
+
     /// Returns the refusal in the record of a transfer, with the balance from the record. Returns `None` if the
     /// transfer was posted, or if the number of the refusal is unknown.
     ///
     /// If the transfer belonged to a linked chain, this is the balance after the chain was undone. The client, however,
     /// got the balance at the time of the check, which includes the earlier transfers of the chain. `pending` are the pending sums
-    /// of the debit account and of the credit account at this time.
-    pub fn remembered_in(record: &TransferRecord<'_>, pending: [Balance; 2]) -> Option<Refusal> {
+    /// of the debit account and of the credit account at this time, and `left` is the field of a step's record.
+    pub fn remembered_in(
+        record: &TransferRecord<'_>,
+        pending: [Balance; 2],
+        left: u128,
+    ) -> Option<Refusal> {
         match record.refusal {
             refusal::DEBIT_ACCOUNT_NOT_FOUND => Some(Refusal::DebitAccountNotFound),
             refusal::CREDIT_ACCOUNT_NOT_FOUND => Some(Refusal::CreditAccountNotFound),
@@ -551,6 +578,9 @@ impl Refusal {
             refusal::CHAIN_FAILED => Some(Refusal::ChainFailed),
             refusal::DEBIT_ACCOUNT_CLOSED => Some(Refusal::AccountClosed { is_debit: true }),
             refusal::CREDIT_ACCOUNT_CLOSED => Some(Refusal::AccountClosed { is_debit: false }),
+            refusal::DEBIT_ACCOUNT_FROZEN => Some(Refusal::FrozenForHold { is_debit: true }),
+            refusal::CREDIT_ACCOUNT_FROZEN => Some(Refusal::FrozenForHold { is_debit: false }),
+            refusal::EXCEEDS_HOLD => Some(Refusal::ExceedsHold { remaining: left }),
             _ => None,
         }
     }
@@ -595,7 +625,9 @@ impl Refusal {
             Refusal::IdempotencyKeyReused { .. } => "idempotency_key_reused",
             Refusal::IdempotencyKeysFull => "idempotency_keys_full",
             Refusal::WrongKind => "wrong_kind",
-            Refusal::ExceedsRemaining { .. } | Refusal::OnlyPartsLeft { .. } => "exceeds_remaining",
+            Refusal::ExceedsRemaining { .. }
+            | Refusal::ExceedsHold { .. }
+            | Refusal::OnlyPartsLeft { .. } => "exceeds_remaining",
             Refusal::DisputeEnded { .. } => "dispute_ended",
             Refusal::HoldEnded { .. } | Refusal::LedgerLeftOut { .. } => "hold_ended",
             Refusal::AccountClosed { .. } => "account_closed",
@@ -610,7 +642,7 @@ impl Refusal {
             Refusal::FutureRevision => "index_not_reached",
             Refusal::TooManyLeases => "too_many_leases",
             Refusal::Deferred => "overloaded",
-            Refusal::AccountFrozen { .. } => "account_frozen",
+            Refusal::AccountFrozen { .. } | Refusal::FrozenForHold { .. } => "account_frozen",
             Refusal::DateClosed { .. } => "date_closed",
             Refusal::PartsExceedPayment | Refusal::FixedPartRepeated => "invalid_value",
         }

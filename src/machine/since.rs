@@ -101,5 +101,11 @@ pub const NAMED_SIDES: u8 = 8;
 pub const ADDED_LIMITS: u8 = 8;
 /// A refund returns the same fraction of each part as of its payment. A capture leaves out no ledger, and takes no fixed part twice.
 pub const WHOLE_STEPS: u8 = 8;
+/// Adjustments of holds, and captures that exceed their holds.
+pub const ADJUSTMENTS: u8 = 8;
+/// A hold, an adjustment or a capture that the state refuses stays refused, also after a freeze or for the size of the hold.
+pub(crate) const FINAL_HOLD_REFUSALS: u8 = 8;
+/// A sweep can have the amount `spendable`, which includes the credit limit.
+pub const SPENDABLE_AMOUNTS: u8 = 8;
 /// The positions and cursors of a restored cluster begin with their [epoch](crate::position::Epoch). No entry depends on this.
 pub const NAMED_EPOCHS: u8 = 8;

@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 use crate::fault::Fault;
 use crate::id::AccountNumber;
 use crate::position::Position;
+use crate::record::Record;
 use crate::record::accounts::Balance;
 use crate::record::hold_state::Hold;
-use crate::record::holds::{Left, StepRecord};
-use crate::record::step::Step;
+use crate::record::holds::{FoundHold, Left, StepRecord};
+use crate::record::step::{Ending, Step};
 use crate::record::transfers::TransferRecord;
-use crate::record::{Record, refusal};
 use crate::reply::Refusal;
 
 /// The stub of a transfer: everything that later commands can ask about it. It stays on every node
@@ -55,12 +55,12 @@ impl TransferStub {
             metadata: TransferStub::hash(transfer.metadata),
             ..TransferStub::default()
         };
-        let mut pending = [Balance::default(); 2];
+        let (mut pending, mut left) = ([Balance::default(); 2], 0);
         if let Record::Step(record) = record {
             (stub.step, stub.all, stub.ends_ns) = (record.step, record.all, record.ends_ns);
-            pending = record.pending;
+            (pending, left) = (record.pending, record.left);
         }
-        stub.refusal = Refusal::remembered_in(transfer, pending);
+        stub.refusal = Refusal::remembered_in(transfer, pending, left);
         Some(stub)
     }
 
@@ -92,10 +92,7 @@ impl TransferStub {
             code: self.code,
             linked: self.linked,
             metadata: "",
-            // Only the first posting of a refused transaction has a refusal that is not remembered by itself.
-            refusal: self.refusal.map_or(0, |why| {
-                why.remembered_as().unwrap_or(refusal::CHAIN_FAILED)
-            }),
+            refusal: self.refusal.map_or(0, |why| why.number_in_record()),
             debit_after: Balance::default(),
             credit_after: Balance::default(),
         };
@@ -103,6 +100,7 @@ impl TransferStub {
             transfer,
             step: self.step,
             all: self.all,
+            found: FoundHold::Plain,
             ends_ns: self.ends_ns,
             left: 0,
             pending: Default::default(),
@@ -113,6 +111,19 @@ impl TransferStub {
     #[inline]
     pub fn is_posted(&self) -> bool {
         self.refusal.is_none() && self.step.moves()
+    }
+
+    fn is_hold(&self) -> bool {
+        matches!(self.step.recorded(), Step::Hold { .. })
+    }
+
+    /// Returns the steps that can follow the transfer.
+    pub fn sequel(&self) -> Sequel {
+        match self.refusal {
+            None if self.is_hold() => Sequel::OfHold,
+            None if self.step.moves() => Sequel::Refund,
+            None | Some(_) => Sequel::Nothing,
+        }
     }
 
     /// Returns true unless the transfer is known to have another id.
@@ -126,10 +137,10 @@ impl TransferStub {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sequel {
     /// The transfer is an accepted hold.
-    CaptureOrVoid,
+    OfHold,
     /// The transfer has moved money.
     Refund,
-    /// The transfer is a void, or was refused.
+    /// The transfer is a void or an adjustment, or was refused.
     Nothing,
 }
 
@@ -149,25 +160,30 @@ pub struct Referred {
 impl Referred {
     /// Combines the stub of a transfer with its remainder.
     pub fn new(stub: &TransferStub, left: Left) -> Referred {
-        let is_hold = matches!(stub.step.recorded(), Step::Hold { .. });
-        let sequel = match stub.refusal {
-            None if is_hold => Sequel::CaptureOrVoid,
-            None if stub.step.moves() => Sequel::Refund,
-            None | Some(_) => Sequel::Nothing,
-        };
+        let is_hold = stub.is_hold();
         Referred {
-            sequel,
+            sequel: stub.sequel(),
             accounts: stub.accounts,
             // The record of a capture also has the end of its hold, which does not limit refunds.
-            ends_ns: if is_hold { stub.ends_ns } else { 0 },
+            ends_ns: if is_hold {
+                left.adjusted_end_ns.unwrap_or(stub.ends_ns)
+            } else {
+                0
+            },
             left,
         }
     }
 
-    /// Returns true if the transfer is a hold whose time is over at the log time `time_ns`. Its timer
-    /// may not have fired yet.
-    pub(crate) fn is_over(&self, time_ns: u64) -> bool {
-        (1..=time_ns).contains(&self.ends_ns)
+    /// Returns the way in which a hold has ended by the log time `time_ns`. An entry fires only a limited number of timers, and no result
+    /// may depend on whether that of this hold was among them.
+    pub(crate) fn ending(&self, time_ns: u64) -> Option<Ending> {
+        let is_over = (1..=time_ns).contains(&self.ends_ns);
+        self.left.ended.or(is_over.then_some(Ending::Expired))
+    }
+
+    /// Returns the amount that steps can use at the log time `time_ns`.
+    pub(crate) fn left_at(&self, time_ns: u64) -> u128 {
+        self.ending(time_ns).map_or(self.left.amount, |_| 0)
     }
 }
 
@@ -175,7 +191,7 @@ impl From<Hold> for Referred {
     #[inline]
     fn from(hold: Hold) -> Referred {
         Referred {
-            sequel: Sequel::CaptureOrVoid,
+            sequel: Sequel::OfHold,
             accounts: hold.accounts,
             ends_ns: hold.ends_ns,
             left: hold.left(),

@@ -332,6 +332,7 @@ fn step(numbers: &Numbers, id: usize) -> Step {
         1 => Step::Capture {
             of,
             keep: numbers.small[4].is_multiple_of(2),
+            excess: false,
         },
         2 => Step::Void { of },
         3 => Step::Refund { of },
@@ -423,6 +424,7 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
             ..posted
         }),
         Record::Step(StepRecord {
+            found: quorate_machine::FoundHold::Plain,
             transfer: posted,
             step: step(numbers, 2).recorded(),
             all: numbers.small[4].is_multiple_of(3),
@@ -457,6 +459,7 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
             is_new: numbers.small[6].is_multiple_of(2),
         }),
         Record::Ended(EndedRecord {
+            adjusted_amount: None,
             hold: Position {
                 index: numbers.account[3],
                 record: numbers.code,

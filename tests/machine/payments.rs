@@ -175,6 +175,7 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
                     Step::Capture {
                         of: of(),
                         keep: order.amount.is_some(),
+                        excess: false,
                     },
                     [payer, payee],
                 ),

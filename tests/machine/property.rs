@@ -141,6 +141,7 @@ fn step(store: &mut Memory, does: &Does) -> Step {
         Does::Capture { of, keep } => Step::Capture {
             of: at(of),
             keep: *keep,
+            excess: false,
         },
         Does::Void { of } => Step::Void { of: at(of) },
         Does::Refund { of } => Step::Refund { of: at(of) },

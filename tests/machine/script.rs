@@ -312,7 +312,11 @@ fn parse_posting<'a>(words: &[&'a str]) -> Posting<'a> {
     let keep = has("keep");
     let steps = [
         has("hold").then_some(Step::Hold { lasts_ns: 0 }),
-        earlier("capture").map(|of| Step::Capture { of, keep }),
+        earlier("capture").map(|of| Step::Capture {
+            of,
+            keep,
+            excess: false,
+        }),
         earlier("void").map(|of| Step::Void { of }),
         earlier("refund").map(|of| Step::Refund { of }),
     ];

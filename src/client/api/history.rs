@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::ledgers::Limits;
-use super::transfers::ArchivedIn;
+use super::transfers::{ArchivedIn, Difference};
 use super::{schema, text};
 
 /// An event in the history of an account or a payment.
@@ -103,7 +103,7 @@ pub struct FieldValues {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub frozen: Option<String>,
-    /// The kind of a transfer: `transfer`, `hold`, `capture`, `void` or `refund`.
+    /// The kind of a transfer: `transfer`, `hold`, `adjust`, `capture`, `void` or `refund`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub kind: Option<String>,
@@ -131,7 +131,7 @@ pub struct FieldValues {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub expires_at: Option<String>,
-    /// The `id` of the transfer that was captured, voided or refunded.
+    /// The `id` of the transfer that was adjusted, captured, voided or refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub of: Option<String>,
@@ -139,6 +139,14 @@ pub struct FieldValues {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub keep: Option<bool>,
+    /// True if a capture was permitted to exceed its hold.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub excess: Option<bool>,
+    /// The difference that an adjustment has asked for, in minor units.
+    #[serde(with = "text::option", skip_serializing_if = "Option::is_none")]
+    #[schema(schema_with = schema::signed_minor_units, required = false)]
+    pub change: Option<Difference>,
     /// True if a transfer is linked to the next one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

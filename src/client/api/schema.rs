@@ -92,6 +92,11 @@ pub fn amount(words: &[&str]) -> Object {
     pattern(&format!("^({})$", forms.join("|")))
 }
 
+/// Returns the schema of a difference in a request, which is an amount with an optional sign.
+pub fn difference() -> Object {
+    pattern("^[-+]?[0-9]{1,39}([.][0-9]+)?$")
+}
+
 /// Returns the schema of a value that is either a string or null. `about` describes the value.
 pub fn maybe_text(about: &str) -> Object {
     nullable(Type::String).description(Some(about)).build()

@@ -2,6 +2,9 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
+use std::num::ParseIntError;
+use std::str::FromStr;
 
 use quorate_machine::kinds::{Dispute, Kind, Status};
 use quorate_machine::refusal;
@@ -42,7 +45,7 @@ pub struct TransferBody {
     /// The id of the credited account.
     #[schema(schema_with = schema::id)]
     pub credit_account: String,
-    /// The amount in minor units.
+    /// The amount in minor units. A hold keeps its first one. An adjustment has the size of its `change`, or else the remainder that it set.
     #[serde(with = "text")]
     #[schema(schema_with = schema::minor_units)]
     pub amount: u128,
@@ -87,7 +90,7 @@ pub struct TransferBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = kinds, required = false)]
     pub kind: Option<Cow<'static, str>>,
-    /// The earlier transfer that was captured, voided or refunded. Absent if its period file is missing.
+    /// The earlier transfer that was adjusted, captured, voided or refunded. Absent if its period file is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::transfer_id, required = false)]
     pub of: Option<String>,
@@ -99,6 +102,33 @@ pub struct TransferBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub keep: Option<bool>,
+    /// True for a capture that was permitted to exceed its hold, and absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excess: bool,
+    /// The difference that an adjustment has asked for, in minor units. Absent if it has named the new remainder instead.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::signed_minor_units, required = false)]
+    pub change: Option<Difference>,
+    /// What the hold of an adjustment reserved right before it, in minor units. Absent if the adjustment is refused or `archived`.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::minor_units, required = false)]
+    pub held_before: Option<u128>,
+    /// What that hold reserved right after the adjustment, in minor units.
+    #[serde(
+        default,
+        with = "text::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(schema_with = schema::minor_units, required = false)]
+    pub held_after: Option<u128>,
     /// The name of the posting, which its captures and refunds have too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -155,7 +185,7 @@ pub struct TransferBody {
     )]
     #[schema(schema_with = schema::minor_units, required = false)]
     pub remaining: Option<u128>,
-    /// The log time at which a hold ends by itself.
+    /// The log time at which a hold ends by itself. An adjustment has the end that it has set, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = schema::time, required = false)]
     pub expires_at: Option<String>,
@@ -172,6 +202,32 @@ pub struct TransferBody {
     pub index: Option<u64>,
 }
 
+/// A signed number of minor units, such as `-3000`. No integer type has the whole range of amounts and a sign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Difference {
+    pub is_negative: bool,
+    /// The number without its sign.
+    pub size: u128,
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad_integral(!self.is_negative, "", &self.size.to_string())
+    }
+}
+
+impl FromStr for Difference {
+    type Err = ParseIntError;
+
+    fn from_str(text: &str) -> Result<Difference, ParseIntError> {
+        let digits = text.strip_prefix('-');
+        Ok(Difference {
+            is_negative: digits.is_some(),
+            size: digits.unwrap_or(text).parse()?,
+        })
+    }
+}
+
 /// A period file that the operator has deleted or moved out of reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ArchivedIn {
@@ -182,11 +238,12 @@ pub struct ArchivedIn {
 }
 
 /// The kinds of transfers that are not ordinary ones.
-pub const KINDS: &[&str; 4] = &[
+pub const KINDS: &[&str; 5] = &[
     Kind::Hold.name(),
     Kind::Capture.name(),
     Kind::Void.name(),
     Kind::Refund.name(),
+    Kind::Adjust.name(),
 ];
 
 /// A column of CSV: its name, and the function that returns its cell.
@@ -213,6 +270,10 @@ pub const LAST_COLUMNS: &[Column] = &[
     ("chargeback", |row| cell(row.chargeback)),
     ("dispute", |row| cell(row.dispute.as_ref())),
     ("refusal", |row| cell(row.refusal.as_ref())),
+    ("change", |row| cell(row.change)),
+    ("held_before", |row| cell(row.held_before)),
+    ("held_after", |row| cell(row.held_after)),
+    ("excess", |row| row.excess.to_string()),
 ];
 
 /// Returns the cell for an optional field.

@@ -283,7 +283,7 @@ codes! {
     AccountFrozen "account_frozen" UNPROCESSABLE_ENTITY false
         "The account is frozen"
         "A frozen side of an account takes part in no transfer, hold, capture or refund, unless it is forced."
-        "Send the same request again after the freeze. Its id stays free.";
+        "Send the request again after the freeze. A hold, an adjustment or a capture needs a new id, and any other id stays free.";
     DateClosed "date_closed" UNPROCESSABLE_ENTITY false
         "The date is closed"
         "The ledger is closed up to the day `closed_before`. No transfer can get or lose an earlier date."
@@ -305,17 +305,17 @@ codes! {
         "Each token can own 1,000,000 leases at a time. Clients without a token share this number."
         "End leases that are no longer needed, or give single keys a `ttl` instead.";
     WrongKind "wrong_kind" UNPROCESSABLE_ENTITY false
-        "The capture, void or refund does not fit the earlier transfer"
-        "Only a hold can be captured or voided, only money that has moved can be refunded, and a refused transfer cannot be changed."
+        "The step does not fit the earlier transfer"
+        "Only a hold can be adjusted, captured or voided, only money that has moved can be refunded, and a refused transfer cannot be changed."
         "GET /v1/transfers/{id} shows what the earlier transfer did. The id remains free.";
     ExceedsRemaining "exceeds_remaining" UNPROCESSABLE_ENTITY false
         "Less is left of the earlier transfer"
-        "All captures or refunds of one transfer together must not exceed its amount."
-        "\"remaining\" is the amount that is left. Without an amount, a capture or a refund takes all of it. The id remains free.";
+        "A capture without \"excess\" must not exceed what is held, and all refunds of a transfer must not exceed its amount."
+        "\"remaining\" is the amount that is left. Without an amount, a capture or a refund takes all of it. A capture needs a new id.";
     HoldEnded "hold_ended" UNPROCESSABLE_ENTITY false
         "The hold has ended"
         "The hold was captured or voided, or has expired. \"ended\" says which."
-        "Post an ordinary transfer instead. The limits of the account then apply again.";
+        "To pay nevertheless, capture an amount with \"excess\". The limits of the account then apply again.";
     DisputeEnded "dispute_ended" UNPROCESSABLE_ENTITY false
         "The dispute has ended"
         "A dispute ends once, as won or as lost. \"ended\" says which."

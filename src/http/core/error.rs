@@ -376,7 +376,7 @@ impl From<Refusal> for Problem {
             Refusal::ExistsWithDifferentFields { fields: bits } => {
                 problem.with("fields", fields::names(bits).collect::<Vec<_>>())
             }
-            Refusal::ExceedsRemaining { remaining } => {
+            Refusal::ExceedsRemaining { remaining } | Refusal::ExceedsHold { remaining } => {
                 problem.with("remaining", remaining.to_string())
             }
             Refusal::OnlyPartsLeft { .. } => problem.with("remaining", "0"),

@@ -10,8 +10,13 @@ use crate::input::value::Value;
 
 /// Text of [`TransferAmount::Available`].
 const AVAILABLE: &str = "available";
+/// Text of [`TransferAmount::Spendable`].
+const SPENDABLE: &str = "spendable";
 /// Text of [`TransferAmount::Owed`].
 const OWED: &str = "owed";
+
+const ABOUT_MINOR: &str =
+    "The same in minor units, such as `1250` for 12.50. It replaces the field without `_minor`.";
 
 /// An amount as the client has sent it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,8 +36,18 @@ pub enum TransferAmount {
     Fixed(SentAmount),
     /// All that the debit account has available.
     Available,
+    /// The same, and its credit limit.
+    Spendable,
     /// All that the credit account owes.
     Owed,
+}
+
+/// The field `change` of an adjustment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SentDifference {
+    /// Zero is never negative.
+    pub is_negative: bool,
+    pub size: SentAmount,
 }
 
 /// No amount takes `null` for absent. A program whose amount is null by mistake must not move all that is left, nor lift a limit.
@@ -43,18 +58,45 @@ impl<'a> Fields<'_, 'a> {
         self.fixed_amount(name, text)
     }
 
-    /// Takes an optional amount that can also be `available` or `owed`.
+    /// Takes an optional amount that can also be `available`, `spendable` or `owed`.
     #[inline]
     pub fn transfer_amount(&mut self, name: &str) -> Option<TransferAmount> {
-        let schema = || schema::amount(&[AVAILABLE, OWED]).into();
+        let schema = || schema::amount(&[AVAILABLE, SPENDABLE, OWED]).into();
         let is_alone = |fields: &Self| !fields.has(minor_field(name));
         match self.take_any(name, false, schema) {
             Some(Value::Text(text)) if text == AVAILABLE && is_alone(self) => {
                 Some(TransferAmount::Available)
             }
+            Some(Value::Text(text)) if text == SPENDABLE && is_alone(self) => {
+                Some(TransferAmount::Spendable)
+            }
             Some(Value::Text(text)) if text == OWED && is_alone(self) => Some(TransferAmount::Owed),
             text => self.fixed_amount(name, text).map(TransferAmount::Fixed),
         }
+    }
+
+    /// Takes an optional amount that can have a sign.
+    pub fn difference(&mut self, name: &str) -> Option<SentDifference> {
+        let text = self.take_any(name, false, || schema::difference().into());
+        let minor = self
+            .about(ABOUT_MINOR)
+            .take_any(minor_field(name), false, || {
+                schema::signed_minor_units().into()
+            });
+        let mut is_negative = false;
+        let [text, minor] = [text, minor].map(|value| match value {
+            // A second sign stays, and makes the amount invalid.
+            Some(Value::Text(text)) if text.starts_with(['-', '+']) => {
+                is_negative = text.starts_with('-');
+                Some(Value::Text(text[1..].to_owned().into()))
+            }
+            other => other,
+        });
+        let size = self.one_form(name, text, minor)?;
+        Some(SentDifference {
+            is_negative: is_negative && !size.is_zero(),
+            size,
+        })
     }
 
     /// Takes the field `decimal_amount`, with the `amount` that a printed transfer has beside it.
@@ -81,10 +123,21 @@ impl<'a> Fields<'_, 'a> {
     /// Converts `text`, the value of the field `name`, or else takes the field with its minor units.
     #[inline]
     fn fixed_amount(&mut self, name: &str, text: Option<Value<'a>>) -> Option<SentAmount> {
-        let other = minor_field(name);
         let minor = self
-            .about("The same in minor units, such as `1250` for 12.50. It replaces the field without `_minor`.")
-            .take_any(other, false, || schema::minor_units().into());
+            .about(ABOUT_MINOR)
+            .take_any(minor_field(name), false, || schema::minor_units().into());
+        self.one_form(name, text, minor)
+    }
+
+    /// Converts the value of the field `name`, or that of the field with its `minor` units.
+    #[inline]
+    fn one_form(
+        &mut self,
+        name: &str,
+        text: Option<Value<'a>>,
+        minor: Option<Value<'a>>,
+    ) -> Option<SentAmount> {
+        let other = minor_field(name);
         match (text, minor) {
             (None, None) => None,
             (None, Some(minor)) => {
@@ -107,6 +160,7 @@ fn minor_field(name: &str) -> &'static str {
     match name {
         "max_amount" => "max_amount_minor",
         "credit_limit" => "credit_limit_minor",
+        "change" => "change_minor",
         _ => "amount_minor",
     }
 }
@@ -193,9 +247,9 @@ fn invalid(name: &str, value: &Value<'_>, error: DecimalError, wanted: &str) -> 
             "{name:?} must be a string: write \"{number}.0\", or {:?}: \"{number}\" if you mean minor units",
             minor_field(name)
         ),
-        (Value::Text(text), _) if text.starts_with('-') => {
+        (Value::Text(text), _) if text.starts_with('-') && !name.starts_with("change") => {
             let advice = if name == "amount" {
-                ": swap the accounts instead"
+                ": swap the accounts instead, or lower a hold with \"change\""
             } else {
                 ""
             };

@@ -8,7 +8,7 @@ use quorate_machine::Freeze;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::kinds::{Dispute, Status};
 use quorate_storage::state::{
-    Effect, Fact, Known, NewPosting, Object, ReadFault, Reading, Release,
+    Effect, Fact, HoldEffect, Known, NewPosting, Object, ReadFault, Reading,
 };
 
 use crate::ledger::metadata::metadata_pairs;
@@ -162,7 +162,7 @@ impl Draft {
                 TRANSFER
             }
             Effect::NewTransfer(posting) => return self.add_transfer(fact.object, *posting),
-            Effect::Expiry(release) => return self.add_release(fact.object, release),
+            Effect::Expiry(effect) => return self.add_hold(fact.object, effect),
             Effect::Archived(archived) => {
                 self.body.unknown.push("changes".to_owned());
                 self.body.archived = Some(ArchivedIn {
@@ -194,19 +194,28 @@ impl Draft {
         }
         (after.keep, after.name, after.part_of) = (new.keep, new.name, new.part_of);
         after.role = new.role.map(String::from);
-        [after.linked, after.forced, after.reversal] =
-            [new.linked, new.forced, new.reversal].map(|is_set| is_set.then_some(true));
+        after.change = new.change;
+        [after.linked, after.forced, after.reversal, after.excess] =
+            [new.linked, new.forced, new.reversal, new.excess].map(|is_set| is_set.then_some(true));
         if posting.is_chargeback {
             after.dispute = Some(dispute_name(Some(Dispute::Open)));
         }
         after.metadata = new.metadata;
         self.add(TRANSFER, object, None, after);
-        if let Some((hold, release)) = posting.hold {
-            self.add_release(hold, release);
+        if let Some((hold, effect)) = posting.hold {
+            self.add_hold(hold, effect);
         }
     }
 
-    fn add_release(&mut self, hold: Object, Release { held, left }: Release) {
+    fn add_hold(
+        &mut self,
+        hold: Object,
+        HoldEffect {
+            held,
+            left,
+            old_end_ns,
+        }: HoldEffect,
+    ) {
         let (mut before, mut after) = (FieldValues::default(), FieldValues::default());
         if let Some(how) = left.ended {
             before.status = Some(Status::Held.name().to_owned());
@@ -214,6 +223,13 @@ impl Draft {
         }
         before.remaining = self.known("before.remaining", held);
         after.remaining = Some(left.amount);
+        if let Some(ends_ns) = left
+            .adjusted_end_ns
+            .filter(|ends_ns| *ends_ns != old_end_ns)
+        {
+            before.expires_at = (old_end_ns != 0).then(|| rfc3339(old_end_ns));
+            after.expires_at = Some(rfc3339(ends_ns));
+        }
         self.add(TRANSFER, hold, Some(before), after);
     }
 

@@ -5,7 +5,7 @@
 //! | [`ledgers`] | create, list and show ledgers; create accounts |
 //! | [`account_reads`] | list and show accounts |
 //! | [`sums`] | sums by prefix; the trial balance |
-//! | [`transfers`] | post and show one transfer, hold, capture, void or refund |
+//! | [`transfers`] | post and show one transfer, hold, adjustment, capture, void or refund |
 //! | [`transactions`] | post and show one transaction |
 //! | [`batch`] | post many transfers or transactions |
 //! | [`changes`] | change metadata or a credit limit; close an account |

@@ -117,6 +117,8 @@ const TRANSFER_COLUMNS: &[Column] = &[
     ("chargeback", |row| cell(row.chargeback)),
     ("dispute", |row| cell(row.dispute.as_ref())),
     ("refusal", |row| cell(row.refusal.as_ref())),
+    ("held_before", |row| decimal_cell(row, row.held_before)),
+    ("held_after", |row| decimal_cell(row, row.held_after)),
 ];
 
 /// The one column that is a field of the ledger.

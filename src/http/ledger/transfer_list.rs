@@ -70,7 +70,7 @@ pub fn routes() -> Routes {
 }
 
 fn about_steps() -> Operation {
-    let description = "Lists the hold, the captures, the void and the refunds of a payment, and the \
+    let description = "Lists the hold, its adjustments, the captures, the void and the refunds of a payment, and the \
         other postings of their transactions, the oldest first. Each step leads to the same list. \
         An expiry shows as the status of the hold. A refused transfer has no steps. Steps that the \
         token may not read are left out. As CSV, the list always has the layout `spreadsheet`.";

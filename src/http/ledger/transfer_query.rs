@@ -38,7 +38,7 @@ pub fn describe_scope(list: Operation) -> Operation {
 /// Describes the parameters in [`FILTERS`].
 pub fn describe_filters(list: Operation) -> Operation {
     let list = list
-        .query("status", "Only those with this status. `held`, `captured`, `voided` and `expired` select holds.", schema::one_of(Status::NAMES))
+        .query("status", "Only those with this status. `held`, `captured`, `voided` and `expired` select holds, and `adjusted` selects adjustments.", schema::one_of(Status::NAMES))
         .query("kind", "Only those of this kind. `transfer` is an ordinary one.", schema::one_of(Kind::NAMES))
         .query("prefix", "Only those with an account whose id starts with this prefix.", schema::id())
         .query("author", "Only those that the token with this name has posted.", schema::text())
@@ -171,7 +171,7 @@ fn check(params: &mut Params<'_>, query: &TransferQuery, media: &str) {
     if media == CSV && params.get(LAYOUT).is_none() && query.recorded() == ListScope::All {
         params.wrong(
             "status",
-            "holds, voids and refusals are listed as JSON, NDJSON or a spreadsheet",
+            "holds, adjustments, voids and refusals are listed as JSON, NDJSON or a spreadsheet",
         );
     }
     if query.listed == Listed::Transfers && query.inherits && query.metadata.is_empty() {

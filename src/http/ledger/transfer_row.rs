@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, TransferBody};
+use quorate_client::api::transfers::{ArchivedIn, BalancesAfter, Difference, TransferBody};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::day::Day;
 use quorate_machine::id::{named_transfer, posting, transaction_of};
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Intent, Note};
 use quorate_machine::zone::Zone;
-use quorate_machine::{Balance, Limits, Step, decimal, refusal};
+use quorate_machine::{Adjustment, Balance, Limits, Step, decimal, refusal};
 use quorate_storage::state::{ReadFault, Reading, TransferRow, TransferScan, Visibility};
 
 use crate::access::{Access, Caller, Scope};
@@ -127,7 +127,9 @@ fn is_withheld(
             .all(|id| caller.check_start(scope, Access::Write, id).is_ok())
     };
     let only_refunds = !caller.is_unlimited() && may(Scope::Refund) && !may(Scope::Ledger);
-    Ok(only_refunds && row.kind() != Kind::Refund && is_payout(reading, row)?)
+    Ok(only_refunds
+        && !matches!(row.kind(), Kind::Refund | Kind::Adjust)
+        && is_payout(reading, row)?)
 }
 
 /// Returns whether `row` pays into an account that stands for money outside the books.
@@ -156,7 +158,7 @@ fn is_outside(limits: Limits, before: Balance) -> bool {
 pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
     let step = row.step.as_ref();
     let left = step.and_then(|step| step.left);
-    let expires = step.filter(|step| left.is_some() && step.ends_ns != 0);
+    let (own, held) = step.map_or((Step::Transfer, None), |step| (step.step, step.held));
     let status = row.status().name();
     let part_of = note
         .part_of
@@ -170,11 +172,21 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         refundable: None,
         author: None,
         remaining: left.map(|left| left.amount),
-        expires_at: expires.map(|step| rfc3339(step.ends_ns)),
-        keep: match step.map(|step| step.step) {
-            Some(Step::Capture { keep, .. }) => Some(keep),
+        expires_at: step.and_then(|step| step.expires_ns()).map(rfc3339),
+        keep: match own {
+            Step::Capture { keep, .. } => Some(keep),
             _ => None,
         },
+        excess: matches!(own, Step::Capture { excess: true, .. }),
+        change: match own {
+            Step::Adjust { how, .. } if how != Adjustment::To => Some(Difference {
+                is_negative: how == Adjustment::Lower,
+                size: row.amount,
+            }),
+            _ => None,
+        },
+        held_before: held.map(|[before, _]| before),
+        held_after: held.map(|[_, after]| after),
         name: note.label.name,
         role: note.label.role.map(|role| role.name().into()),
         part_of,

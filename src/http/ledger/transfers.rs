@@ -1,4 +1,4 @@
-//! The endpoints that post one transfer and show it. Holds, captures, voids and refunds are
+//! The endpoints that post one transfer and show it. Holds, adjustments, captures, voids and refunds are
 //! transfers too.
 
 use std::slice;

@@ -51,8 +51,8 @@ const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 pub fn routes() -> Routes {
     let keys = "Events `put` have the record of the key, and events `delete` its `key`.";
-    let ledger = "The events are `ledger`, `account`, `transfer`, `hold`, `capture`, `void`, `refund`, `expired`, `account_changed` and \
-        `transfer_changed`. Each has `time`, `author` and `changes`, which never change, and in `data` its object as it is when the \
+    let ledger = "The events are `ledger`, `account`, `transfer`, `hold`, `adjust`, `capture`, `void`, `refund`, `expired`, \
+        `account_changed` and `transfer_changed`. Each has `time`, `author` and `changes`, which never change, and in `data` its object as it is when the \
         node reads the event. `since` may also be a time, but not a day.";
     Routes::default()
         .route(

@@ -12,8 +12,7 @@
 //! | 36..38 | flags u16: 1 linked, 2 debit account by id, 4 credit account by id |
 //! | 38..40 | length of the transfer's id u16 |
 //! | 40..42 | length of its metadata u16 |
-//! | 42..56 | what the transfer does: see `record/step.rs` (0 for an ordinary transfer) |
-//! | 56..64 | reserved (0) |
+//! | 42..64 | what the transfer does: see `record/step.rs` (0 for an ordinary transfer) |
 //!
 //! The strings of a transfer are stored without separators. They are its id, the id of the debit account, the id of the
 //! credit account, and the metadata. The id of an account is left out if the row contains the number of the account.
@@ -27,10 +26,8 @@ use crate::reply::fields::bit;
 
 /// Length of a row in the log, in bytes.
 const ROW_LEN: usize = 64;
-/// Offset of the first reserved byte in a row.
-const ROW_END: usize = STEP_AT + STEP_LEN;
 /// Offset of the step in a row.
-const STEP_AT: usize = 42;
+const STEP_AT: usize = ROW_LEN - STEP_LEN;
 
 const LINKED: u16 = 1;
 const DEBIT_BY_ID: u16 = 2;
@@ -104,7 +101,7 @@ fn encode_row(transfer: &NewTransfer<'_>) -> [u8; ROW_LEN] {
     row[38] = id::short_len(transfer.id);
     row[40..42].copy_from_slice(&metadata_len.to_le_bytes());
     if transfer.step != Step::Transfer {
-        row[STEP_AT..ROW_END].copy_from_slice(&transfer.step.encode());
+        row[STEP_AT..].copy_from_slice(&transfer.step.encode());
     }
     row
 }
@@ -151,10 +148,10 @@ fn decode_row<'a>(
     if flags & !(LINKED | DEBIT_BY_ID | CREDIT_BY_ID) != 0 {
         return Err(DecodeError::new(format!("unknown flags {flags:#x}")));
     }
-    let step = match row[STEP_AT..] == [0; ROW_LEN - STEP_AT] {
-        true => Step::Transfer,
-        false if row[ROW_END..] == [0; ROW_LEN - ROW_END] => Step::decode(&fixed(row, STEP_AT))?,
-        false => return Err(DecodeError::new("reserved bytes are not zero")),
+    let step = if row[STEP_AT..] == [0; STEP_LEN] {
+        Step::Transfer
+    } else {
+        Step::decode(&fixed(row, STEP_AT))?
     };
     let id_len = usize::from(u16::from_le_bytes(fixed(row, 38)));
     let metadata_len = usize::from(u16::from_le_bytes(fixed(row, 40)));

@@ -29,7 +29,6 @@ use crate::fault::Fault;
 use crate::id;
 use crate::mutants::{self, Mutant};
 use crate::new_transfer::{AccountRef, NewTransfer};
-use crate::record::refusal;
 use crate::reply::{Refusal, TransferResult};
 use crate::store::Store;
 
@@ -97,9 +96,9 @@ fn post_one<S: Store>(
     time_ns: u64,
     touched: &mut Touched,
 ) -> Result<TransferResult, Fault> {
-    let (result, refusal) = try_post(store, transfer, None, time_ns, touched)?;
-    if let Some(refusal) = refusal {
-        remember(store, transfer, refusal)?;
+    let (result, is_remembered) = try_post(store, transfer, None, time_ns, touched)?;
+    if is_remembered && let TransferResult::Refused(why) = result {
+        remember(store, transfer, why)?;
     }
     Ok(result)
 }
@@ -125,7 +124,7 @@ fn post_chain<S: Store>(
     let mark = store.mark();
     let start = results.len();
     for transfer in chain {
-        let (result, refusal) = try_post(store, transfer, None, time_ns, touched)?;
+        let (result, is_remembered) = try_post(store, transfer, None, time_ns, touched)?;
         if result.position().is_some() {
             results.push(result);
             continue;
@@ -134,10 +133,10 @@ fn post_chain<S: Store>(
             store.undo_to(mark)?;
         }
         // The refusal is journaled after the undo, which would otherwise remove it too.
-        if let Some(refusal) = refusal {
-            remember(store, transfer, refusal)?;
+        if is_remembered && let TransferResult::Refused(why) = result {
+            remember(store, transfer, why)?;
             if let Some(first) = transaction.filter(|_| results.len() > start) {
-                remember(store, first, refusal::CHAIN_FAILED)?;
+                remember(store, first, Refusal::ChainFailed)?;
             }
         }
         let failed = TransferResult::Refused(Refusal::ChainFailed);

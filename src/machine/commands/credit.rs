@@ -146,7 +146,15 @@ mod tests {
         let of = memory.find_transfer("h").unwrap().unwrap();
         assert!(is_posted(
             memory,
-            spend("c", 60, Step::Capture { of, keep: true })
+            spend(
+                "c",
+                60,
+                Step::Capture {
+                    of,
+                    keep: true,
+                    excess: false
+                }
+            )
         ));
         assert!(is_posted(memory, spend("v", 0, Step::Void { of })));
         assert!(!is_posted(memory, spend("t2", 1, Step::Transfer)));

@@ -1,8 +1,8 @@
 //! Freezes. A frozen side of an account takes part in no transfer, hold, capture or refund, unless
-//! it is forced. Holds can still be voided, and still expire.
+//! it is forced. Holds can still be lowered, extended and voided, and still expire.
 //!
-//! The refusal `account_frozen` comes directly after `account_closed`. It is not remembered, so the
-//! same id can be posted after the freeze.
+//! The refusal `account_frozen` comes directly after `account_closed`. Unless it is that of a hold or of a
+//! step of one, it is not remembered, so the same id can be posted after the freeze.
 //!
 //! | key | value |
 //! |---|---|

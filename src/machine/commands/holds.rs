@@ -1,19 +1,20 @@
 //! The life of a hold, and the end of its reservation.
 //!
 //! A *hold* reserves an amount. The money stays on the debit account, but the limits of both accounts count it as if it had moved.
-//! A *capture* moves held money, a *void* releases it, and a *refund* moves money back that an earlier transfer moved. The state
-//! remembers how much of each earlier transfer is left, so that the steps together never exceed it. `commands/steps.rs` has
+//! An *adjustment* changes the amount or the end of the hold. A *capture* moves held money, a *void* releases it, and a *refund* moves money back that an earlier transfer moved. The state
+//! remembers how much of each earlier transfer is left, so that the steps together never exceed it, unless a capture says so. `commands/steps.rs` has
 //! the rules of each kind of step, and `record/holds.rs` their records. This file releases held money.
 //!
 //! Steps are transfers with a [`Step`](crate::record::step::Step) in their row of the log: in the same batches and chains, with ids of the same kind, and with
 //! the same order of refusals. Between rows 7 and 8 of this order (see `commands/transfers.rs`) come three more refusals.
-//! They are not remembered, so the id stays free.
 //!
-//! | refusal | reason |
-//! |---|---|
-//! | `wrong_kind` | the step does not fit the earlier transfer |
-//! | `hold_ended` | the hold was captured or voided, or has expired |
-//! | `exceeds_remaining` | less is left of the earlier transfer |
+//! | refusal | reason | remembered |
+//! |---|---|---|
+//! | `wrong_kind` | the step does not fit the earlier transfer | |
+//! | `hold_ended` | the hold was captured or voided, or has expired | |
+//! | `exceeds_remaining` | less is left of the earlier transfer | for a capture |
+//!
+//! No hold opens again, so the first two need not be remembered. A hold, an adjustment or a capture thus gets its first result for ever.
 
 use super::cluster_version;
 use super::lookup::pending_pair;
@@ -42,9 +43,9 @@ pub(super) fn release([debit, credit]: &mut [Balance; 2], amount: u128) -> Resul
 pub(crate) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), Fault> {
     let wrong = |what: &str| Fault::new(format!("timer of a hold: {what}"));
     let hold = Position::from_key_bytes(timer.object).ok_or_else(|| wrong("no position"))?;
-    // A capture or a void that ends a hold removes its timer, so this hold is still open.
+    // A step that ends a hold or moves its end removes the timer, so this hold is still open.
     let earlier = store.referred(hold)?;
-    if earlier.sequel != Sequel::CaptureOrVoid {
+    if earlier.sequel != Sequel::OfHold {
         return Err(wrong("another record"));
     }
     let accounts = earlier.accounts;
@@ -56,6 +57,7 @@ pub(crate) fn expire<S: Store>(store: &mut S, timer: &Timer<'_>) -> Result<(), F
         accounts,
         ends_ns: timer.due_ns,
         pending,
+        adjusted_amount: earlier.left.adjusted_end_ns.map(|_| earlier.left.amount),
     }))?;
     // No step has ended this hold, so only this row lets a list find it by its status.
     if cluster_version::of(store)? >= since::CLASS_LISTS {

@@ -148,7 +148,11 @@ mod tests {
                 "c",
                 away,
                 4,
-                Step::Capture { of, keep: true }
+                Step::Capture {
+                    of,
+                    keep: true,
+                    excess: false
+                }
             ));
             assert!(posts(memory, "v", away, 0, Step::Void { of }));
             assert!(!posts(memory, "further", away, 1, Step::Transfer));

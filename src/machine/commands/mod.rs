@@ -394,7 +394,12 @@ impl<'a> Command<'a> {
             Command::Backups(_) => since::BACKUP_POLICY,
             Command::Postings(postings) => postings
                 .iter()
-                .map(|posting| posting.terms.label.cluster_version())
+                .flat_map(|posting| {
+                    [
+                        posting.terms.label.cluster_version(),
+                        posting.transfer.cluster_version(),
+                    ]
+                })
                 .fold(since::POSTING_TERMS, u8::max),
             Command::Freeze(_) => since::FREEZES,
             Command::Close(CloseCommand::BeginWithDays { .. }) => since::FIXED_DAYS,
@@ -410,13 +415,10 @@ impl<'a> Command<'a> {
                 since::BYTE_KEYS
             }
             Command::KvPut(put) if put.value.len() > VALUE_LEN_MAX => since::LARGE_VALUES,
-            Command::Transfers(batch) if batch.iter().any(NewTransfer::is_step_or_posting) => {
-                if batch.iter().any(|transfer| transfer.step.is_sweep()) {
-                    since::SWEEPS
-                } else {
-                    since::HOLDS_AND_POSTINGS
-                }
-            }
+            Command::Transfers(batch) => batch
+                .iter()
+                .map(NewTransfer::cluster_version)
+                .fold(since::FIRST, u8::max),
             Command::CreateAccount(account) | Command::CreateAccountWithCredit { account, .. }
                 if account.limits.is_side_reversed =>
             {
@@ -441,8 +443,7 @@ impl<'a> Command<'a> {
             Command::KvPut(_)
             | Command::KvDelete(_)
             | Command::CreateLedger(_)
-            | Command::CreateAccount(_)
-            | Command::Transfers(_) => since::FIRST,
+            | Command::CreateAccount(_) => since::FIRST,
         }
     }
 

@@ -40,7 +40,6 @@ use crate::bytes::push_postcard;
 use crate::fault::Fault;
 use crate::new_transfer::NewTransfer;
 use crate::record::notes::{ByPosition, Note, Request};
-use crate::record::refusal;
 use crate::reply::{Refusal, TransferResult};
 use crate::store::Store;
 
@@ -256,15 +255,15 @@ fn remember_refusal<S: Store>(
     tried: &mut Vec<Tried<'_>>,
     refusal: Refusal,
 ) -> Result<(), Fault> {
-    let (Some(number), Some(cause)) = (refusal.remembered_as(), tried.pop()) else {
+    let (Some(_), Some(cause)) = (refusal.remembered_as(), tried.pop()) else {
         tried.clear();
         return Ok(());
     };
     // The first posting gets a record too, so that the id of the transaction stays refused for any other request.
     tried.truncate(1);
-    remember(store, &cause.transfer, number)?;
+    remember(store, &cause.transfer, refusal)?;
     if let Some(first) = tried.first() {
-        remember(store, &first.transfer, refusal::CHAIN_FAILED)?;
+        remember(store, &first.transfer, Refusal::ChainFailed)?;
     }
     tried.push(cause);
     Ok(())

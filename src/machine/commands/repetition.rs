@@ -97,14 +97,28 @@ fn differences(given: Step, recorded: Step) -> u16 {
         _ if given == recorded => 0,
         (Step::Hold { .. }, Step::Hold { .. }) => fields::EXPIRES_IN,
         (
-            Step::Capture { of, keep },
+            Step::Capture { of, keep, excess },
             Step::Capture {
                 of: other,
                 keep: kept,
+                excess: exceeded,
             },
         ) => {
-            let of = if of == other { 0 } else { fields::OF };
-            of | if keep == kept { 0 } else { fields::KEEP }
+            bit(of != other, fields::OF)
+                | bit(keep != kept, fields::KEEP)
+                | bit(excess != exceeded, fields::EXCESS)
+        }
+        (
+            Step::Adjust { of, how, lasts_ns },
+            Step::Adjust {
+                of: other,
+                how: first,
+                lasts_ns: lasted_ns,
+            },
+        ) => {
+            bit(of != other, fields::OF)
+                | bit(how != first, fields::AMOUNT)
+                | bit(lasts_ns != lasted_ns, fields::EXPIRES_IN)
         }
         (Step::Void { .. }, Step::Void { .. }) | (Step::Refund { .. }, Step::Refund { .. }) => {
             fields::OF

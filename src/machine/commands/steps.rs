@@ -1,4 +1,4 @@
-//! The rules of each kind of step: holds, sweeps, captures, voids and refunds. A hold and its capture are a *two-phase transfer*, as with the authorization of a card.
+//! The rules of each kind of step: holds, sweeps, adjustments, captures, voids and refunds. A hold and its capture are a *two-phase transfer*, as with the authorization of a card.
 //!
 //! [`plan`] changes nothing. It returns the effect of a step, which `commands/transfers.rs` then compares with the limits of
 //! both accounts, and journals.
@@ -10,7 +10,8 @@
 //! |---|---|---|---|---|
 //! | hold 100 | 100 | 0 | 100 of the hold | 100 |
 //! | capture 30, and keep the rest | 30 | 30 | 70 of the hold | 70 |
-//! | void | 70 | 0 | nothing | 0 |
+//! | raise by 20 | 20 | 0 | 90 of the hold | 90 |
+//! | void | 90 | 0 | nothing | 0 |
 //! | refund 10 of the capture | 10 | 10, back to Ann | 20 of the capture | 0 |
 //!
 //! Each kind of step has an arm in [`plan`], and a method of [`Planner`] with its rules. The order of the checks in these methods is
@@ -20,16 +21,18 @@
 use super::holds::release;
 use super::lookup::{account, pending_of};
 use super::stop::Stop;
-use super::{credit, freezes, sweeps};
+use super::{cluster_version, credit, freezes, sweeps};
 use crate::fault::Fault;
 use crate::id::AccountNumber;
 use crate::mutants::{self, Mutant};
 use crate::new_transfer::NewTransfer;
 use crate::position::Position;
 use crate::record::accounts::{Account, Balance, CLOSED};
+use crate::record::holds::FoundHold;
 use crate::record::notes::Source;
-use crate::record::step::{Ending, Step};
+use crate::record::step::{Adjustment, Step};
 use crate::reply::Refusal;
+use crate::since;
 use crate::store::Store;
 use crate::stub::{Referred, Sequel};
 
@@ -70,6 +73,10 @@ pub(super) struct StepPlan {
     pub amount: u128,
     /// Amount that moves from one account to the other.
     pub moved: u128,
+    /// Amount by which the posted and the pending sum of each account grow together. The limits count this.
+    pub added: u128,
+    /// The hold that the step refers to, as it was.
+    pub found: FoundHold,
     /// Log time at which the hold ends by itself, or 0.
     pub ends_ns: u64,
     /// Amount that is left of the new hold, or of the earlier transfer.
@@ -111,7 +118,17 @@ pub(super) fn plan<S: Store>(
         Step::SweepHold { lasts_ns } => planner
             .sweep(amount)
             .and_then(|plan| planner.hold(plan, lasts_ns)),
-        Step::Capture { of, keep } => planner.capture(of, amount, keep),
+        Step::Adjust { of, how, lasts_ns } => planner.adjust(of, how, amount, lasts_ns),
+        Step::Capture {
+            of,
+            keep,
+            excess: false,
+        } => planner.capture(of, amount, keep),
+        Step::Capture {
+            of,
+            keep,
+            excess: true,
+        } => planner.capture_with_excess(of, amount, keep),
         Step::Void { of } => planner.void(of, amount),
         Step::Refund { of } => planner.refund(of, amount),
     };
@@ -123,9 +140,27 @@ pub(super) fn plan<S: Store>(
             );
             Ok(Ok(plan))
         }
-        Err(Stop::Refused(refusal)) => Ok(Err(refusal)),
+        Err(Stop::Refused(refusal)) => lasting(store, transfer.step, refusal).map(Err),
         Err(Stop::Failed(fault)) => Err(fault),
     }
+}
+
+/// Returns the remembered form of `refusal`, if it is about a hold and the state could later accept the same request.
+fn lasting<S: Store>(store: &mut S, step: Step, refusal: Refusal) -> Result<Refusal, Fault> {
+    let is_about_hold = matches!(
+        step.recorded(),
+        Step::Hold { .. } | Step::Adjust { .. } | Step::Capture { .. }
+    );
+    if !is_about_hold || cluster_version::of(store)? < since::FINAL_HOLD_REFUSALS {
+        return Ok(refusal);
+    }
+    Ok(if let Refusal::ExceedsRemaining { remaining } = refusal {
+        Refusal::ExceedsHold { remaining }
+    } else if let Refusal::AccountFrozen { is_debit } = refusal {
+        Refusal::FrozenForHold { is_debit }
+    } else {
+        refusal
+    })
 }
 
 /// The inputs that the rules of every kind of step need. In each array of two, the debit account comes first.
@@ -147,6 +182,8 @@ impl<S: Store> Planner<'_, S> {
         Ok(StepPlan {
             amount,
             moved: amount,
+            added: amount,
+            found: FoundHold::Plain,
             ends_ns: 0,
             left: 0,
             pending,
@@ -156,12 +193,12 @@ impl<S: Store> Planner<'_, S> {
 
     fn sweep(&mut self, amount_max: u128) -> Result<StepPlan, Stop> {
         let plan = self.transfer(amount_max)?;
-        let posted = self.accounts.map(|account| account.balance);
-        let amount =
-            sweeps::amount(self.circumstances.source, posted, plan.pending)?.min(amount_max);
+        let (source, accounts) = (self.circumstances.source, (self.numbers, &self.accounts));
+        let amount = sweeps::amount(self.store, source, accounts, plan.pending)??.min(amount_max);
         Ok(StepPlan {
             amount,
             moved: amount,
+            added: amount,
             ..plan
         })
     }
@@ -183,9 +220,51 @@ impl<S: Store> Planner<'_, S> {
         })
     }
 
+    /// A raise has the rules of a new hold for the difference. Nothing stops any other adjustment of an open hold.
+    fn adjust(
+        &mut self,
+        of: Position,
+        how: Adjustment,
+        amount: u128,
+        lasts_ns: u64,
+    ) -> Result<StepPlan, Stop> {
+        let hold = self.earlier(of, Sequel::OfHold, self.numbers)?;
+        if let Some(ending) = hold.ending(self.time_ns) {
+            // A reversal that comes after the end has what it asks for. A raise or an extension has not.
+            if how == Adjustment::Lower || (how, amount) == (Adjustment::To, 0) {
+                return Ok(StepPlan {
+                    amount,
+                    ..self.without_hold()?
+                });
+            }
+            return Err(Refusal::HoldEnded { how: ending }.into());
+        }
+        let held = hold.left.amount;
+        let left = how.applied(amount, held).ok_or(Refusal::AmountOverflow)?;
+        let plan = match left.checked_sub(held) {
+            Some(raise @ 1..) => self.transfer(raise).and_then(|plan| self.hold(plan, 0))?,
+            Some(0) | None => self.reduce(&hold, amount, left)?,
+        };
+        let moves_end = lasts_ns != 0 && left > 0;
+        Ok(StepPlan {
+            amount,
+            found: FoundHold::Adjusted {
+                amount: held,
+                ends_ns: hold.ends_ns,
+            },
+            ends_ns: if moves_end {
+                end_of_hold(self.time_ns, lasts_ns)
+            } else {
+                hold.ends_ns
+            },
+            left,
+            ..plan
+        })
+    }
+
     /// Held money was promised before an account was closed, so only a freeze stops a capture.
     fn capture(&mut self, of: Position, amount: u128, keep: bool) -> Result<StepPlan, Stop> {
-        let hold = self.earlier(of, Sequel::CaptureOrVoid, self.numbers)?;
+        let hold = self.open(of, Sequel::OfHold, self.numbers)?;
         let (amount, rest) = split(hold.left.amount, amount)?;
         if freezes_stop_captures() {
             self.check_not_frozen()?;
@@ -198,9 +277,36 @@ impl<S: Store> Planner<'_, S> {
         })
     }
 
+    /// Takes what the hold has, and the rest by the rules of an ordinary transfer.
+    fn capture_with_excess(
+        &mut self,
+        of: Position,
+        amount: u128,
+        keep: bool,
+    ) -> Result<StepPlan, Stop> {
+        let hold = self.earlier(of, Sequel::OfHold, self.numbers)?;
+        let held = hold.left_at(self.time_ns);
+        let Some(excess @ 1..) = amount.checked_sub(held) else {
+            return self.capture(of, amount, keep);
+        };
+        let debt_max = self.transfer(excess)?.debt_max;
+        let covered = if held == 0 {
+            self.without_hold()?
+        } else {
+            self.reduce(&hold, held, 0)?
+        };
+        Ok(StepPlan {
+            amount,
+            moved: amount,
+            added: excess,
+            debt_max,
+            ..covered
+        })
+    }
+
     /// Nothing stops a void, so that money can always be released.
     fn void(&mut self, of: Position, amount: u128) -> Result<StepPlan, Stop> {
-        let hold = self.earlier(of, Sequel::CaptureOrVoid, self.numbers)?;
+        let hold = self.open(of, Sequel::OfHold, self.numbers)?;
         let (amount, _) = split(hold.left.amount, amount)?;
         let mut plan = self.reduce(&hold, amount, 0)?;
         if !voids_release() {
@@ -212,7 +318,7 @@ impl<S: Store> Planner<'_, S> {
     fn refund(&mut self, of: Position, amount: u128) -> Result<StepPlan, Stop> {
         let [debit, credit] = self.numbers;
         // A refund goes the other way. What is left of the payment comes first, and then all rules of a new transfer apply.
-        let payment = self.earlier(of, Sequel::Refund, [credit, debit])?;
+        let payment = self.open(of, Sequel::Refund, [credit, debit])?;
         let (amount, left) = split(refundable(payment.left.amount, amount), amount)?;
         Ok(StepPlan {
             ends_ns: payment.ends_ns,
@@ -221,7 +327,7 @@ impl<S: Store> Planner<'_, S> {
         })
     }
 
-    /// Returns the transfer at `of`, if it has these `accounts`, permits this `sequel`, and has not ended.
+    /// Returns the transfer at `of`, if it has these `accounts` and permits this `sequel`.
     fn earlier(
         &mut self,
         of: Position,
@@ -232,11 +338,6 @@ impl<S: Store> Planner<'_, S> {
         if earlier.sequel != sequel || earlier.accounts != accounts {
             return Err(Refusal::WrongKind.into());
         }
-        // An entry fires only a limited number of timers. The result must not depend on whether this one was among them.
-        let is_over = earlier.is_over(self.time_ns);
-        if let Some(how) = earlier.left.ended.or(is_over.then_some(Ending::Expired)) {
-            return Err(Refusal::HoldEnded { how }.into());
-        }
         // A reversal in the same transaction has not written its rows yet: see `commands/postings/unwritten.rs`.
         earlier.left.amount = earlier
             .left
@@ -245,14 +346,53 @@ impl<S: Store> Planner<'_, S> {
         Ok(earlier)
     }
 
+    /// Does the same as [`Planner::earlier`] for a transfer that has not ended.
+    fn open(
+        &mut self,
+        of: Position,
+        sequel: Sequel,
+        accounts: [AccountNumber; 2],
+    ) -> Result<Referred, Stop> {
+        let earlier = self.earlier(of, sequel, accounts)?;
+        match earlier.ending(self.time_ns) {
+            Some(how) => Err(Refusal::HoldEnded { how }.into()),
+            None => Ok(earlier),
+        }
+    }
+
+    /// Returns the plan of a step that leaves its ended hold alone. If the timer of that hold is still to fire, it releases the money.
+    fn without_hold(&mut self) -> Result<StepPlan, Fault> {
+        Ok(StepPlan {
+            amount: 0,
+            moved: 0,
+            added: 0,
+            found: FoundHold::Ended,
+            ends_ns: 0,
+            left: 0,
+            pending: self.pending()?,
+            debt_max: [u128::MAX; 2],
+        })
+    }
+
     /// Returns the plan of a step of `amount` that releases all of `hold` but `left`.
     fn reduce(&mut self, hold: &Referred, amount: u128, left: u128) -> Result<StepPlan, Fault> {
         let released = hold.left.amount.checked_sub(left);
         let mut pending = self.pending()?;
-        release(&mut pending, released.expect("a hold never grows"))?;
+        release(
+            &mut pending,
+            released.expect("only a raise lets a hold grow"),
+        )?;
         Ok(StepPlan {
             amount,
             moved: 0,
+            added: 0,
+            found: hold
+                .left
+                .adjusted_end_ns
+                .map_or(FoundHold::Plain, |ends_ns| FoundHold::Adjusted {
+                    amount: hold.left.amount,
+                    ends_ns,
+                }),
             ends_ns: hold.ends_ns,
             left,
             pending,

@@ -22,7 +22,7 @@
 //! | 5 | `accounts_must_differ` | |
 //! | 6 | `debit_account_not_found`, then `credit_account_not_found` | yes |
 //! | 7 | `ledger_mismatch`, then `date_closed` (`commands/closes.rs`) | |
-//! | 8 | `account_closed`: of one of the accounts, unless the transfer captures or voids a hold | yes |
+//! | 8 | `account_closed`: of one of the accounts, unless the transfer only uses or releases held money | yes |
 //! | 9 | `amount_overflow`: of a balance or of the ledger's totals | yes |
 //! | 10 | `exceeds_credits`: of the debit account, if it has this limit | yes |
 //! | 11 | `exceeds_debits`: of the credit account, if it has this limit | yes |
@@ -48,7 +48,7 @@ use crate::record::Record;
 use crate::record::accounts::{
     Account, Balance, CLOSED, FROZEN, HAS_ADDED_LIMITS, HAS_CREDIT_LIMIT, HELD,
 };
-use crate::record::holds::StepRecord;
+use crate::record::holds::{FoundHold, StepRecord};
 use crate::record::step::Step;
 use crate::record::transfers::TransferRecord;
 use crate::reply::{Refusal, TransferResult};
@@ -109,7 +109,7 @@ enum Verdict<'a> {
     Refuse(Refusal),
 }
 
-/// Posts a transfer, unless it must be refused. Also returns the refusal that the caller must [`remember`].
+/// Posts a transfer, unless it must be refused. Also returns whether the caller must [`remember`] the refusal.
 #[inline]
 pub(super) fn try_post<S: Store>(
     store: &mut S,
@@ -117,17 +117,20 @@ pub(super) fn try_post<S: Store>(
     circumstances: Option<&Circumstances>,
     time_ns: u64,
     touched: &mut Touched,
-) -> Result<(TransferResult, Option<u16>), Fault> {
+) -> Result<(TransferResult, bool), Fault> {
     let (ledger, at) = match decide(store, transfer, circumstances, time_ns)? {
         Verdict::Post(ledger, record) => (ledger, store.append(&Record::Transfer(record))?),
         Verdict::Step(ledger, record) => (ledger, store.append(&Record::Step(*record))?),
-        Verdict::Known(result) => return Ok((result, None)),
+        Verdict::Known(result) => return Ok((result, false)),
         Verdict::Refuse(refusal) => {
-            return Ok((TransferResult::Refused(refusal), refusal.remembered_as()));
+            return Ok((
+                TransferResult::Refused(refusal),
+                refusal.remembered_as().is_some(),
+            ));
         }
     };
     touched.add(ledger);
-    Ok((TransferResult::Created(at), None))
+    Ok((TransferResult::Created(at), false))
 }
 
 /// Checks one transfer for refusals, in the order of the table above. The first two rows of the table concern linked
@@ -247,6 +250,7 @@ fn settle<'a>(
         return refuse(Refusal::AmountOverflow);
     };
     let amount = plan.map_or(transfer.amount, |plan| plan.amount);
+    let added = plan.map_or(transfer.amount, |plan| plan.added);
     let debt_max = plan.map_or([0; 2], |plan| plan.debt_max);
     let is_limited = !mutants::on(Mutant::LimitsIgnored);
     if is_limited
@@ -254,14 +258,14 @@ fn settle<'a>(
         && debits_counted > debit.balance.credits.saturating_add(debt_max[0])
     {
         // The refusal shows the account without this transfer, and a new hold is already among the pending sums.
-        let counted = debits_counted.saturating_sub(amount);
+        let counted = debits_counted.saturating_sub(added);
         let pending = counted.saturating_sub(debit.balance.debits);
         return refuse(Refusal::exceeds_credits(debit.balance, pending));
     }
     if credit.limits.credits_must_not_exceed_debits
         && credits_counted > credit.balance.debits.saturating_add(debt_max[1])
     {
-        let counted = credits_counted.saturating_sub(amount);
+        let counted = credits_counted.saturating_sub(added);
         let pending = counted.saturating_sub(credit.balance.credits);
         return refuse(Refusal::exceeds_debits(credit.balance, pending));
     }
@@ -286,25 +290,25 @@ fn settle<'a>(
     match plan.filter(|_| transfer.step != Step::Transfer) {
         None => Verdict::Post(number, record),
         Some(StepPlan {
+            found,
             ends_ns,
             left,
             pending,
             ..
         }) => Verdict::Step(
             number,
-            Box::new(transfer.step_record(record, ends_ns, left, pending)),
+            Box::new(transfer.step_record(record, (found, ends_ns), left, pending)),
         ),
     }
 }
 
-/// Journals the refusal of a transfer, as a constant of [`crate::refusal`]. The id of the transfer must not be recorded yet. If the
+/// Journals the refusal of a transfer. The id of the transfer must not be recorded yet. If the
 /// transfer belongs to a linked chain, the caller must first undo the posted transfers of the chain.
 pub(super) fn remember<S: Store>(
     store: &mut S,
     transfer: &NewTransfer<'_>,
-    refusal: u16,
+    why: Refusal,
 ) -> Result<(), Fault> {
-    assert_ne!(refusal, 0, "a record without a refusal counts as posted");
     let (debit, debit_id, debit_after) = as_it_is(store, transfer.debit)?;
     let (credit, credit_id, credit_after) = as_it_is(store, transfer.credit)?;
     let record = TransferRecord {
@@ -317,7 +321,7 @@ pub(super) fn remember<S: Store>(
         } else {
             transfer.amount
         },
-        refusal,
+        refusal: why.number_in_record(),
         debit_after,
         credit_after,
         ..transfer.record()
@@ -325,9 +329,14 @@ pub(super) fn remember<S: Store>(
     let pending = pending_pair(store, [debit, credit])?;
     // A retry must get the same refusal with its pending sum, for which only the record of a step has room.
     let is_plain = transfer.step == Step::Transfer && pending == [Balance::default(); 2];
+    let left = if let Refusal::ExceedsHold { remaining } = why {
+        remaining
+    } else {
+        0
+    };
     store.append(&match is_plain {
         true => Record::Transfer(record),
-        false => Record::Step(transfer.step_record(record, 0, 0, pending)),
+        false => Record::Step(transfer.step_record(record, (FoundHold::Plain, 0), left, pending)),
     })?;
     Ok(())
 }

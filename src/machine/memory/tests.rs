@@ -94,6 +94,7 @@ fn captured_money_can_be_refunded_after_the_time_at_which_the_hold_would_have_en
     let capture = Step::Capture {
         of: at(2),
         keep: false,
+        excess: false,
     };
     // A refund goes the other way.
     let (there, back) = ([1, 2], [2, 1]);

@@ -4,7 +4,7 @@
 //! may keep it in another form, and then replaces the methods of [`Store`](crate::Store) that read it.
 
 use super::accounts::{Balance, HELD, mark_row_key};
-use super::holds::{EndedRecord, Left, StepRecord, encode_sums, hold_row_key};
+use super::holds::{EndedRecord, FoundHold, Left, StepRecord, encode_sums, hold_row_key};
 use super::step::{Ending, Step};
 use super::timers::{Clock, HOLD, Timer};
 use crate::id::AccountNumber;
@@ -23,12 +23,16 @@ pub enum HoldStatus {
     },
     /// The hold is open, and a part of it was captured.
     Partial,
+    /// The hold is open, and was adjusted. It can have captures too.
+    Adjusted,
     /// The hold has ended.
     Ended {
         /// The way in which it has ended.
         how: Ending,
         /// Position of the record that has ended it.
         by: Position,
+        /// Set if it was adjusted before, or by that record.
+        is_adjusted: bool,
     },
 }
 
@@ -60,12 +64,28 @@ impl Hold {
         matches!(self.status, HoldStatus::Whole { .. })
     }
 
-    /// Returns the position of the capture or the void that has ended the hold.
+    /// Returns true if the hold has had an adjustment, so that its own record can have another end.
+    #[inline]
+    pub fn is_adjusted(&self) -> bool {
+        matches!(
+            self.status,
+            HoldStatus::Adjusted
+                | HoldStatus::Ended {
+                    is_adjusted: true,
+                    ..
+                }
+        )
+    }
+
+    /// Returns the position of the step that has ended the hold.
     #[inline]
     pub fn last_step(&self) -> Option<Position> {
         match self.status {
-            HoldStatus::Ended { how, by } if how != Ending::Expired => Some(by),
-            HoldStatus::Whole { .. } | HoldStatus::Partial | HoldStatus::Ended { .. } => None,
+            HoldStatus::Ended { how, by, .. } if how != Ending::Expired => Some(by),
+            HoldStatus::Whole { .. }
+            | HoldStatus::Partial
+            | HoldStatus::Adjusted
+            | HoldStatus::Ended { .. } => None,
         }
     }
 
@@ -73,15 +93,18 @@ impl Hold {
     #[inline]
     pub fn left(&self) -> Left {
         let ended = match self.status {
-            HoldStatus::Whole { .. } | HoldStatus::Partial => None,
+            HoldStatus::Whole { .. } | HoldStatus::Partial | HoldStatus::Adjusted => None,
             HoldStatus::Ended { how, .. } => Some(how),
         };
-        let amount = self.amount;
-        Left { ended, amount }
+        Left {
+            ended,
+            amount: self.amount,
+            adjusted_end_ns: self.is_adjusted().then_some(self.ends_ns),
+        }
     }
 
-    /// Returns the writes that bring the auxiliary rows of the hold into this state.
-    pub fn row_writes(&self) -> Vec<RowWrite> {
+    /// Returns the writes that bring the auxiliary rows of the hold into this state. Until then, it was to end at `old_end_ns`.
+    pub fn row_writes(&self, old_end_ns: u64) -> Vec<RowWrite> {
         // The keys contain the position of the hold, so their rows exist exactly while it is open.
         let before = if self.is_whole() {
             RowBefore::Absent
@@ -95,8 +118,18 @@ impl Hold {
         let mut rows = Vec::with_capacity(6);
         let of_accounts = self.accounts.map(|account| hold_row_key(account, self.at));
         rows.extend(of_accounts.map(while_open));
-        if self.ends_ns != 0 {
-            rows.push(while_open(timer_key(self.ends_ns, self.at)));
+        let timer = |ends_ns| while_open(timer_key(ends_ns, self.at));
+        if self.ends_ns != old_end_ns {
+            rows.extend((old_end_ns != 0).then(|| RowWrite {
+                value: None,
+                ..timer(old_end_ns)
+            }));
+            rows.push(RowWrite {
+                before: RowBefore::Absent,
+                ..timer(self.ends_ns)
+            });
+        } else if self.ends_ns != 0 {
+            rows.push(timer(self.ends_ns));
         }
         if !self.is_whole() {
             rows.push(self.left().row(self.at));
@@ -128,6 +161,8 @@ pub fn pending_row(account: AccountNumber, sums: Balance) -> RowWrite {
 pub struct HoldChange {
     /// The hold after the record. It is new if it is [`HoldStatus::Whole`].
     pub hold: Hold,
+    /// Log time at which it was to end before the record, or 0. Only an adjustment that leaves it open moves the end.
+    pub old_end_ns: u64,
     /// Pending sums of its debit account and of its credit account after the record.
     pub pending: [Balance; 2],
 }
@@ -136,7 +171,16 @@ impl HoldChange {
     /// Returns the effect of the `record` at `at`, or `None` if it changes no hold.
     #[inline]
     pub(crate) fn of_step(record: &StepRecord<'_>, at: Position) -> Option<HoldChange> {
-        let ended = |how| HoldStatus::Ended { how, by: at };
+        let (is_adjusted, old_end_ns) = match record.found {
+            FoundHold::Plain => (false, record.ends_ns),
+            FoundHold::Adjusted { ends_ns, .. } => (true, ends_ns),
+            FoundHold::Ended => return None,
+        };
+        let ended = |how| HoldStatus::Ended {
+            how,
+            by: at,
+            is_adjusted,
+        };
         let (at, amount, status) = match record.step {
             _ if record.transfer.refusal != 0 => return None,
             Step::Transfer | Step::Sweep | Step::Refund { .. } => return None,
@@ -149,12 +193,19 @@ impl HoldChange {
                     HoldStatus::Whole { is_linked, code },
                 )
             }
-            // A capture that keeps a rest leaves the hold open. The rows of its accounts and its timer stay.
-            Step::Capture { of, .. } | Step::Void { of } if record.left > 0 => {
-                (of, record.left, HoldStatus::Partial)
+            // A step that keeps a rest leaves the hold open. The rows of its accounts stay.
+            Step::Capture { of, .. } | Step::Void { of } | Step::Adjust { of, .. }
+                if record.left > 0 =>
+            {
+                let status = if is_adjusted {
+                    HoldStatus::Adjusted
+                } else {
+                    HoldStatus::Partial
+                };
+                (of, record.left, status)
             }
             Step::Capture { of, .. } => (of, 0, ended(Ending::Captured)),
-            Step::Void { of } => (of, 0, ended(Ending::Voided)),
+            Step::Void { of } | Step::Adjust { of, .. } => (of, 0, ended(Ending::Voided)),
         };
         let hold = Hold {
             at,
@@ -164,7 +215,11 @@ impl HoldChange {
             status,
         };
         let pending = record.pending;
-        Some(HoldChange { hold, pending })
+        Some(HoldChange {
+            hold,
+            old_end_ns,
+            pending,
+        })
     }
 
     /// Returns the effect of the expiry at `at`.
@@ -177,10 +232,14 @@ impl HoldChange {
             status: HoldStatus::Ended {
                 how: Ending::Expired,
                 by: at,
+                is_adjusted: record.adjusted_amount.is_some(),
             },
         };
-        let pending = record.pending;
-        HoldChange { hold, pending }
+        HoldChange {
+            hold,
+            old_end_ns: record.ends_ns,
+            pending: record.pending,
+        }
     }
 
     /// Returns both accounts with their new pending sums.
@@ -191,7 +250,7 @@ impl HoldChange {
 
     /// Returns the auxiliary rows that change.
     pub(crate) fn row_writes(&self) -> Vec<RowWrite> {
-        let mut rows = self.hold.row_writes();
+        let mut rows = self.hold.row_writes(self.old_end_ns);
         rows.extend(
             self.sums()
                 .map(|(account, sums)| pending_row(account, sums)),

@@ -5,7 +5,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `l`, position of a transfer | what is left of it: the way in which the hold ended u8 (0: open), amount u128. Without this row, everything is left |
+//! | `l`, position of a transfer | what is left of it: the way in which the hold ended u8 (0: open), amount u128, and for an adjusted hold its end u64. Without this row, everything is left |
 //! | `h`, account u64, position of a hold | empty; an open hold of the account, on either side |
 //! | `m`, [`HELD`](crate::record::accounts::HELD), account u64 | pending debits u128, pending credits u128 |
 //! | `u`, position of a sweep | its maximum u128, unless this is [`NO_MAXIMUM`]. A repeated sweep is compared with it |
@@ -15,15 +15,18 @@
 //!
 //! | bytes | field |
 //! |---|---|
-//! | 0..14 | step |
+//! | 0..14 | the beginning of the step |
 //! | 14 | 1 if the client left the amount out, or for a sweep |
-//! | 15 | reserved (0) |
+//! | 15 | the [`FoundHold`]: 0 plain, 1 adjusted, 2 ended |
 //! | 16..24 | log time at which the hold ends u64, or 0 |
 //! | 24..40 | what is left of the earlier transfer or of the new hold, or the maximum of a sweep u128 |
 //! | 40..72, 72..104 | pending debits and credits of the debit account and of the credit account afterwards, u128 each |
+//!
+//! From cluster version 8 on, two more parts can come before these bytes: the amount u128 and the end u64 of [`FoundHold::Adjusted`],
+//! and then the rest of the step of an adjustment.
 
 use super::accounts::{Account, Balance};
-use super::step::{Ending, Step};
+use super::step::{ADJUST, Ending, SHORT_STEP_LEN, STEP_LEN, Step};
 use super::transfers::{Side, TransferRecord, sides};
 use crate::bytes::{DecodeError, Reader, fixed};
 use crate::id::AccountNumber;
@@ -40,6 +43,8 @@ pub struct Left {
     pub ended: Option<Ending>,
     /// Amount that later steps can still use.
     pub amount: u128,
+    /// Set once a hold was adjusted. This log time, or 0 for none, then replaces the end in the record of the hold.
+    pub adjusted_end_ns: Option<u64>,
 }
 
 impl Left {
@@ -48,20 +53,27 @@ impl Left {
         let all = Left {
             ended: None,
             amount,
+            adjusted_end_ns: None,
         };
-        let row = row.and_then(|row| row.first_chunk::<17>());
-        row.map_or(all, |row| Left {
+        let row = row.and_then(|row| row.split_first_chunk::<17>());
+        row.map_or(all, |(row, end)| Left {
             ended: [Ending::Captured, Ending::Voided, Ending::Expired]
                 .into_iter()
                 .find(|known| *known as u8 == row[0]),
             amount: u128::from_le_bytes(fixed(row, 1)),
+            adjusted_end_ns: end.first_chunk().copied().map(u64::from_le_bytes),
         })
     }
 
     /// Returns the auxiliary row that gives the transfer at `at` this remainder.
     pub(crate) fn row(self, at: Position) -> RowWrite {
         let ended = self.ended.map_or(0, |ended| ended as u8);
-        let value = RowValue::concat([&[ended], &self.amount.to_le_bytes()]);
+        let end = self.adjusted_end_ns.map(u64::to_le_bytes);
+        let value = RowValue::concat([
+            &[ended],
+            &self.amount.to_le_bytes(),
+            end.as_slice().as_flattened(),
+        ]);
         RowWrite::new(left_row_key(at), Some(value))
     }
 }
@@ -108,6 +120,23 @@ pub fn parse_pending(row: Option<&[u8]>) -> Balance {
     row.map_or_else(Balance::default, |row| decode_sums(row, 0))
 }
 
+/// The state in which a step has found its hold.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FoundHold {
+    /// The hold was open, and its state follows from its own record and its captures. Steps without a hold have this too.
+    #[default]
+    Plain,
+    /// The hold was open, and this step or an earlier one adjusts it. Readers need not go through all of its adjustments.
+    Adjusted {
+        /// Amount that was held.
+        amount: u128,
+        /// Log time at which the hold was to end, or 0.
+        ends_ns: u64,
+    },
+    /// The hold had ended, and the step leaves it as it is.
+    Ended,
+}
+
 /// Record of a step, of a sweep, or of a transfer that was refused while money of its accounts was held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepRecord<'a> {
@@ -118,10 +147,13 @@ pub struct StepRecord<'a> {
     /// True if the client left the amount out, which means all that is left.
     /// Without an earlier transfer, it means all that is available: the record is that of a sweep.
     pub all: bool,
-    /// Log time at which the hold ends by itself, or 0. This is the new hold, or the hold that the step refers to.
+    /// The hold that the step refers to, before the step.
+    pub found: FoundHold,
+    /// Log time at which the hold ends by itself, or 0. This is the new hold, or the open hold that the step refers to.
     pub ends_ns: u64,
     /// Amount that is left of the earlier transfer, or of the new hold. A hold of which nothing is left has ended.
     /// The record of a sweep has its maximum here, which is never zero.
+    /// That of a capture which has exceeded its hold and was refused has the remainder of the hold.
     pub left: u128,
     /// Pending sums of the debit account and of the credit account after this record.
     pub pending: [Balance; 2],
@@ -134,8 +166,21 @@ impl<'a> StepRecord<'a> {
     /// Appends the record to `out`, which already contains its kind.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         self.transfer.encode(out);
-        out.extend_from_slice(&self.step.encode());
-        out.extend_from_slice(&[u8::from(self.all), 0]);
+        let found = match self.found {
+            FoundHold::Plain => 0,
+            FoundHold::Adjusted { amount, ends_ns } => {
+                out.extend_from_slice(&amount.to_le_bytes());
+                out.extend_from_slice(&ends_ns.to_le_bytes());
+                1
+            }
+            FoundHold::Ended => 2,
+        };
+        let step = self.step.encode();
+        if step[0] == ADJUST {
+            out.extend_from_slice(&step[SHORT_STEP_LEN..]);
+        }
+        out.extend_from_slice(&step[..SHORT_STEP_LEN]);
+        out.extend_from_slice(&[u8::from(self.all), found]);
         out.extend_from_slice(&self.ends_ns.to_le_bytes());
         out.extend_from_slice(&self.left.to_le_bytes());
         for sums in self.pending {
@@ -144,20 +189,37 @@ impl<'a> StepRecord<'a> {
     }
 
     /// Decodes the record in `bytes`, which begin with its kind.
-    pub(crate) fn decode(bytes: &'a [u8]) -> Result<StepRecord<'a>, DecodeError> {
-        let parts = bytes.split_last_chunk::<TAIL_LEN>();
-        let (transfer, tail) =
-            parts.ok_or_else(|| DecodeError::new("too few bytes for a step record"))?;
-        let step = Step::decode(&fixed(tail, 0))?;
-        if tail[14] > 1 || tail[15] != 0 || step.is_sweep() {
+    pub(crate) fn decode(mut bytes: &'a [u8]) -> Result<StepRecord<'a>, DecodeError> {
+        // The transfer has no length of its own, so the parts are taken from the end.
+        let tail = take_last::<TAIL_LEN>(&mut bytes)?;
+        let mut step = [0; STEP_LEN];
+        let (short, rest) = step.split_at_mut(SHORT_STEP_LEN);
+        short.copy_from_slice(&tail[..SHORT_STEP_LEN]);
+        if tail[0] == ADJUST {
+            rest.copy_from_slice(take_last::<{ STEP_LEN - SHORT_STEP_LEN }>(&mut bytes)?);
+        }
+        let step = Step::decode(&step)?;
+        if tail[14] > 1 || tail[15] > 2 || step.is_sweep() {
             return Err(DecodeError::new(
                 "unknown flags or reserved bytes of a step record",
             ));
         }
+        let found = match tail[15] {
+            0 => FoundHold::Plain,
+            1 => {
+                let before = take_last::<24>(&mut bytes)?;
+                FoundHold::Adjusted {
+                    amount: u128::from_le_bytes(fixed(before, 0)),
+                    ends_ns: u64::from_le_bytes(fixed(before, 16)),
+                }
+            }
+            _ => FoundHold::Ended,
+        };
         Ok(StepRecord {
-            transfer: TransferRecord::decode(transfer)?,
+            transfer: TransferRecord::decode(bytes)?,
             step,
             all: tail[14] == 1,
+            found,
             ends_ns: u64::from_le_bytes(fixed(tail, 16)),
             left: u128::from_le_bytes(fixed(tail, 24)),
             pending: [decode_sums(tail, 40), decode_sums(tail, 72)],
@@ -168,13 +230,19 @@ impl<'a> StepRecord<'a> {
     pub(crate) fn other_rows(&self, at: Position) -> Vec<RowWrite> {
         let mut rows = Vec::from_iter(maximum_row(self, at));
         if let (Step::Refund { of }, 0) = (self.step, self.transfer.refusal) {
-            let left = Left {
-                ended: None,
-                amount: self.left,
-            };
-            rows.push(left.row(of));
+            rows.push(Left::of(None, self.left).row(of));
         }
         rows
+    }
+
+    /// Returns what the hold of an accepted adjustment reserved before and after it.
+    pub fn adjusted_amounts(&self) -> Option<[u128; 2]> {
+        let before = match self.found {
+            FoundHold::Plain => return None,
+            FoundHold::Adjusted { amount, .. } => amount,
+            FoundHold::Ended => 0,
+        };
+        matches!(self.step, Step::Adjust { .. }).then_some([before, self.left])
     }
 
     /// Returns the effects of the step on the balances of its accounts: see [`sides`].
@@ -206,6 +274,14 @@ impl<'a> StepRecord<'a> {
     }
 }
 
+/// Removes the last `N` of `bytes`, and returns them.
+fn take_last<'a, const N: usize>(bytes: &mut &'a [u8]) -> Result<&'a [u8; N], DecodeError> {
+    let parts = bytes.split_last_chunk();
+    let (rest, last) = parts.ok_or_else(|| DecodeError::new("too few bytes for a step record"))?;
+    *bytes = rest;
+    Ok(last)
+}
+
 /// Record of a hold that has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndedRecord {
@@ -217,6 +293,8 @@ pub struct EndedRecord {
     pub ends_ns: u64,
     /// Pending sums of both accounts after this record.
     pub pending: [Balance; 2],
+    /// Only if the hold was adjusted: the amount that it held until then.
+    pub adjusted_amount: Option<u128>,
 }
 
 impl EndedRecord {
@@ -230,11 +308,17 @@ impl EndedRecord {
         for sums in self.pending {
             out.extend_from_slice(&encode_sums(sums));
         }
+        out.extend(self.adjusted_amount.into_iter().flat_map(u128::to_le_bytes));
     }
 
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Result<EndedRecord, DecodeError> {
         let row: &[u8; 100] = reader.array("record of an expired hold")?;
-        reader.end("the record of an expired hold")?;
+        let adjusted_amount = match reader.remainder() {
+            [] => None,
+            rest => Some(u128::from_le_bytes(rest.try_into().map_err(|_| {
+                DecodeError::new("the record of an expired hold has a wrong length")
+            })?)),
+        };
         Ok(EndedRecord {
             hold: Position {
                 index: u64::from_le_bytes(fixed(row, 0)),
@@ -243,6 +327,7 @@ impl EndedRecord {
             accounts: [12, 20].map(|at| u64::from_le_bytes(fixed(row, at))),
             ends_ns: u64::from_le_bytes(fixed(row, 28)),
             pending: [decode_sums(row, 36), decode_sums(row, 68)],
+            adjusted_amount,
         })
     }
 }

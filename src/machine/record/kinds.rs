@@ -18,19 +18,22 @@ pub enum Kind {
     Void,
     /// Moves money back.
     Refund,
+    /// Changes how much a hold reserves, or until when.
+    Adjust,
 }
 
 impl Kind {
     /// All kinds, in the order of the variants.
-    pub const ALL: [Kind; 5] = [
+    pub const ALL: [Kind; 6] = [
         Kind::Transfer,
         Kind::Hold,
         Kind::Capture,
         Kind::Void,
         Kind::Refund,
+        Kind::Adjust,
     ];
     /// Their names. These are hashed into stored keys, and must never change.
-    pub const NAMES: &[&str; 5] = &["transfer", "hold", "capture", "void", "refund"];
+    pub const NAMES: &[&str; 6] = &["transfer", "hold", "capture", "void", "refund", "adjust"];
 
     /// Returns the kind of a transfer with this `step`.
     #[inline]
@@ -41,7 +44,13 @@ impl Kind {
             Step::Capture { .. } => Kind::Capture,
             Step::Void { .. } => Kind::Void,
             Step::Refund { .. } => Kind::Refund,
+            Step::Adjust { .. } => Kind::Adjust,
         }
+    }
+
+    /// Returns true if a transfer of this kind moves money.
+    pub fn moves(self) -> bool {
+        matches!(self, Kind::Transfer | Kind::Capture | Kind::Refund)
     }
 
     /// Returns the kind with this name.
@@ -65,26 +74,31 @@ pub enum Status {
     Held,
     /// It is a hold that a capture has ended.
     Captured,
-    /// It is a void, or a hold that one has ended.
+    /// It is a void, or a hold that a void or an adjustment has ended.
     Voided,
     /// It is a hold that has ended by itself.
     Expired,
     /// It was refused, and its id stays refused.
     Refused,
+    /// It is an adjustment.
+    Adjusted,
 }
 
 impl Status {
     /// All statuses, in the order of the variants.
-    pub const ALL: [Status; 6] = [
+    pub const ALL: [Status; 7] = [
         Status::Posted,
         Status::Held,
         Status::Captured,
         Status::Voided,
         Status::Expired,
         Status::Refused,
+        Status::Adjusted,
     ];
     /// Their names.
-    pub const NAMES: &[&str; 6] = &["posted", "held", "captured", "voided", "expired", "refused"];
+    pub const NAMES: &[&str; 7] = &[
+        "posted", "held", "captured", "voided", "expired", "refused", "adjusted",
+    ];
 
     /// Returns the status with this name.
     pub fn named(name: &str) -> Option<Status> {

@@ -55,6 +55,25 @@ pub enum Source {
     Owed = 1,
     /// The smaller of the two.
     AvailableAndOwed = 2,
+    /// What the debit account has available, and its credit limit.
+    Spendable = 3,
+    /// The same, but at most what the credit account owes.
+    SpendableAndOwed = 4,
+}
+
+impl Source {
+    /// Returns true if the amount is at most what the credit account owes.
+    pub fn is_bound_by_debt(self) -> bool {
+        matches!(
+            self,
+            Source::Owed | Source::AvailableAndOwed | Source::SpendableAndOwed
+        )
+    }
+
+    /// Returns true if the amount includes the credit limit of the debit account.
+    pub fn uses_credit(self) -> bool {
+        matches!(self, Source::Spendable | Source::SpendableAndOwed)
+    }
 }
 
 /// What a posting says about itself. A step takes the name and the role of its earlier transfer.
@@ -80,7 +99,7 @@ pub struct Label {
 const FORCED: u8 = 1;
 const REVERSAL: u8 = 2;
 const OPTIONAL: u8 = 4;
-// The intent and the source have two bits each, which begin at these places.
+// The two bits of the intent and the three of the source begin at these places.
 const INTENT_AT: u8 = 3;
 const SOURCE_AT: u8 = 5;
 
@@ -95,7 +114,7 @@ impl<'de> Deserialize<'de> for Label {
         let (name, role, flags) = <(_, _, u8)>::deserialize(deserializer)?;
         let [is_forced, is_reversal, is_optional] =
             [FORCED, REVERSAL, OPTIONAL].map(|flag| flags & flag != 0);
-        let [intent, source] = [INTENT_AT, SOURCE_AT].map(|at| (flags >> at) & 0b11);
+        let (intent, source) = ((flags >> INTENT_AT) & 0b11, flags >> SOURCE_AT);
         let label = Label {
             name,
             role,
@@ -105,10 +124,15 @@ impl<'de> Deserialize<'de> for Label {
             intent: [Intent::Chargeback, Intent::NoChargeback, Intent::Win]
                 .into_iter()
                 .find(|known| *known as u8 == intent),
-            source: [Source::Owed, Source::AvailableAndOwed]
-                .into_iter()
-                .find(|known| *known as u8 == source)
-                .unwrap_or_default(),
+            source: [
+                Source::Owed,
+                Source::AvailableAndOwed,
+                Source::Spendable,
+                Source::SpendableAndOwed,
+            ]
+            .into_iter()
+            .find(|known| *known as u8 == source)
+            .unwrap_or_default(),
         };
         if label.flags() != flags {
             return Err(D::Error::custom("unknown flags of a posting"));
@@ -137,7 +161,9 @@ impl Label {
 
     /// Returns the cluster version that a posting with this label needs.
     pub(crate) fn cluster_version(&self) -> u8 {
-        if self.intent.is_some() {
+        if self.source.uses_credit() {
+            since::SPENDABLE_AMOUNTS
+        } else if self.intent.is_some() {
             since::DISPUTES
         } else if self.source != Source::Available {
             since::OWED_AMOUNTS

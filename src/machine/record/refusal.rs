@@ -16,8 +16,14 @@ pub const CHAIN_FAILED: u16 = 6;
 pub const DEBIT_ACCOUNT_CLOSED: u16 = 7;
 /// Stands for [`crate::Refusal::AccountClosed`], if this is the credit account.
 pub const CREDIT_ACCOUNT_CLOSED: u16 = 8;
+/// Stands for [`crate::Refusal::FrozenForHold`], if this is the debit account.
+pub const DEBIT_ACCOUNT_FROZEN: u16 = 9;
+/// Stands for [`crate::Refusal::FrozenForHold`], if this is the credit account.
+pub const CREDIT_ACCOUNT_FROZEN: u16 = 10;
+/// Stands for [`crate::Refusal::ExceedsHold`].
+pub const EXCEEDS_HOLD: u16 = 11;
 /// The highest number.
-pub const LAST: u16 = CREDIT_ACCOUNT_CLOSED;
+pub const LAST: u16 = EXCEEDS_HOLD;
 
 /// The name of each refusal, as clients see it, beginning with number 1.
 const NAMES: [&str; LAST as usize] = [
@@ -29,6 +35,9 @@ const NAMES: [&str; LAST as usize] = [
     "chain_failed",
     "account_closed",
     "account_closed",
+    "account_frozen",
+    "account_frozen",
+    "exceeds_remaining",
 ];
 
 /// Returns the name of the refusal with this number.

@@ -9,7 +9,7 @@ use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::reply::Existence;
 use quorate_machine::{
     AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Freeze, KeyRecord, KvPutRecord,
-    Memory, NO_MAXIMUM, Record, Refusal, Reply, Step, Store, TransferResult, TransferStub,
+    Memory, NO_MAXIMUM, Record, Refusal, Reply, Store, TransferResult, TransferStub,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -424,13 +424,7 @@ impl<'a> EntryLines<'a> {
             (Some(of), Known::Records(..)) => value["of_position"] = json!(of.to_string()),
             (None, _) => {}
         }
-        match new.step.recorded() {
-            Step::Hold { lasts_ns } if lasts_ns > 0 => {
-                value["expires_in"] = json!(format!("{}ms", lasts_ns / 1_000_000));
-            }
-            Step::Capture { keep: true, .. } => value["keep"] = json!(true),
-            _ => {}
-        }
+        postings::describe_step(new, &mut value);
         if !new.metadata.is_empty() {
             value["metadata"] = metadata(new.metadata);
         }

@@ -30,7 +30,7 @@ impl Core {
     }
 
     /// Returns the hold at `at`, or `None` if the record there is no hold that belongs in a page. Of
-    /// an ended hold, only the status is reliable.
+    /// an ended hold, only the status and [`Hold::left`] are reliable.
     pub fn paged_hold(&self, live: &Live, at: Position) -> Result<Option<Hold>, Fault> {
         if !live.holds.is_paged(at) {
             return Ok(None);
@@ -110,7 +110,7 @@ fn timer_range(due_ns: &ops::Range<u64>) -> [PageTimer; 2] {
     [due_ns.start, due_ns.end].map(PageTimer::first_at)
 }
 
-/// Returns the end and the position of each hold of a timer that has not ended since it was set.
+/// Returns the end and the position of each hold of a timer that has neither ended nor got another end since it was set.
 fn still_open(
     holds: &Holds,
     (timer, bits): (PageTimer, u32),
@@ -121,5 +121,11 @@ fn still_open(
     };
     let open = holds.open.range(timer.page, end);
     open.filter(move |at| bits & bit_of(*at) != 0)
+        // A hold that is not in memory is as its page has it, and the stored timers fit the pages.
+        .filter(move |at| {
+            holds
+                .get(*at)
+                .is_none_or(|hold| hold.ends_ns == timer.due_ns)
+        })
         .map(move |at| (timer.due_ns, at))
 }

@@ -65,7 +65,7 @@ pub use handle::State;
 pub use memory::closes::Closes;
 pub use options::StateOptions;
 pub use read::events::changes::{NewClose, StateChange, StateChanges};
-pub use read::events::facts::{Effect, Fact, NewPosting, Object, Release};
+pub use read::events::facts::{Effect, Fact, HoldEffect, NewPosting, Object};
 pub use read::events::history::{HistoryPage, HistoryQuery};
 pub use read::journal::provenance::{Known, Provenance};
 pub use read::keys::history::{KeyChanges, KeyLog};

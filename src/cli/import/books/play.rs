@@ -253,6 +253,7 @@ impl Group<'_> {
             (Kind::Capture, Some(of)) => Step::Capture {
                 of,
                 keep: head.keep,
+                excess: false,
             },
             (Kind::Void, Some(of)) => Step::Void { of },
             (Kind::Refund, Some(of)) => Step::Refund { of },

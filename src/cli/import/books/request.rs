@@ -34,7 +34,7 @@ pub fn arrange(postings: &mut [BookPosting]) -> Result<(), Problem> {
         let added = match head.kind {
             Kind::Refund => arrange_refund(head, first, later),
             Kind::Transfer | Kind::Capture => arrange_payment(head, first, later).map_err(wrong)?,
-            Kind::Hold | Kind::Void => 0,
+            Kind::Hold | Kind::Adjust | Kind::Void => 0,
         };
         later[..added]
             .iter_mut()
@@ -163,7 +163,7 @@ fn posting(group: &[BookPosting], now_ns: u64) -> NewPosting {
         },
         Kind::Capture if head.keep => NewPosting::capture(&of).amount(amount).keep(),
         Kind::Capture => NewPosting::capture(&of).amount(amount),
-        Kind::Void => NewPosting::void(&of),
+        Kind::Void | Kind::Adjust => NewPosting::void(&of),
         Kind::Refund => refund(head, &of).amount(amount),
     };
     if !head

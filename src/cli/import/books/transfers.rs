@@ -455,6 +455,7 @@ fn check_columns(row: &PostingRow, kind: Kind) -> Result<(), String> {
         Kind::Void => matches!(status, Status::Posted | Status::Voided),
         Kind::Capture => matches!(status, Status::Posted | Status::Captured),
         Kind::Transfer | Kind::Refund => status == Status::Posted,
+        Kind::Adjust => false,
     });
     if !fits_status {
         return Err(

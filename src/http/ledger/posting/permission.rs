@@ -82,7 +82,7 @@ impl Resolved<'_> {
         let charges_payer = match Kind::of(&earlier.step) {
             Kind::Refund => true,
             // The state machine refuses a step that does not fit its earlier transfer.
-            Kind::Transfer | Kind::Hold | Kind::Capture | Kind::Void => false,
+            Kind::Transfer | Kind::Hold | Kind::Adjust | Kind::Capture | Kind::Void => false,
         };
         if charges_payer {
             Some("taking a refund back")

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use quorate_machine::id::{self, POSTINGS_MAX};
 use quorate_machine::notes::{Label, Role};
 use quorate_machine::postings::{Posting, PostingTerms, Tie, divide};
-use quorate_machine::{Command, NewTransfer, Step, decimal};
+use quorate_machine::{Adjustment, Command, NewTransfer, Step, decimal};
 
 use super::parts::{Part, field_of};
 use super::resolved::Resolved;
@@ -98,6 +98,9 @@ pub(super) async fn complete<'s>(
         let field = match (&resolved.requested.sent.action, &resolved.earlier) {
             _ if resolved.step.is_sweep() => "max_amount",
             (Action::Later { .. }, None) => "bank_fee",
+            _ if matches!(resolved.step, Step::Adjust { how, .. } if how != Adjustment::To) => {
+                "change"
+            }
             _ => "amount",
         };
         let amount = resolved.amount.minor(field, scale);

@@ -7,7 +7,8 @@ use quorate_machine::notes::{Intent, Source};
 use quorate_machine::postings::Tie;
 use quorate_machine::reply::{Obstacle, fields};
 use quorate_machine::{
-    Balance, Ending, Exceeded, NO_MAXIMUM, Permanence, Position, Refusal, Step, decimal, id,
+    Adjustment, Balance, Ending, Exceeded, NO_MAXIMUM, Permanence, Position, Refusal, Step,
+    decimal, id,
 };
 use quorate_storage::state::{AccountWithCredit, ReadFault, Reading, TransferRow};
 
@@ -101,7 +102,9 @@ impl Question {
                     is_debit: false, ..
                 }),
             ) => credit,
-            (_, Some(_)) | (Refusal::ExceedsRemaining { .. }, _) => debit,
+            (_, Some(_)) | (Refusal::ExceedsRemaining { .. } | Refusal::ExceedsHold { .. }, _) => {
+                debit
+            }
             (
                 Refusal::OnlyPartsLeft {
                     obstacle: Obstacle::Repayment(Some(at)),
@@ -271,13 +274,32 @@ impl Prepared<'_> {
                 (_, true) => format!(", because {} are held", shown(pending)),
                 (_, false) => format!(", because {} are held for it", shown(pending)),
             };
-            if !is_debit && source != Source::Available {
+            let request = match step {
+                Step::Adjust {
+                    how: Adjustment::To,
+                    ..
+                } => format!("the raise of {of} to {amount}"),
+                Step::Adjust { .. } => format!("the raise of {of} by {amount}"),
+                Step::Capture { .. } => format!("the part of {amount} beyond the hold {of}"),
+                _ => format!("the transfer of {amount}"),
+            };
+            if !is_debit && source.is_bound_by_debt() {
                 return format!("Account {credit} owed nothing{held}");
             }
             if is_debit && step.is_sweep() && source != Source::Owed {
                 if unit.as_ref().is_some_and(|unit| unit.counts_debits) {
                     return format!(
-                        "The amount available takes credits beyond the debits, and account {debit} has debit as its normal side: name an amount"
+                        "The amount {} takes credits beyond the debits, and account {debit} has debit as its normal side: name an amount",
+                        if source.uses_credit() {
+                            "spendable"
+                        } else {
+                            "available"
+                        }
+                    );
+                }
+                if source.uses_credit() {
+                    return format!(
+                        "Account {debit} could spend nothing, even with its credit limit{held}"
                     );
                 }
                 return format!("Account {debit} had nothing available{held}");
@@ -285,17 +307,17 @@ impl Prepared<'_> {
             if let Some(limit) = unit.as_ref().and_then(|unit| unit.credit_limit) {
                 let (account, limit) = (if is_debit { debit } else { credit }, shown(limit));
                 return format!(
-                    "Account {account} had {left} available{held}: the transfer of {amount} would have exceeded its credit limit, \
+                    "Account {account} had {left} available{held}: {request} would have exceeded its credit limit, \
                      which is now {limit}"
                 );
             }
             return match is_debit {
                 true => format!(
-                    "Account {debit} had only {left} available for the transfer of {amount}{held}: its debits must not exceed its \
+                    "Account {debit} had only {left} available for {request}{held}: its debits must not exceed its \
                      credits"
                 ),
                 false => format!(
-                    "Account {credit} could receive only {left} of the transfer of {amount}{held}: its credits must not exceed its \
+                    "Account {credit} could receive only {left} of {request}{held}: its credits must not exceed its \
                      debits"
                 ),
             };
@@ -323,7 +345,7 @@ impl Prepared<'_> {
             Refusal::DisputeEnded { how } => {
                 format!("The dispute about {of} is already {}", how.name())
             }
-            Refusal::ExceedsRemaining { remaining } => {
+            Refusal::ExceedsRemaining { remaining } | Refusal::ExceedsHold { remaining } => {
                 format!(
                     "Only {} are left of {of}{after}, less than {amount}",
                     shown(*remaining)
@@ -345,10 +367,12 @@ impl Prepared<'_> {
                 let account = if *is_debit { debit } else { credit };
                 format!("Account {account} is closed")
             }
-            Refusal::AccountFrozen { is_debit: true } => {
+            Refusal::AccountFrozen { is_debit: true }
+            | Refusal::FrozenForHold { is_debit: true } => {
                 format!("Account {debit} is frozen for debits")
             }
-            Refusal::AccountFrozen { is_debit: false } => {
+            Refusal::AccountFrozen { is_debit: false }
+            | Refusal::FrozenForHold { is_debit: false } => {
                 format!("Account {credit} is frozen for credits")
             }
             Refusal::HoldEnded { how } => {
@@ -421,6 +445,7 @@ impl Prepared<'_> {
             return Default::default();
         }
         let sent = match (self.resolved.step.is_sweep(), self.amount) {
+            _ if matches!(self.resolved.step, Step::Adjust { .. }) => self.amount.to_string(),
             (true, NO_MAXIMUM) => format!("all that is {}", source_text(self.resolved.source())),
             (true, max) => format!(
                 "all that is {} up to {max}",
@@ -431,6 +456,8 @@ impl Prepared<'_> {
         };
         let stored = match &row.step {
             Some(step) if step.all && step.step.of().is_some() => LEFT.to_owned(),
+            // The description of an adjustment says what its number means.
+            _ if row.kind() == Kind::Adjust => row.amount.to_string(),
             // The same number differs only if the first request had the amount `available`.
             _ if row.amount.to_string() == sent => "all that was available".to_owned(),
             _ => row.amount.to_string(),
@@ -450,6 +477,8 @@ fn source_text(source: Source) -> &'static str {
         Source::Available => "available",
         Source::Owed => "owed",
         Source::AvailableAndOwed => "available and owed",
+        Source::Spendable => "spendable",
+        Source::SpendableAndOwed => "spendable and owed",
     }
 }
 
@@ -457,17 +486,33 @@ fn source_text(source: Source) -> &'static str {
 fn describe_step(step: Step, of: Option<&str>) -> String {
     let kind = Kind::of(&step).name();
     let of = of.map(|of| format!(" of {of}")).unwrap_or_default();
+    let manner = match step {
+        Step::Adjust {
+            how: Adjustment::Raise,
+            ..
+        } => " up by its amount",
+        Step::Adjust {
+            how: Adjustment::Lower,
+            ..
+        } => " down by its amount",
+        Step::Adjust {
+            how: Adjustment::To,
+            ..
+        } => " to its amount",
+        Step::Capture { excess: true, .. } => " with excess",
+        _ => "",
+    };
     let more = match step {
-        Step::Hold { lasts_ns } if lasts_ns != 0 => {
+        Step::Hold { lasts_ns } | Step::Adjust { lasts_ns, .. } if lasts_ns != 0 => {
             format!(" that expires in {} ms", lasts_ns / 1_000_000)
         }
         Step::Capture { keep: true, .. } => " that keeps the rest".to_owned(),
         _ => String::new(),
     };
-    format!("{kind}{of}{more}")
+    format!("{kind}{of}{manner}{more}")
 }
 
-/// Returns the error message for a capture, void or refund that names the wrong kind of transfer, such as a void of a
+/// Returns the error message for a step that names the wrong kind of transfer, such as a void of a
 /// payment. `of` is the id of the named transfer.
 fn misfit(earlier: &Earlier<'_>, of: &str) -> String {
     let why = match earlier.step {
@@ -476,6 +521,9 @@ fn misfit(earlier: &Earlier<'_>, of: &str) -> String {
             "is a hold, which moves no money itself: name its capture in a refund, or void the hold while it is open"
         }
         Step::Void { .. } => "is a void, which neither holds nor moves money",
+        Step::Adjust { .. } => {
+            "is an adjustment, which neither holds nor moves money itself: name its hold"
+        }
         Step::Capture { .. } => {
             "is not a hold, but a capture: name its hold, or refund the capture"
         }

@@ -163,6 +163,7 @@ fn keep_single(
     let (field, what) = match terms.label {
         label if label.is_forced => ("force", "be forced"),
         label if label.is_reversal => ("reversal", "be a reversal"),
+        label if label.source.uses_credit() => ("amount", "take what is spendable"),
         label if label.source != Source::Available => ("amount", "take what is owed"),
         _ => return Ok(()),
     };

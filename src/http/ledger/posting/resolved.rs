@@ -34,11 +34,11 @@ pub struct Resolved<'s> {
     pub parts: &'s [Part<'s>],
     /// `None` stands for the default.
     pub terms: Option<Box<PostingTerms>>,
-    /// Captures, voids and refunds have this.
+    /// The steps with an `of` have this.
     pub earlier: Option<Box<Earlier<'s>>>,
 }
 
-/// The transfer that a capture, void or refund refers to, as far as the checks and the response need it.
+/// The transfer that a later step refers to, as far as the checks and the response need it.
 #[derive(Clone, Debug, Default)]
 pub struct Earlier<'s> {
     /// The value of `of` that names it.

@@ -25,7 +25,7 @@ const WITH_PARTS: &str = ".all";
 /// Maximum number of references that an error suggests.
 const ADVISED_MAX: usize = 3;
 
-/// A capture, void or refund in a request.
+/// A step with an `of` in a request.
 #[derive(Clone, Copy)]
 pub struct Selector<'s> {
     pub requested: Requested<'s>,
@@ -37,12 +37,12 @@ pub struct Selector<'s> {
 fn least_scope(step: LaterStep) -> Scope {
     match step {
         LaterStep::Refund | LaterStep::Void => Scope::Refund,
-        LaterStep::Capture { .. } => Scope::Ledger,
+        LaterStep::Adjust { .. } | LaterStep::Capture { .. } => Scope::Ledger,
     }
 }
 
 impl<'s> Selector<'s> {
-    /// Returns true if this is a capture or a void whose `of` can name a [`SimpleHold`].
+    /// Returns true if this is a step of a hold whose `of` can name a [`SimpleHold`].
     pub fn may_name_simple_hold(&self) -> bool {
         let parts = &self.requested.sent.options().parts;
         self.step != LaterStep::Refund && parts.len() < POSTINGS_MAX && !self.of.contains('/')
@@ -139,8 +139,11 @@ impl<'s> Selector<'s> {
             return Err(wrong("keep_fee", detail));
         }
         // An amount, a name or a bank's fee is meant once, so it cannot be copied to the steps for several payments.
-        let takes_all =
-            requested.sent.amount.is_zero() && step != LaterStep::Capture { keep: true };
+        let takes_all = requested.sent.amount.is_zero()
+            && !matches!(
+                step,
+                LaterStep::Adjust { .. } | LaterStep::Capture { keep: true, .. }
+            );
         if count > 1
             && (name.is_some() || label.name.is_some() || options.bank_fee.is_some() || !takes_all)
         {
@@ -321,7 +324,7 @@ fn others_than(
 }
 
 /// Returns the postings in `found` with this `name` and their parts, or all without a name. The name can also be a number
-/// [`WITH_PARTS`]. Voids are left out, because they have nothing for a step. If there is nothing else, the state machine refuses the
+/// [`WITH_PARTS`]. Voids and adjustments are left out, because they have nothing for a step. If there is nothing else, the state machine refuses the
 /// step with the reason.
 fn targets_named<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Selected<'f>> {
     let wanted_number = name.and_then(|name| name.strip_suffix(WITH_PARTS)?.parse().ok());
@@ -339,9 +342,10 @@ fn targets_named<'f>(found: &'f [Recorded], name: Option<&str>) -> Vec<Selected<
             });
         }
     }
-    let is_void = |target: &Selected<'_>| matches!(target.row.step, Step::Void { .. });
-    if !targets.iter().all(is_void) {
-        targets.retain(|target| !is_void(target));
+    let has_nothing =
+        |target: &Selected<'_>| matches!(target.row.step, Step::Void { .. } | Step::Adjust { .. });
+    if !targets.iter().all(has_nothing) {
+        targets.retain(|target| !has_nothing(target));
     }
     targets
 }

@@ -11,7 +11,7 @@ use quorate_machine::id::posting;
 use quorate_machine::kinds::{Dispute, Kind};
 use quorate_machine::notes::{Intent, Label, Source};
 use quorate_machine::units::nanos;
-use quorate_machine::{NO_MAXIMUM, Position, Step};
+use quorate_machine::{Adjustment, NO_MAXIMUM, Position, Step};
 
 use super::parts::{self, Part, field_of};
 use crate::input::amount::{SentAmount, TransferAmount};
@@ -26,7 +26,7 @@ pub struct Sent<'a> {
     /// In a transaction, only the first posting has this.
     pub metadata: Cow<'a, str>,
     pub action: Action<'a>,
-    /// For `available` and `owed`, the maximum. In a later step, zero stands for all that is left.
+    /// The meaning is that of [`NewTransfer::amount`](quorate_machine::NewTransfer::amount).
     pub amount: SentAmount,
     pub code: Option<u32>,
     /// `None` stands for the default, so that a batch of ordinary transfers stays small.
@@ -49,7 +49,8 @@ pub enum Action<'a> {
 /// A [`Step`] that still lacks the position of its earlier transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LaterStep {
-    Capture { keep: bool },
+    Adjust { how: Adjustment, lasts_ns: u64 },
+    Capture { keep: bool, excess: bool },
     Void,
     Refund,
 }
@@ -161,9 +162,10 @@ impl<'a> Sent<'a> {
         let amount = fields
             .about(
                 "The amount in the unit of the asset, above zero, such as `12.50`. It needs its point unless the scale is 0. \
-                 `available` takes all that the debit account has, without held money and credit. `owed` takes \
-                 all that the credit account owes: its debits, less its credits and the money held for it. Required unless \
-                 there is an `of`: without it, a capture or a refund takes all that is left.",
+                 `available` takes all that the debit account has, without held money, and `spendable` also its credit limit. \
+                 `owed` takes all that the credit account owes: its debits, less its credits and the money held for it. Required \
+                 unless there is an `of`: without it, a capture or a refund takes all that is left. In an adjustment, this is what \
+                 the hold reserves from now on, and it can be zero.",
             )
             .transfer_amount("amount");
         if printed.is_some() && amount.is_some() {
@@ -203,7 +205,7 @@ impl<'a> Sent<'a> {
                 let origin = is_transfer
                     .then(|| read_printed(fields, &metadata))
                     .flatten();
-                let action = read_action(fields, [debit, credit], amount);
+                let (action, amount) = read_action(fields, [debit, credit], amount);
                 let (amount, source) = read_maximum(fields, amount);
                 let mut options = read_options(fields, &action, container);
                 (options.label.source, options.origin) = (source, origin);
@@ -242,18 +244,7 @@ impl Action<'_> {
     fn kind(&self) -> Kind {
         match self {
             Action::New { step, .. } => Kind::of(step),
-            Action::Later {
-                step: LaterStep::Capture { .. },
-                ..
-            } => Kind::Capture,
-            Action::Later {
-                step: LaterStep::Void,
-                ..
-            } => Kind::Void,
-            Action::Later {
-                step: LaterStep::Refund,
-                ..
-            } => Kind::Refund,
+            Action::Later { step, .. } => step.kind(),
         }
     }
 
@@ -263,10 +254,20 @@ impl Action<'_> {
 }
 
 impl LaterStep {
+    fn kind(self) -> Kind {
+        match self {
+            LaterStep::Adjust { .. } => Kind::Adjust,
+            LaterStep::Capture { .. } => Kind::Capture,
+            LaterStep::Void => Kind::Void,
+            LaterStep::Refund => Kind::Refund,
+        }
+    }
+
     /// Returns this step for the transfer at `of`.
     pub fn of(self, of: Position) -> Step {
         match self {
-            LaterStep::Capture { keep } => Step::Capture { of, keep },
+            LaterStep::Adjust { how, lasts_ns } => Step::Adjust { of, how, lasts_ns },
+            LaterStep::Capture { keep, excess } => Step::Capture { of, keep, excess },
             LaterStep::Void => Step::Void { of },
             LaterStep::Refund => Step::Refund { of },
         }
@@ -342,21 +343,22 @@ fn read_printed(fields: &mut Fields<'_, '_>, metadata: &str) -> Option<RowOrigin
 }
 
 /// Reads the fields that make the transfer a hold, or a step of an earlier transfer, and checks which fields belong together.
+/// Also returns the amount, which an adjustment can have in `change`.
 fn read_action<'a>(
     fields: &mut Fields<'_, 'a>,
     [debit, credit]: [Cow<'a, str>; 2],
     amount: Option<TransferAmount>,
-) -> Action<'a> {
+) -> (Action<'a>, Option<TransferAmount>) {
     let given = [!debit.is_empty(), !credit.is_empty(), amount.is_some()];
     let kind = fields
         .about(
-            "`hold` reserves the amount. `capture` moves held money, `void` releases it, and `refund` moves money back. Without \
-             this field, the amount moves at once.",
+            "`hold` reserves the amount, and `adjust` changes a hold. `capture` moves held money, `void` releases it, and \
+             `refund` moves money back. Without this field, the amount moves at once.",
         )
         .choice("kind", KINDS, |name| Kind::named(name).filter(|kind| *kind != Kind::Transfer));
     let of = fields
         .about(
-            "The earlier transfer that is captured, voided or refunded. Its accounts apply. A transaction stands for all of its \
+            "The earlier transfer that is adjusted, captured, voided or refunded. Its accounts apply. A transaction stands for all of its \
              postings, `o77/books` for the one with this name and its fee and splits, \
              `o77/1.all` for the first one and its fee and splits, and `o77/1` only for the first one.",
         )
@@ -364,20 +366,33 @@ fn read_action<'a>(
     let keep = fields
         .about("Keep holding the rest after a capture. Otherwise, the rest is released.")
         .flag("keep");
+    let excess = fields
+        .about("In a capture with an amount: move what the hold lacks as an ordinary transfer would. A hold that has ended lacks all.")
+        .flag("excess");
+    let change = fields
+        .about("In an adjustment: the difference, such as `50.00` or `-30.00`. A hold that is lowered to zero or below is voided.")
+        .difference("change");
     let lasts = fields
-        .about("The time after which a hold ends by itself. Without it, the hold lasts until it is captured or voided.")
+        .about(
+            "The time from now on after which a hold ends by itself. Without it, a new hold lasts until it is captured or voided, and \
+             an adjusted one keeps its end.",
+        )
         .duration("expires_in");
+    let (lasts_ns, adjusts) = (lasts.map_or(0, nanos), kind == Some(Kind::Adjust));
+    let how = match (amount, change) {
+        (Some(_), _) => Adjustment::To,
+        (None, Some(change)) if change.is_negative => Adjustment::Lower,
+        (None, _) => Adjustment::Raise,
+    };
     let later = match kind {
         None | Some(Kind::Transfer | Kind::Hold) => None,
-        Some(Kind::Capture) => Some(LaterStep::Capture { keep }),
+        Some(Kind::Adjust) => Some(LaterStep::Adjust { how, lasts_ns }),
+        Some(Kind::Capture) => Some(LaterStep::Capture { keep, excess }),
         Some(Kind::Void) => Some(LaterStep::Void),
         Some(Kind::Refund) => Some(LaterStep::Refund),
     };
     let refers = later.is_some();
-    let is_sweep = matches!(
-        amount,
-        Some(TransferAmount::Available | TransferAmount::Owed)
-    );
+    let is_sweep = !matches!(amount, None | Some(TransferAmount::Fixed(_)));
     for (name, is_given) in ["debit_account", "credit_account", "amount"]
         .into_iter()
         .zip(given)
@@ -403,11 +418,13 @@ fn read_action<'a>(
         (
             "amount",
             refers && is_sweep,
-            "can be available or owed only in a transfer or a hold: leave it out for all that is left",
+            "can be available, spendable or owed only in a transfer or a hold: leave it out for all that is left",
         ),
         (
             "amount",
-            refers && matches!(amount, Some(TransferAmount::Fixed(sent)) if sent.is_zero()),
+            refers
+                && !adjusts
+                && matches!(amount, Some(TransferAmount::Fixed(sent)) if sent.is_zero()),
             "must be at least 1. To take nothing of a hold, void it. Without an amount, a step takes all that is left",
         ),
         (
@@ -418,7 +435,7 @@ fn read_action<'a>(
         (
             "of",
             !refers && of.is_some(),
-            "needs the kind capture, void or refund",
+            "needs the kind adjust, capture, void or refund",
         ),
         (
             "keep",
@@ -427,8 +444,33 @@ fn read_action<'a>(
         ),
         (
             "expires_in",
-            lasts.is_some() && !matches!(kind, Some(Kind::Hold)),
-            "needs the kind hold",
+            lasts.is_some() && !matches!(kind, Some(Kind::Hold | Kind::Adjust)),
+            "needs the kind hold or adjust",
+        ),
+        (
+            "excess",
+            excess && kind != Some(Kind::Capture),
+            "needs the kind capture",
+        ),
+        (
+            "excess",
+            excess && kind == Some(Kind::Capture) && amount.is_none(),
+            "needs an amount",
+        ),
+        (
+            "change",
+            change.is_some() && !adjusts,
+            "needs the kind adjust",
+        ),
+        (
+            "change",
+            adjusts && change.is_some() && amount.is_some(),
+            "excludes \"amount\": send the difference or the new remainder",
+        ),
+        (
+            "change",
+            adjusts && change.is_none() && amount.is_none() && lasts.is_none(),
+            "is required in an adjustment, unless it has \"amount\" or \"expires_in\"",
         ),
     ];
     for (name, is_wrong, why) in extra {
@@ -438,20 +480,23 @@ fn read_action<'a>(
     }
     if let Some(step) = later {
         let of = of.unwrap_or_default();
-        return Action::Later { of, step };
+        let size = change.map(|change| TransferAmount::Fixed(change.size));
+        return (Action::Later { of, step }, amount.or(size));
     }
-    let lasts_ns = lasts.map_or(0, nanos);
     let step = if kind == Some(Kind::Hold) {
         Step::Hold { lasts_ns }
     } else {
         Step::Transfer
     };
     let step = if is_sweep { step.sweeping() } else { step };
-    Action::New {
-        debit,
-        credit,
-        step,
-    }
+    (
+        Action::New {
+            debit,
+            credit,
+            step,
+        },
+        amount,
+    )
 }
 
 /// Reads `max_amount`. Returns the amount for the command, and the source from which a sweep takes it.
@@ -459,33 +504,45 @@ fn read_maximum(
     fields: &mut Fields<'_, '_>,
     amount: Option<TransferAmount>,
 ) -> (SentAmount, Source) {
-    use TransferAmount::{Available, Fixed, Owed};
+    use TransferAmount::{Available, Fixed, Owed, Spendable};
     let max = fields
-        .about("The most that the amount `available` or `owed` takes: a number such as `500.00`, or the other one of the two words.")
+        .about("The most that the amount `available`, `spendable` or `owed` takes: a number such as `500.00`, or one of these words for \
+             the other account.")
         .transfer_amount("max_amount");
     let source = match amount {
         Some(Available) => Source::Available,
+        Some(Spendable) => Source::Spendable,
         Some(Owed) => Source::Owed,
         Some(Fixed(_)) | None if max.is_some() => {
             fields.wrong(
                 "max_amount",
-                "\"max_amount\" needs the amount available or owed",
+                "\"max_amount\" needs the amount available, spendable or owed",
             );
             return (SentAmount::ZERO, Source::default());
         }
         Some(Fixed(amount)) => return (amount, Source::default()),
         None => return (SentAmount::ZERO, Source::default()),
     };
-    if max == amount {
-        fields.wrong("max_amount", "\"max_amount\" must differ from the amount");
-    } else if matches!(max, Some(Fixed(max)) if max.is_zero()) {
-        fields.wrong("max_amount", "\"max_amount\" must be above zero");
-    }
-    match max {
-        None => (SentAmount::Minor(NO_MAXIMUM), source),
-        Some(Fixed(max)) => (max, source),
-        Some(Available | Owed) => (SentAmount::Minor(NO_MAXIMUM), Source::AvailableAndOwed),
-    }
+    let source = match (source, max) {
+        (_, None) => source,
+        (_, Some(Fixed(max))) => {
+            if max.is_zero() {
+                fields.wrong("max_amount", "\"max_amount\" must be above zero");
+            }
+            return (max, source);
+        }
+        (Source::Available, Some(Owed)) | (Source::Owed, Some(Available)) => {
+            Source::AvailableAndOwed
+        }
+        (Source::Spendable, Some(Owed)) | (Source::Owed, Some(Spendable)) => {
+            Source::SpendableAndOwed
+        }
+        (_, Some(Available | Spendable | Owed)) => {
+            fields.wrong("max_amount", "\"max_amount\" must differ from the amount, and be a number or about the other account");
+            source
+        }
+    };
+    (SentAmount::Minor(NO_MAXIMUM), source)
 }
 
 /// Reads all options but the origin and the source of the amount.
@@ -502,12 +559,12 @@ fn read_options<'a>(
             .about("A name for the posting. Its captures and refunds keep it, and `of` can use it.")
             .posting_name("name");
         label.is_optional = fields
-                .about("With the amount `available` or `owed`: skip this posting if it has nothing to take.")
+                .about("With the amount `available`, `spendable` or `owed`: skip this posting if it has nothing to take.")
                 .flag("optional");
         if label.is_optional && !action.is_sweep() {
             fields.wrong(
                 "optional",
-                "\"optional\" needs the amount available or owed",
+                "\"optional\" needs the amount available, spendable or owed",
             );
         }
     }

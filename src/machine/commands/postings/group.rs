@@ -31,7 +31,18 @@ pub(super) struct Planned<'a> {
     amount: u128,
 }
 
-impl Planned<'_> {
+impl<'a> Planned<'a> {
+    /// Plans the first posting of a group as it was requested, without an amount that the group could count.
+    fn first(transfer: NewTransfer<'a>) -> Planned<'a> {
+        Planned {
+            place: 0,
+            transfer,
+            payment: None,
+            waiver: Waiver::default(),
+            amount: 0,
+        }
+    }
+
     fn moved(&self) -> u128 {
         if self.transfer.step.moves() {
             self.amount
@@ -63,11 +74,16 @@ pub(super) fn is_empty_source<S: Store>(
         return Ok(false);
     };
     let accounts = [account(store, debit)?, account(store, credit)?];
-    let posted = accounts.map(|account| account.balance);
     let pending = pending_pair(store, [debit, credit])?;
     Ok(debit != credit
         && accounts[0].ledger == accounts[1].ledger
-        && sweeps::amount(terms.label.source, posted, pending).is_err())
+        && sweeps::amount(
+            store,
+            terms.label.source,
+            ([debit, credit], &accounts),
+            pending,
+        )?
+        .is_err())
 }
 
 /// Returns the refusal of `group` that does not depend on its amounts.
@@ -109,6 +125,20 @@ pub(super) fn plan<'a, S: Store>(
 ) -> Result<Result<Vec<Planned<'a>>, RefusedPosting>, Fault> {
     if let Some(refusal) = refusal(store, group, time_ns, cluster_version)? {
         return Ok(Err(refusal));
+    }
+    // An adjustment has no parts, and is never skipped. Nothing else in its group moves money that the limits could count.
+    if let [Posting { transfer, terms }] = group
+        && matches!(transfer.step, Step::Adjust { .. })
+    {
+        let waiver = if terms.label.is_forced {
+            Waiver::FORCED
+        } else {
+            Waiver::default()
+        };
+        return Ok(Ok(vec![Planned {
+            waiver,
+            ..Planned::first(*transfer)
+        }]));
     }
     let (mut plan, mut end, mut withheld) = (Vec::with_capacity(group.len()), 0usize, None);
     // A family is one payment with its fee and its splits. The amounts of the parts follow from that of the payment.
@@ -165,19 +195,13 @@ pub(super) fn plan<'a, S: Store>(
     }
     if plan.is_empty() {
         // The rules of transfers refuse the first posting, and give the reason.
-        plan.push(Planned {
-            place: 0,
-            transfer: group[0].transfer,
-            payment: None,
-            waiver: Waiver::default(),
-            amount: 0,
-        });
+        plan.push(Planned::first(group[0].transfer));
     }
     assert!(
         plan.is_sorted_by_key(|planned| planned.place),
         "postings keep the order of the request, from which their ids follow"
     );
-    waive(store, group, &mut plan, cluster_version)?;
+    waive(store, group, &mut plan, time_ns, cluster_version)?;
     Ok(Ok(plan))
 }
 
@@ -298,11 +322,8 @@ fn left_for<S: Store>(
     let Some(at) = transfer.step.of() else {
         return Ok(0);
     };
-    let earlier = store.referred(at)?;
-    if earlier.is_over(time_ns) {
-        return Ok(0);
-    }
-    Ok(earlier.left.amount.saturating_add(unwritten.restored(at)))
+    let left = store.referred(at)?.left_at(time_ns);
+    Ok(left.saturating_add(unwritten.restored(at)))
 }
 
 /// The sums of a group for one account.
@@ -310,7 +331,7 @@ fn left_for<S: Store>(
 struct Flow {
     /// All that the group moves.
     moved: Balance,
-    /// The same without captures, which the limits have counted since their holds.
+    /// The same without held money, which the limits have counted since its hold.
     counted: Balance,
     /// What the postings after the present one move.
     later: Balance,
@@ -334,6 +355,7 @@ fn waive<S: Store>(
     store: &mut S,
     group: &[Posting<'_>],
     plan: &mut [Planned<'_>],
+    time_ns: u64,
     cluster_version: u8,
 ) -> Result<(), Fault> {
     let add = |sum: &mut u128, amount| *sum = sum.saturating_add(amount);
@@ -353,10 +375,18 @@ fn waive<S: Store>(
     let accounts = Vec::from_iter(accounts.into_iter().map(|both| both.map(flow_of)));
     for (planned, &[debit, credit]) in plan.iter().zip(&accounts) {
         let (transfer, amount, moved) = (&planned.transfer, planned.amount, planned.moved());
-        let counted = if matches!(transfer.step, Step::Capture { .. }) {
-            0
-        } else {
-            amount
+        let counted = match transfer.step {
+            Step::Capture {
+                of, excess: true, ..
+            } => amount.saturating_sub(store.referred(of)?.left_at(time_ns)),
+            Step::Capture { .. } => 0,
+            Step::Transfer
+            | Step::Sweep
+            | Step::Hold { .. }
+            | Step::SweepHold { .. }
+            | Step::Void { .. }
+            | Step::Refund { .. }
+            | Step::Adjust { .. } => amount,
         };
         let flow = &mut flows[debit];
         add(&mut flow.moved.debits, moved);

@@ -70,8 +70,7 @@ pub(super) fn expired_ledger<S: Store>(
         }
         let ledger = account(store, hold.accounts[0])?.ledger;
         let holds = ledgers.entry(ledger).or_default();
-        let over = hold.is_over(time_ns).then_some(Ending::Expired);
-        match hold.left.ended.or(over) {
+        match hold.ending(time_ns) {
             None | Some(Ending::Captured) => holds.has_capture = true,
             Some(Ending::Expired) => holds.expired = holds.expired.or(Some(place)),
             Some(Ending::Voided) => {}

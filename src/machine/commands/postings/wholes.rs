@@ -45,8 +45,7 @@ pub(super) fn capture_refusal<S: Store>(
             continue;
         }
         let ledger = account(store, hold.accounts[0])?.ledger;
-        let over = hold.is_over(time_ns).then_some(Ending::Expired);
-        if let Some(how) = hold.left.ended.or(over) {
+        if let Some(how) = hold.ending(time_ns) {
             ledgers.entry(ledger).or_insert(Some((place, how)));
         } else {
             ledgers.insert(ledger, None);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_machine::notes::{ByPosition, Intent, Note, Source};
 use quorate_machine::postings::{Posting, PostingTerms, SHARE_PLACES, Share};
 use quorate_machine::store::parse_row;
-use quorate_machine::{Command, Fault, Record, decimal};
+use quorate_machine::{Adjustment, Command, Fault, NewTransfer, Record, Step, decimal};
 use serde_json::{Value, json};
 
 /// Returns the postings of a command, unless it is not a batch of transfers.
@@ -53,6 +53,39 @@ pub(super) fn set_amount(posting: &mut Posting<'_>, amount: Option<u128>) {
     }
 }
 
+/// Adds the fields that only some kinds of steps have to the `value` of a line.
+pub(super) fn describe_step(new: &NewTransfer<'_>, value: &mut Value) {
+    if let Step::Hold {
+        lasts_ns: lasts_ns @ 1..,
+    }
+    | Step::Adjust {
+        lasts_ns: lasts_ns @ 1..,
+        ..
+    } = new.step.recorded()
+    {
+        value["expires_in"] = json!(format!("{}ms", lasts_ns / 1_000_000));
+    }
+    match new.step {
+        Step::Adjust {
+            how: Adjustment::Raise,
+            ..
+        } => value["change"] = json!(new.amount.to_string()),
+        Step::Adjust {
+            how: Adjustment::Lower,
+            ..
+        } => value["change"] = json!(format!("-{}", new.amount)),
+        Step::Capture { keep, excess, .. } => {
+            for (flag, _) in [("keep", keep), ("excess", excess)]
+                .into_iter()
+                .filter(|(_, is_set)| *is_set)
+            {
+                value[flag] = json!(true);
+            }
+        }
+        _ => {}
+    }
+}
+
 /// Adds `terms` to the `value` of a line.
 pub(super) fn describe(terms: &PostingTerms, value: &mut Value) {
     if let Some(name) = &terms.label.name {
@@ -80,6 +113,11 @@ pub(super) fn describe(terms: &PostingTerms, value: &mut Value) {
         Source::Available => {}
         Source::Owed => value["amount"] = json!("owed"),
         Source::AvailableAndOwed => value["max_amount"] = json!("owed"),
+        Source::Spendable => value["amount"] = json!("spendable"),
+        Source::SpendableAndOwed => {
+            value["amount"] = json!("spendable");
+            value["max_amount"] = json!("owed");
+        }
     }
     if terms.share.size > 0 {
         let percent = decimal::format(terms.share.size.into(), SHARE_PLACES);

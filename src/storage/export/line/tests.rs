@@ -3,7 +3,7 @@ use quorate_machine::idempotency::fingerprint;
 use quorate_machine::notes::Role;
 use quorate_machine::postings::{Tie, WHOLE_SHARE};
 use quorate_machine::testing::{account, delete, ledger, put, transfer};
-use quorate_machine::{KeyedCommand, KvPut, Limits, entry};
+use quorate_machine::{KeyedCommand, KvPut, Limits, Step, entry};
 
 use super::*;
 use crate::testing;

@@ -16,11 +16,11 @@ use super::table_checksum::Seed;
 /// A class of transfers.
 #[derive(Clone, Copy, Debug)]
 pub enum Class<'a> {
-    /// The holds, captures, voids or refunds.
+    /// The steps of one kind.
     Kind(Kind),
     /// The remembered refusals.
     Refused,
-    /// The holds, voids and refusals of an account, which its own list lacks.
+    /// The holds, adjustments, voids and refusals of an account, which its own list lacks.
     Unposted(AccountNumber),
     /// The ordinary postings of transactions, except the first of each.
     LaterPosting,

@@ -13,6 +13,7 @@
 //!
 //! The status is 0 for a whole hold, 1 captured, 2 voided, 3 expired, 4 for an open rest, and 5 for a
 //! whole hold that is linked. From cluster version 6 on, a new hold has 6 instead of 0, followed by its code u32.
+//! From version 8 on, an adjusted hold has 7 while it is open, and then 9, 10 or 11 instead of 1, 2 or 3, with its end u64 after the position.
 //! The step that ends a hold in a page is in no transfer list of steps.
 //! One atomic write changes these rows and their stamp, so they are always as of one log entry.
 
@@ -122,7 +123,10 @@ pub fn parse_page_key(key: &[u8]) -> Option<Position> {
 /// Length of the part that only an open hold has in its page, in bytes.
 const TERMS_LEN: usize = 32;
 
-/// Appends `hold` to the row of its page. Of an ended hold, only the status stays.
+/// Marks the status of an ended hold that was adjusted.
+const WAS_ADJUSTED: u8 = 8;
+
+/// Appends `hold` to the row of its page. Of an ended hold, only the status stays, and the end if it was adjusted.
 pub fn push_hold(hold: &Hold, cluster_version: u8, row: &mut Vec<u8>) {
     let place = u8::try_from(hold.at.record % PAGE_RECORDS).expect("a page is small");
     row.push(place);
@@ -137,14 +141,20 @@ pub fn push_hold(hold: &Hold, cluster_version: u8, row: &mut Vec<u8>) {
         HoldStatus::Whole {
             is_linked: false, ..
         } => row.push(0),
-        HoldStatus::Ended { how, .. } => row.push(how as u8),
+        HoldStatus::Ended {
+            how, is_adjusted, ..
+        } => row.push(how as u8 | if is_adjusted { WAS_ADJUSTED } else { 0 }),
         HoldStatus::Partial => row.push(4),
+        HoldStatus::Adjusted => row.push(7),
         HoldStatus::Whole {
             is_linked: true, ..
         } => row.push(5),
     }
     if let HoldStatus::Ended { by, .. } = hold.status {
         row.extend_from_slice(&position_bytes(by));
+        if hold.is_adjusted() {
+            row.extend_from_slice(&hold.ends_ns.to_le_bytes());
+        }
     } else {
         let number = |account| u32::try_from(account).expect("checked when it was created");
         let [debit, credit] = hold.accounts.map(|account| number(account).to_le_bytes());
@@ -154,14 +164,19 @@ pub fn push_hold(hold: &Hold, cluster_version: u8, row: &mut Vec<u8>) {
 }
 
 /// Removes the first hold from `rest`, the remaining bytes of `page`. An ended hold has zeros for
-/// its accounts and its end.
+/// its accounts, and for its end unless it was adjusted.
 #[inline]
 fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
     let [place, status] = *take(rest)?;
     let record = Some(u32::from(place)).filter(|place| *place < PAGE_RECORDS)?;
     let mut ended = |how| {
         let by = parse_position(take::<12>(rest)?)?;
-        Some(HoldStatus::Ended { how, by })
+        let is_adjusted = status & WAS_ADJUSTED != 0;
+        Some(HoldStatus::Ended {
+            how,
+            by,
+            is_adjusted,
+        })
     };
     let mut hold = Hold {
         at: Position {
@@ -176,9 +191,9 @@ fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
                 is_linked: false,
                 code: None,
             },
-            1 => ended(Ending::Captured)?,
-            2 => ended(Ending::Voided)?,
-            3 => ended(Ending::Expired)?,
+            1 | 9 => ended(Ending::Captured)?,
+            2 | 10 => ended(Ending::Voided)?,
+            3 | 11 => ended(Ending::Expired)?,
             4 => HoldStatus::Partial,
             5 => HoldStatus::Whole {
                 is_linked: true,
@@ -188,6 +203,7 @@ fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
                 is_linked: false,
                 code: Some(u32::from_le_bytes(*take(rest)?)),
             },
+            7 => HoldStatus::Adjusted,
             _ => return None,
         },
     };
@@ -197,6 +213,8 @@ fn take_hold(page: Position, rest: &mut &[u8]) -> Option<Hold> {
         }
         hold.ends_ns = u64::from_le_bytes(*take(rest)?);
         hold.amount = u128::from_le_bytes(*take(rest)?);
+    } else if hold.is_adjusted() {
+        hold.ends_ns = u64::from_le_bytes(*take(rest)?);
     }
     Some(hold)
 }

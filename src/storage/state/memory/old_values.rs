@@ -13,7 +13,7 @@ use std::ops::Range;
 use parking_lot::Mutex;
 use quorate_machine::id::AccountNumber;
 use quorate_machine::row_write::{RowKey, RowValue};
-use quorate_machine::{Balance, Position};
+use quorate_machine::{Balance, Left, Position};
 
 /// The undo log is a queue of this many generations. If all are full, the oldest one is dropped as a whole.
 const GENERATIONS: usize = 8;
@@ -23,7 +23,7 @@ const GENERATIONS: usize = 8;
 pub struct OldValues {
     /// The auxiliary rows that changes, freezes, credit limits and refunds write.
     pub rows: Versions<RowKey, Option<RowValue>>,
-    /// The holds before a capture, a void or an expiry.
+    /// The holds before a step or an expiry.
     pub holds: Versions<Position, OpenHold>,
     pub pending: Versions<AccountNumber, Balance>,
     pub below_zero: Versions<AccountNumber, bool>,
@@ -32,8 +32,8 @@ pub struct OldValues {
 #[derive(Clone, Copy, Debug)]
 pub struct OpenHold {
     pub accounts: [AccountNumber; 2],
-    /// The amount that was still held.
-    pub amount: u128,
+    /// What was still held, and until when.
+    pub left: Left,
 }
 
 impl OldValues {

@@ -18,7 +18,7 @@ pub struct RecentHolds {
     placed: Vec<Hold>,
     /// The earlier holds that these entries have changed.
     changed: ShardedMap<Position, Hold>,
-    /// The bits of the placed holds that are open and end by themselves.
+    /// The bits of the open holds that end by themselves, if they are placed or adjusted. An older timer of an adjusted hold can be wrong.
     timers: BTreeMap<PageTimer, u32>,
 }
 
@@ -46,7 +46,7 @@ impl RecentHolds {
         self.changed.iter().map(|(_, hold)| hold)
     }
 
-    /// Returns the timers of the placed holds in a range, with the bits of these holds.
+    /// Returns the timers in a range, with the bits of their holds.
     pub fn timers(&self, [from, to]: [PageTimer; 2]) -> impl Iterator<Item = (PageTimer, u32)> {
         let timers = self.timers.range(from..to.max(from));
         timers.map(|(timer, bits)| (*timer, *bits))
@@ -79,37 +79,44 @@ impl RecentHolds {
     /// Adds a new hold, or the new state of an earlier one. Returns the state that was here before.
     #[inline]
     pub fn set(&mut self, hold: Hold) -> Option<Hold> {
-        if hold.is_whole() {
-            self.set_timer(&hold, true);
+        let before = if hold.is_whole() {
             self.placed.push(hold);
-            return None;
+            None
+        } else if self.is_earlier(hold.at) {
+            self.changed.insert(hold.at, hold)
+        } else {
+            let place = self.place_of(hold.at).expect("a step refers to a hold");
+            Some(std::mem::replace(&mut self.placed[place], hold))
+        };
+        if let Some(before) = &before {
+            self.set_timer(before, false);
         }
-        if self.is_earlier(hold.at) {
-            return self.changed.insert(hold.at, hold);
-        }
-        let place = self.place_of(hold.at).expect("a step refers to a hold");
-        self.set_timer(&hold, hold.is_open());
-        Some(std::mem::replace(&mut self.placed[place], hold))
+        self.set_timer(&hold, true);
+        before
     }
 
     /// Reverses the last call of [`RecentHolds::set`], which got `hold` and returned `before`.
     pub fn undo(&mut self, hold: &Hold, before: Option<Hold>) {
+        self.set_timer(hold, false);
         match before {
             Some(before) if self.is_earlier(hold.at) => drop(self.changed.insert(hold.at, before)),
             Some(before) => {
                 let place = self.place_of(hold.at).expect("set() found it");
                 self.placed[place] = before;
-                self.set_timer(&before, true);
             }
-            None if hold.is_whole() => {
-                self.placed.pop();
-                self.set_timer(hold, false);
-            }
+            None if hold.is_whole() => drop(self.placed.pop()),
             None => self.changed.remove(hold.at),
+        }
+        if let Some(before) = &before {
+            self.set_timer(before, true);
         }
     }
 
+    /// Sets or removes the timer of `hold`, if it belongs here.
     fn set_timer(&mut self, hold: &Hold, is_set: bool) {
+        if !hold.is_open() || (self.is_earlier(hold.at) && !hold.is_adjusted()) {
+            return;
+        }
         let Some(timer) = PageTimer::of(hold) else {
             return;
         };

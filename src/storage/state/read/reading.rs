@@ -197,7 +197,7 @@ impl Locked<'_> {
             return Ok(present);
         }
         let old = self.old(&self.live.old.holds, || at)?;
-        Ok(old.map_or(present, |open| Left::of(None, open.amount)))
+        Ok(old.map_or(present, |open| open.left))
     }
 
     /// Returns the first open holds at `positions`, among them later ones.

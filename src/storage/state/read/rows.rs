@@ -128,10 +128,24 @@ pub struct StepRow {
     pub of: Option<String>,
     /// Set if the client left the amount out, which means all that was left.
     pub all: bool,
-    /// Log time at which the hold ends by itself, in nanoseconds since 1970, or 0.
+    /// Log time at which the hold ends by itself, in nanoseconds since 1970, or 0. This is the end that the record has.
     pub ends_ns: u64,
+    /// For an accepted adjustment, what its hold reserved before and after it. A missing period file takes this away.
+    pub held: Option<[u128; 2]>,
     /// Remainder of a hold. `None` for other steps.
     pub left: Option<Left>,
+}
+
+impl StepRow {
+    /// Returns the log time at which a hold ends by itself, or the one that an adjustment has set.
+    pub fn expires_ns(&self) -> Option<u64> {
+        let ends_ns = match (self.step, self.left, self.held) {
+            (_, Some(left), _) => left.adjusted_end_ns.unwrap_or(self.ends_ns),
+            (Step::Adjust { lasts_ns: 1.., .. }, _, Some([_, after])) if after > 0 => self.ends_ns,
+            _ => 0,
+        };
+        (ends_ns != 0).then_some(ends_ns)
+    }
 }
 
 impl TransferRow {
@@ -157,6 +171,7 @@ impl TransferRow {
             _ if self.refusal != 0 => Status::Refused,
             Some(left) => left.ended.map_or(Status::Held, Status::from),
             None if self.is_posted() => Status::Posted,
+            None if self.kind() == Kind::Adjust => Status::Adjusted,
             None => Status::Voided,
         }
     }

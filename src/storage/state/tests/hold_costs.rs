@@ -114,7 +114,11 @@ fn batch(ids: &[String], amount: u128, step: impl Fn(usize) -> Step) -> Command<
 }
 
 fn capture(of: Position, keep: bool) -> Step {
-    Step::Capture { of, keep }
+    Step::Capture {
+        of,
+        keep,
+        excess: false,
+    }
 }
 
 #[test]

@@ -328,6 +328,7 @@ impl Books {
                 Captured => end(Step::Capture {
                     of: self.position(id),
                     keep: false,
+                    excess: false,
                 }),
                 Voided => end(Step::Void {
                     of: self.position(id),

@@ -136,7 +136,16 @@ fn a_payment_from_before_an_upgrade_says_that_steps_may_be_missing() {
     prepare(&state, 3);
     let plain = post(&state, "plain", Step::Transfer, 1);
     let of = post(&state, "hold", HOLD, 9);
-    let early = post(&state, "early", Step::Capture { of, keep: true }, 1);
+    let early = post(
+        &state,
+        "early",
+        Step::Capture {
+            of,
+            keep: true,
+            excess: false,
+        },
+        1,
+    );
     assert!(steps(&state.view(), of).complete_ns > state.applied().time_ns);
     switch(&state, 4);
     let upgraded_ns = state.applied().time_ns;
@@ -164,7 +173,16 @@ fn other_transfers_of_the_accounts_add_no_work() {
         let ids: Vec<String> = (0..others).map(|number| format!("t{number}")).collect();
         let batch = ids.iter().map(|id| new(id, Step::Transfer, 1));
         apply(&state, &[Command::Transfers(batch.collect())]);
-        let capture = post(&state, "capture", Step::Capture { of, keep: false }, 0);
+        let capture = post(
+            &state,
+            "capture",
+            Step::Capture {
+                of,
+                keep: false,
+                excess: false,
+            },
+            0,
+        );
         state.flush_index().unwrap();
         let view = state.view();
         assert_eq!(

@@ -425,7 +425,14 @@ impl Workload {
             (true, 1) => (Step::Void { of }, [debit, credit]),
             (true, 2..) | (false, 0) => {
                 let keep = kind > 3;
-                (Step::Capture { of, keep }, [debit, credit])
+                (
+                    Step::Capture {
+                        of,
+                        keep,
+                        excess: false,
+                    },
+                    [debit, credit],
+                )
             }
             _ => (Step::Refund { of }, [credit, debit]),
         };

@@ -40,7 +40,7 @@ pub fn each_keyed_row(
         set(pending_row(account, sums));
     }
     each_hold(db, live, |hold| {
-        hold.row_writes().into_iter().for_each(&mut set)
+        hold.row_writes(hold.ends_ns).into_iter().for_each(&mut set)
     })
 }
 

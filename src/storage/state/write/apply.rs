@@ -601,11 +601,15 @@ impl<'a> Applier<'a> {
         let pending = |side: usize| self.core.pending(self.live, hold.accounts[side]);
         let before = [pending(0)?, pending(1)?];
         if !hold.is_whole() {
-            // The record lacks the earlier remainder, but the pending debits have fallen by as much as the remainder.
-            let released = before[0].debits.saturating_sub(change.pending[0].debits);
+            // The record can lack the earlier remainder, but the pending debits have changed by as much as the remainder.
+            let other_holds = change.pending[0].debits.saturating_sub(hold.amount);
             let old = OpenHold {
                 accounts: hold.accounts,
-                amount: hold.amount + released,
+                left: Left {
+                    ended: None,
+                    amount: before[0].debits.saturating_sub(other_holds),
+                    adjusted_end_ns: hold.is_adjusted().then_some(change.old_end_ns),
+                },
             };
             self.live.old.holds.push(at.index, hold.at, old, 0);
         }
@@ -613,7 +617,7 @@ impl<'a> Applier<'a> {
             let recent = self.live.write_hold(hold);
             self.note_undo(at, Undo::Hold(hold, recent));
         } else {
-            for write in hold.row_writes() {
+            for write in hold.row_writes(change.old_end_ns) {
                 self.write_row(write, at)?;
             }
         }
@@ -872,14 +876,12 @@ impl Store for Applier<'_> {
             return Ok(hold.into());
         }
         let stub = self.stub(at)?;
-        let mut referred = Referred::new(&stub, Left::of(None, stub.amount));
-        referred.left = if referred.sequel == Sequel::CaptureOrVoid && self.live.holds.is_paged(at)
-        {
+        let left = if stub.sequel() == Sequel::OfHold && self.live.holds.is_paged(at) {
             self.core.left_of_hold(self.live, at, stub.amount)?
         } else {
             Left::of(self.row(&left_key(at))?.as_deref(), stub.amount)
         };
-        Ok(referred)
+        Ok(Referred::new(&stub, left))
     }
 
     #[inline]

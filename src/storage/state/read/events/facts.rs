@@ -6,12 +6,13 @@
 use quorate_machine::change_index::{IndexedChange, Subject};
 use quorate_machine::closes::{Boundary, parse_boundary_key, parse_zone_key};
 use quorate_machine::day::Day;
+use quorate_machine::hold_state::HoldChange;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::kinds::Dispute;
 use quorate_machine::notes::{ByPosition, Note};
 use quorate_machine::store::{FROZEN, HAS_ADDED_LIMITS, parse_amount, parse_mark, parse_row};
 use quorate_machine::{
-    AccountRecord, ChangeRecord, Changed, Ending, Freeze, Left, Limits, Position, Record, Step,
+    AccountRecord, ChangeRecord, Changed, FoundHold, Freeze, Left, Limits, Position, Record, Step,
     StepRecord, original_limit_key, original_metadata_key, since,
 };
 
@@ -127,7 +128,7 @@ pub enum Effect {
         after: Option<Dispute>,
     },
     /// A hold has expired.
-    Expiry(Release),
+    Expiry(HoldEffect),
     /// The record repeats the state of a dispute, or is about a refund that has none.
     Nothing,
 }
@@ -141,17 +142,29 @@ pub struct NewPosting {
     pub note: Note,
     /// Whether it has opened a dispute.
     pub is_chargeback: bool,
-    /// The hold of a capture or a void, and what becomes of it.
-    pub hold: Option<(Object, Release)>,
+    /// The open hold that a step refers to, and what becomes of it.
+    pub hold: Option<(Object, HoldEffect)>,
 }
 
-/// The effect of a capture, a void or an expiry on its hold.
+/// The effect of a step or an expiry on its hold.
 #[derive(Clone, Copy, Debug)]
-pub struct Release {
+pub struct HoldEffect {
     /// The amount that was held until then.
     pub held: Known<u128>,
     /// What is held afterwards, or how the hold has ended.
     pub left: Left,
+    /// The log time at which it was to end until then, or 0.
+    pub old_end_ns: u64,
+}
+
+impl HoldEffect {
+    fn new(held: Known<u128>, change: &HoldChange) -> HoldEffect {
+        HoldEffect {
+            held,
+            left: change.hold.left(),
+            old_end_ns: change.old_end_ns,
+        }
+    }
 }
 
 /// The log indexes at which the cluster began to record more. A version that has not begun starts after every entry.
@@ -249,7 +262,11 @@ impl Reading<'_> {
         // A row has all of its record, except for replaced metadata and the remainder of the hold that it refers to.
         let is_incomplete = |row: &TransferRow| {
             let step = row.step.as_ref().map(|step| step.step);
-            row.is_changed || matches!(step, Some(Step::Capture { .. } | Step::Void { .. }))
+            row.is_changed
+                || matches!(
+                    step,
+                    Some(Step::Adjust { .. } | Step::Capture { .. } | Step::Void { .. })
+                )
         };
         let incomplete = postings.iter_mut().filter(|new| is_incomplete(&new.row));
         let incomplete = Vec::from_iter(incomplete);
@@ -264,11 +281,8 @@ impl Reading<'_> {
                 && change.hold.at != at
             {
                 let hold = self.recorded_row(change.hold.at)?;
-                let release = Release {
-                    held: self.held_before_step(&hold, step, at, eras)?,
-                    left: change.hold.left(),
-                };
-                posting.hold = Some((Object::of_transfer(&hold), release));
+                let held = self.held_before_step(&hold, step, at, eras)?;
+                posting.hold = Some((Object::of_transfer(&hold), HoldEffect::new(held, &change)));
             }
             Ok(())
         })?;
@@ -282,15 +296,23 @@ impl Reading<'_> {
         at: Position,
         eras: Eras,
     ) -> Result<Known<u128>, ReadFault> {
+        if let FoundHold::Adjusted { amount, .. } = step.found {
+            return Ok(Known::Is(amount));
+        }
         let taken = step.transfer.amount;
-        let is_kept = matches!(step.step, Step::Capture { keep: true, .. });
-        if is_kept || step.all || taken == hold.amount {
+        let releases_nothing = step.all
+            || taken == hold.amount
+            || matches!(step.step, Step::Capture { keep: true, .. });
+        let may_have_excess =
+            step.left == 0 && matches!(step.step, Step::Capture { excess: true, .. });
+        if releases_nothing && !may_have_excess {
             return Ok(Known::Is(taken + step.left));
         }
         self.held_before(hold, at, eras)
     }
 
     /// Returns the remainder of `hold` before the record at `end`, which has ended it and does not say how much it released.
+    /// The records of an adjusted hold always say so.
     fn held_before(
         &self,
         hold: &TransferRow,
@@ -304,9 +326,13 @@ impl Reading<'_> {
         let list = core.read()?.seed.step_list(hold.position);
         let mut steps = core.positions_of(list, Order::Ascending, None, usize::MAX)?;
         steps.retain(|at| *at < end);
+        let ends_ns = hold.step.as_ref().map_or(0, |own| own.ends_ns);
         self.recorded_rows(&steps, |row| {
-            // The number of a list is a hash, so two lists can share it.
-            if row.step.and_then(|step| step.step.of()) == Some(hold.position) {
+            // The number of a list is a hash, so two lists can share it. A step that came between the end of the hold and its expiry has
+            // taken nothing, and its record has no end.
+            if row.step.is_some_and(|step| {
+                step.step.of() == Some(hold.position) && step.ends_ns == ends_ns
+            }) {
                 held -= row.amount;
             }
         })?;
@@ -351,14 +377,14 @@ impl Reading<'_> {
             }
             Record::Ended(ended) => {
                 let hold = self.recorded_row(ended.hold)?;
-                let release = Release {
-                    held: self.held_before(&hold, at, eras)?,
-                    left: Left {
-                        ended: Some(Ending::Expired),
-                        amount: 0,
-                    },
+                let held = match ended.adjusted_amount {
+                    Some(amount) => Known::Is(amount),
+                    None => self.held_before(&hold, at, eras)?,
                 };
-                Some((Object::of_transfer(&hold), Effect::Expiry(release)))
+                let effect = record
+                    .hold_change(at)
+                    .map(|change| Effect::Expiry(HoldEffect::new(held, &change)));
+                Some(Object::of_transfer(&hold)).zip(effect)
             }
             Record::LedgerRow(key, value) => self.effect_of_row(at, key, value, eras)?,
             _ => None,

@@ -154,7 +154,7 @@ impl Reading<'_> {
             }
             if row.kind() == Kind::Hold
                 && let Some(hold) = self.core.paged_hold(&*self.core.read()?, row.position)?
-                && let HoldStatus::Ended { how, by } = hold.status
+                && let HoldStatus::Ended { how, by, .. } = hold.status
                 && how == Ending::Expired
             {
                 candidates.add(by);

@@ -1,6 +1,6 @@
 //! The steps of payments, and their refunded amounts.
 //!
-//! The record of a capture, a void or a refund names the earlier transfer. For the other direction,
+//! The record of a later step names the earlier transfer. For the other direction,
 //! that transfer has a transfer list: see [`StepLists`](crate::state::db::meta::StepLists). The
 //! postings of a transaction are found by their ids. A *payment* consists of all transfers that
 //! these three relations connect, so each of them leads to the same steps.
@@ -184,7 +184,7 @@ struct Relations {
     transaction: Option<String>,
 }
 
-/// A capture, a void or a refund.
+/// A step that refers to an earlier transfer.
 pub struct FoundStep {
     pub at: Position,
     pub is_linked: bool,
@@ -252,7 +252,10 @@ impl Core {
         };
         let mut positions = self.positions_of(list, Order::Ascending, None, limit)?;
         let last = hold.and_then(|hold| hold.last_step());
-        positions.extend(last);
+        // Steps can follow the one that has ended a hold.
+        if let Some(last) = last {
+            positions.insert(positions.partition_point(|at| *at < last), last);
+        }
         positions.truncate(limit);
         let mut steps = Vec::new();
         self.records(&positions, &mut |at, _, found| {

@@ -91,6 +91,7 @@ impl Reading<'_> {
                     of: None,
                     all: step.all,
                     ends_ns: step.ends_ns,
+                    held: step.adjusted_amounts(),
                     left: None,
                 }),
                 _ => None,

@@ -1,6 +1,6 @@
 //! Searches in which later steps count as if they had the metadata of their earlier transfers.
 //!
-//! A capture, a void or a refund is an *heir* of the transfer that it refers to. So are the ordinary
+//! An adjustment, a capture, a void or a refund is an *heir* of the transfer that it refers to. So are the ordinary
 //! postings that follow it in its transaction, such as its fee.
 
 use std::collections::{BTreeMap, BTreeSet};

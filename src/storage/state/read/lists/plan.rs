@@ -196,8 +196,8 @@ fn add_strays(
 }
 
 fn of_status(reading: &Reading<'_>, query: &TransferQuery) -> Result<Option<Source>, ReadFault> {
-    let holds_with = |step| {
-        Ok::<_, ReadFault>(few_holds_with(reading, step)?.unwrap_or(Source::Kind(Kind::Hold)))
+    let holds_with = |steps| {
+        Ok::<_, ReadFault>(few_holds_with(reading, steps)?.unwrap_or(Source::Kind(Kind::Hold)))
     };
     Ok(match query.status {
         None | Some(Status::Posted) => None,
@@ -205,21 +205,22 @@ fn of_status(reading: &Reading<'_>, query: &TransferQuery) -> Result<Option<Sour
         // An account has its own index of open holds.
         Some(Status::Held) => query.account.is_none().then_some(Source::Held),
         Some(Status::Expired) => Some(Source::Expired),
-        Some(Status::Captured) => Some(holds_with(Kind::Capture)?),
-        Some(Status::Voided) => Some(holds_with(Kind::Void)?),
+        Some(Status::Captured) => Some(holds_with(&[Kind::Capture])?),
+        Some(Status::Voided) => Some(holds_with(&[Kind::Void, Kind::Adjust])?),
+        Some(Status::Adjusted) => Some(Source::Kind(Kind::Adjust)),
     })
 }
 
-/// Returns the holds that have a `step` of this kind, if the cluster has only few such steps.
-fn few_holds_with(reading: &Reading<'_>, step: Kind) -> Result<Option<Source>, ReadFault> {
+/// Returns the holds that have a step of one of these `kinds`, if the cluster has only few such steps.
+fn few_holds_with(reading: &Reading<'_>, kinds: &[Kind]) -> Result<Option<Source>, ReadFault> {
     let core = reading.core;
     let (lists, seed) = core.read().map(|live| (live.class_lists, live.seed))?;
-    let steps = core.positions_of(
-        Class::Kind(step).list(seed),
-        Order::Ascending,
-        None,
-        FEW_MAX + 1,
-    )?;
+    let mut steps = Vec::new();
+    for kind in kinds {
+        let list = Class::Kind(*kind).list(seed);
+        steps.extend(core.positions_of(list, Order::Ascending, None, FEW_MAX + 1)?);
+    }
+    steps.sort_unstable();
     if steps.len() > FEW_MAX || lists.is_none_or(|lists| lists.0.complete_ns > 0) {
         return Ok(None);
     }

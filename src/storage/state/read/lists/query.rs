@@ -19,7 +19,7 @@ pub enum Listed {
     /// The transfers that moved money.
     #[default]
     Transfers,
-    /// Also holds and voids, because each leads to the steps of a payment.
+    /// Also the steps that move no money, because each leads to the steps of a payment.
     Steps,
     /// Also refusals, because each stands for its transaction.
     Transactions,
@@ -83,7 +83,7 @@ impl TransferQuery {
             None => {
                 self.listed == Listed::Transfers
                     && !self.inherits
-                    && !matches!(self.kind, Some(Kind::Hold | Kind::Void))
+                    && self.kind.is_none_or(Kind::moves)
             }
         };
         if has_only_posted {

@@ -38,7 +38,7 @@ pub enum Source {
     Side(AccountNumber, Side),
     /// The transfers of the ledger of the list.
     Ledger(LedgerNumber),
-    /// The holds, captures, voids or refunds.
+    /// The steps of one kind.
     Kind(Kind),
     /// The remembered refusals.
     Refused,
@@ -137,7 +137,8 @@ impl Reading<'_> {
             }),
             Source::Pair { pair, .. } => self.with_pair(pair, stretch),
             Source::PairAndHeirs(pair) => {
-                let steps = [Kind::Capture, Kind::Void, Kind::Refund].map(Class::Kind);
+                let steps =
+                    [Kind::Adjust, Kind::Capture, Kind::Void, Kind::Refund].map(Class::Kind);
                 let heirs = steps.into_iter().chain([Class::LaterPosting]);
                 let lists = heirs.map(|class| class.list(seed));
                 core.since_classes(stretch, || {
