@@ -46,9 +46,13 @@ impl Amount {
     /// Returns an object that has the amount as the field `name` of a request, or under that name with `_minor`.
     #[doc(hidden)]
     pub fn field(&self, name: &str) -> impl Serialize + use<> {
+        self.signed_field(name, "")
+    }
+
+    fn signed_field(&self, name: &str, sign: &str) -> BTreeMap<String, String> {
         BTreeMap::from([match &self.0 {
-            Spelling::Text(text) => (name.to_owned(), text.clone()),
-            Spelling::MinorUnits(count) => (format!("{name}{MINOR}"), count.to_string()),
+            Spelling::Text(text) => (name.to_owned(), [sign, text].concat()),
+            Spelling::MinorUnits(count) => (format!("{name}{MINOR}"), format!("{sign}{count}")),
         }])
     }
 }
@@ -94,6 +98,24 @@ pub(super) fn as_credit_limit<S: Serializer>(
         .serialize(to)
 }
 
+/// An amount with a sign, by which an adjustment changes a hold.
+#[derive(Clone, Debug)]
+pub(super) enum SignedAmount {
+    Plus(Amount),
+    Minus(Amount),
+}
+
+/// Writes the flattened field `change`.
+impl Serialize for SignedAmount {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let field = match self {
+            SignedAmount::Plus(size) => size.signed_field("change", ""),
+            SignedAmount::Minus(size) => size.signed_field("change", "-"),
+        };
+        field.serialize(to)
+    }
+}
+
 /// The money that a transfer moves, or that a hold reserves.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -110,6 +132,12 @@ pub enum Quantity {
     OwedUpTo(Amount),
     /// The available money, but at most what is owed.
     AvailableUpToOwed,
+    /// The available money of the debit account plus its credit limit.
+    Spendable,
+    /// The spendable money, but at most this amount.
+    SpendableUpTo(Amount),
+    /// The spendable money, but at most what is owed.
+    SpendableUpToOwed,
 }
 
 impl From<Amount> for Quantity {
@@ -129,6 +157,9 @@ impl Serialize for Quantity {
             Quantity::Owed => ("owed", None),
             Quantity::OwedUpTo(max) => ("owed", Some(max.clone())),
             Quantity::AvailableUpToOwed => ("available", Some(word("owed"))),
+            Quantity::Spendable => ("spendable", None),
+            Quantity::SpendableUpTo(max) => ("spendable", Some(max.clone())),
+            Quantity::SpendableUpToOwed => ("spendable", Some(word("owed"))),
         };
         #[derive(Serialize)]
         struct Sweep<M> {

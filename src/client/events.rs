@@ -92,6 +92,8 @@ pub enum EventKind {
     Transfer(TransferState),
     /// Money was reserved.
     Hold(TransferState),
+    /// A hold was raised or lowered, or its end was moved.
+    Adjust(TransferState),
     /// Held money was moved.
     Capture(TransferState),
     /// Held money was released.
@@ -141,6 +143,7 @@ impl Event {
             "account_changed" => EventKind::AccountChanged(self.object()?),
             "transfer" => EventKind::Transfer(self.object()?),
             "hold" => EventKind::Hold(self.object()?),
+            "adjust" => EventKind::Adjust(self.object()?),
             "capture" => EventKind::Capture(self.object()?),
             "void" => EventKind::Void(self.object()?),
             "refund" => EventKind::Refund(self.object()?),

@@ -21,7 +21,7 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | [`transactions`] | transfers, holds, captures, refunds, fees and splits, and the search for them |
+//! | [`transactions`] | transfers, holds, adjustments, captures, refunds, fees and splits, and the search for them |
 //! | [`accounts`] | accounts, credit limits, freezes, statements and sums |
 //! | [`books`] | the turnover of a period, and the close of a ledger |
 //! | [`ledgers`] | ledgers, changes of metadata, and batches with chains |

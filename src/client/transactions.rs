@@ -1,4 +1,4 @@
-//! Posts transfers, holds, captures, voids and refunds, alone or as a transaction, and finds them.
+//! Posts transfers, holds, adjustments, captures, voids and refunds, alone or as a transaction, and finds them.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use quorate_machine::zone::Zone;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::amount::{Amount, Quantity};
+use super::amount::{Amount, Quantity, SignedAmount};
 use super::answer::{Created, Error, Read, Written};
 use super::change::Change;
 pub use super::kinds::{Dispute, TransferKind, TransferStatus};
@@ -21,8 +21,8 @@ use super::request::{Ask, Key, Repeat};
 use super::time::{Time, duration_text, period, system_time};
 use super::{Client, Level};
 use crate::api::batch::BatchResults;
-pub use crate::api::transfers::SkippedPosting;
 use crate::api::transfers::{BalancesAfter, PostedBody, TransferBody};
+pub use crate::api::transfers::{Difference, SkippedPosting};
 
 /// One posting of [`TransactionTerms`]. A node refuses an option that does not fit the kind.
 #[derive(Clone, Debug, Serialize)]
@@ -34,10 +34,14 @@ pub struct NewPosting {
     parties: Parties,
     #[serde(flatten)]
     quantity: Option<Quantity>,
+    #[serde(flatten)]
+    change: Option<SignedAmount>,
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<u32>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     keep: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    excess: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     expires_in: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -81,8 +85,10 @@ impl NewPosting {
             kind,
             parties,
             quantity: None,
+            change: None,
             code: None,
             keep: false,
+            excess: false,
             expires_in: None,
             fee: None,
             splits: Vec::new(),
@@ -119,6 +125,24 @@ impl NewPosting {
             kind: Some(TransferKind::Hold),
             ..NewPosting::transfer(debit, credit, quantity)
         }
+    }
+
+    /// Changes the hold `of`, and moves no money. It needs one of [`NewPosting::raise_by`], [`NewPosting::lower_by`] and
+    /// [`NewPosting::amount`], or [`NewPosting::expires_in`], or both.
+    pub fn adjust(of: &str) -> NewPosting {
+        NewPosting::of_earlier(TransferKind::Adjust, of)
+    }
+
+    /// Lets an adjustment reserve `amount` more. It is refused as a new hold of this amount would be, and if the hold has ended.
+    pub fn raise_by(mut self, amount: Amount) -> NewPosting {
+        self.change = Some(SignedAmount::Plus(amount));
+        self
+    }
+
+    /// Lets an adjustment release `amount`, or all if less is held. A hold ends when it reaches zero.
+    pub fn lower_by(mut self, amount: Amount) -> NewPosting {
+        self.change = Some(SignedAmount::Minus(amount));
+        self
     }
 
     /// Moves all money that the hold `of` still reserves.
@@ -178,14 +202,15 @@ impl NewPosting {
         self
     }
 
-    /// Lets the transaction skip this posting of available or owed money if there is none.
+    /// Lets the transaction skip this posting of available, spendable or owed money if there is none.
     pub fn optional(mut self) -> NewPosting {
         self.optional = true;
         self
     }
 
     /// Captures or refunds only this amount. `of` must then stand for one posting, such as
-    /// `paid/books`. A refund returns the same fraction of its fee and its splits.
+    /// `paid/books`. A refund returns the same fraction of its fee and its splits. After an adjustment,
+    /// the hold reserves this amount.
     pub fn amount(mut self, amount: Amount) -> NewPosting {
         self.quantity = Some(amount.into());
         self
@@ -197,7 +222,14 @@ impl NewPosting {
         self
     }
 
-    /// Lets a hold end by itself after `time`.
+    /// Lets a capture take more than the hold has, which is nothing once it has ended. The rest moves by the rules of an
+    /// ordinary transfer. The capture needs an [amount](NewPosting::amount).
+    pub fn excess(mut self) -> NewPosting {
+        self.excess = true;
+        self
+    }
+
+    /// Lets a hold end by itself after `time`. An adjustment replaces the end of its hold.
     pub fn expires_in(mut self, time: Duration) -> NewPosting {
         self.expires_in = Some(duration_text(time));
         self
@@ -395,7 +427,7 @@ pub struct TransferState {
     pub id: String,
     /// Absent for an ordinary transfer.
     pub kind: Option<TransferKind>,
-    /// The earlier transfer that was captured, voided or refunded.
+    /// The earlier transfer that was adjusted, captured, voided or refunded.
     pub of: Option<String>,
     /// The `id` of that transfer. For the first posting of a transaction, `of` has `/1` after it.
     pub of_id: Option<String>,
@@ -422,13 +454,21 @@ pub struct TransferState {
     pub debit_account: String,
     /// Id of the credited account.
     pub credit_account: String,
-    /// The amount.
+    /// The amount. A hold keeps its first one. An adjustment has the size of its `change`, or the remainder that it has requested.
     pub minor_units: u128,
+    /// The difference that an adjustment has requested, unless it has named an amount.
+    pub change: Option<Difference>,
+    /// What the hold reserved before an adjustment. Absent after a refusal, and with a `missing_file`.
+    pub held_before: Option<u128>,
+    /// What the hold reserved after an adjustment.
+    pub held_after: Option<u128>,
+    /// Set if a capture was posted with [`NewPosting::excess`].
+    pub excess: bool,
     /// The sum of the refunds. Only a read of a transfer that moved money has it.
     pub refunded: Option<u128>,
     /// The amount that remains after `refunded`.
     pub refundable: Option<u128>,
-    /// The amount that a hold still reserves.
+    /// The amount that a hold still reserves. After a raise, it can exceed `minor_units`.
     pub remaining: Option<u128>,
     /// The number that the sender chose.
     pub code: u32,
@@ -440,7 +480,7 @@ pub struct TransferState {
     pub created_index: u64,
     /// Name of the token that has posted it. The response to a write lacks it.
     pub author: Option<String>,
-    /// Log time at which a hold ends by itself.
+    /// Log time at which a hold ends by itself. An adjustment has it if it has set this time.
     pub expires_at: Option<SystemTime>,
     /// Position of the transfer among the records of its log entry.
     pub seq: u32,
@@ -482,6 +522,10 @@ impl TryFrom<TransferBody> for TransferState {
             debit_account: body.debit_account,
             credit_account: body.credit_account,
             minor_units: body.amount,
+            change: body.change,
+            held_before: body.held_before,
+            held_after: body.held_after,
+            excess: body.excess,
             refunded: body.refunded,
             refundable: body.refundable,
             author: body.author,
@@ -809,7 +853,7 @@ impl Client {
         self.write(&change.ask("transfers", id)).await
     }
 
-    /// Lists the steps of a payment, the oldest first: the hold, captures, void, refunds and fees
+    /// Lists the steps of a payment, the oldest first: the hold, adjustments, captures, void, refunds and fees
     /// that belong together. `id` can name any of them.
     pub fn steps(&self, id: &str) -> Rows<TransferState> {
         let ask = Ask::read(path("transfers", id, "/steps"), self.options().level);
@@ -817,7 +861,7 @@ impl Client {
     }
 
     /// Lists the transactions of which a posting matches `query`, each with all its postings. Holds,
-    /// voids and refusals are included.
+    /// adjustments, voids and refusals are included.
     pub fn transactions(&self, query: &TransferQuery) -> Rows<TransactionState> {
         self.rows(query.ask_transactions(self.options().level))
     }
@@ -845,7 +889,9 @@ mod tests {
 
     #[test]
     fn each_status_and_each_kind_keeps_its_name() {
-        for name in ["posted", "refused", "held", "captured", "voided", "expired"] {
+        for name in [
+            "posted", "refused", "held", "captured", "voided", "expired", "adjusted",
+        ] {
             assert_eq!(read(name, None).status().to_string(), name);
         }
         assert_eq!(read("posted", None).kind, None);

@@ -1,6 +1,7 @@
 //! The methods of the Rust client that no command uses.
 
 mod books;
+mod holds;
 mod operations;
 
 use quorate_client::accounts::{AccountQuery, AccountTerms};
