@@ -21,6 +21,7 @@ from pathlib import Path
 import testbed
 from amounts import Amounts
 from disturbances import Disturbances, Forks
+from holds import Holds, ProxiedHolds
 from joining import Connections, Greetings, Joining
 from operations import Operations, ProxiedOperations, new
 from payments import Payments, ProxiedPayments
@@ -487,8 +488,8 @@ class Kills:
 
 
 class Library(
-    Rules, Greetings, Bursts, Connections, Joining, Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Amounts, Retries, Locks, Disturbances,
-    Kills,
+    Rules, Greetings, Bursts, Connections, Joining, Requests, Operations, ProxiedOperations, Payments, ProxiedPayments, Holds, ProxiedHolds,
+    Amounts, Retries, Locks, Disturbances, Kills,
 ):
     """The tests for Python and TypeScript."""
 
@@ -534,7 +535,7 @@ class Node(Library, Case):
 
 
 @unittest.skipUnless(os.environ["CHROMIUM"], "Chromium cannot be installed (Debian: chromium)")
-class Browser(Requests, Operations, Payments, Case):
+class Browser(Requests, Operations, Payments, Holds, Case):
     command = [PYTHON_TOOLS / "python", HERE / "driver_browser.py", os.environ["CHROMIUM"], CLUSTER.urls[0], WORK]
 
 

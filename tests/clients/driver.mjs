@@ -18,6 +18,7 @@ function decode(_, value) {
   const { new: kind, ...members } = renamed(value, camel);
   if (kind === "MinorUnits") return quorate.minorUnits(members.count);
   if (kind === "Owed") return quorate.owed(members.maxAmount);
+  if (kind === "Spendable") return quorate.spendable(members.maxAmount);
   return kind === "Available" ? quorate.available(members.maxAmount) : members;
 }
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Sequence
 
-from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Spendable, Split
 from ._blocking import Client
 from ._call import Caller, Level
 from ._client import AsyncClient
@@ -26,7 +26,7 @@ from ._token import File
 __all__ = [
     "connect", "connect_async", "Client", "AsyncClient", "Level", "Lock", "escape_key", "unescape_key",
     "Error", "Refused", "Unauthorized", "Unavailable", "Unknown", "LockLost",
-    "Amount", "Available", "BankFee", "Fee", "MinorUnits", "Owed", "Split", "Duration", "Time", "Zone",
+    "Amount", "Available", "BankFee", "Fee", "MinorUnits", "Owed", "Spendable", "Split", "Duration", "Time", "Zone",
     "AccountFilter", "Moment", "Period", "StatementFilter", "TransactionFilter", "TransferFilter", "TurnoverFilter", "Page", "Response",
     "Account", "CodeSums", "Group", "Ledger", "LedgerClose", "Side", "StatementLine", "Sums", "TrialBalance", "Turnover",
     "BatchResult", "Event", "NewTransaction", "NewTransfer", "Posting", "SkippedPosting", "Transaction", "Transfer",

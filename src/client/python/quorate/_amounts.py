@@ -15,13 +15,13 @@ THOUSANDS = re.compile(r"[1-9][0-9]*\.[0-9]{2}0")
 
 @dataclass(frozen=True)
 class MinorUnits:
-    """An amount in the smallest unit of the asset: `MinorUnits(1250)` is 12.50 USD."""
+    """An amount in the smallest unit of the asset: `MinorUnits(1250)` is 12.50 USD. Only the `change` of a hold can be negative."""
 
     count: int
 
     def __post_init__(self) -> None:
-        if type(self.count) is not int or self.count < 0:
-            raise ValueError(f"minor units must be a whole number without a sign, not {self.count!r}")
+        if type(self.count) is not int:
+            raise ValueError(f"minor units must be a whole number, not {self.count!r}")
 
 
 #: An amount in the asset, such as "12.50". It needs its point unless the ledger has no decimal places, because 12 could mean minor units.
@@ -42,6 +42,13 @@ class Available:
 
     It is no string, so that the text of a form cannot empty an account. `Available(Owed())` takes at most what the credit account owes.
     """
+
+    max_amount: Amount | MinorUnits | Owed | None = None
+
+
+@dataclass(frozen=True)
+class Spendable:
+    """What is `Available`, plus the credit limit of the debit account."""
 
     max_amount: Amount | MinorUnits | Owed | None = None
 
@@ -98,12 +105,34 @@ def amount_field(name: str, amount: Amount | MinorUnits | None) -> dict[str, str
     if amount is None:
         return {}
     if isinstance(amount, MinorUnits):
+        if amount.count < 0:
+            raise ValueError(f"minor units must be a whole number without a sign, not {amount.count}")
         return {f"{name}_minor": str(amount.count)}
     whole, fraction = digits_of(amount)
     # The zeros at the end of a number mean nothing, but in text they can stand for thousands.
     if not isinstance(amount, str) or "E" in amount:
         fraction = fraction.rstrip("0")
     return {name: f"{whole}.{fraction or 0}"}
+
+
+def split_sign(amount: Amount) -> tuple[str, Amount]:
+    """Returns "-" or nothing, and the amount without its sign."""
+    if isinstance(amount, Decimal):
+        return "-" if amount.is_signed() else "", amount.copy_abs()
+    if isinstance(amount, str) and amount.startswith(("+", "-")):
+        return amount[0].strip("+"), amount[1:]
+    return "", amount
+
+
+def change_field(change: Amount | MinorUnits) -> dict[str, str]:
+    """Writes the only amount that can have a sign."""
+    if isinstance(change, MinorUnits):
+        return {"change_minor": str(change.count)}
+    sign, size = split_sign(change)
+    try:
+        return {"change": sign + amount_field("change", size)["change"]}
+    except ValueError:
+        raise ValueError(f'a change must be a Decimal, a string such as "-12.50" or MinorUnits(-1250), not {change!r}') from None
 
 
 def is_whole(amount: Amount) -> bool:
@@ -117,7 +146,10 @@ def may_have_thousands(amount: Amount) -> bool:
 
 def is_doubtful(amount: Amount | MinorUnits | None) -> bool:
     """Tells whether the writer may have meant another amount, so that it must be checked before it is sent."""
-    return amount is not None and not isinstance(amount, MinorUnits) and (is_whole(amount) or may_have_thousands(amount))
+    if amount is None or isinstance(amount, MinorUnits):
+        return False
+    _, size = split_sign(amount)
+    return is_whole(size) or may_have_thousands(size)
 
 
 def check_amounts(amounts: Iterable[Amount | MinorUnits | None], scale: int | None) -> None:
@@ -125,13 +157,16 @@ def check_amounts(amounts: Iterable[Amount | MinorUnits | None], scale: int | No
     for amount in amounts:
         if amount is None or isinstance(amount, MinorUnits):
             continue
-        whole, fraction = digits_of(amount)
-        if is_whole(amount) and scale != 0:
+        sign, size = split_sign(amount)
+        digits, fraction = digits_of(size)
+        # The advice keeps the sign, or it would turn a lowering into a raise.
+        whole = sign + digits
+        if is_whole(size) and scale != 0:
             raise ValueError(
                 f'the amount {whole} needs a name or a decimal point: write quorate.MinorUnits({whole}) for minor units, '
                 f'or "{whole}.{"0" * (scale or 1)}" for the unit of the asset'
             )
-        if scale is not None and (fraction[scale:].strip("0") or (scale < 3 and may_have_thousands(amount))):
+        if scale is not None and (fraction[scale:].strip("0") or (scale < 3 and may_have_thousands(size))):
             raise ValueError(f"the amount {whole}.{fraction} has more than the {scale} decimal places of its ledger")
 
 

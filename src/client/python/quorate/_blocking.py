@@ -91,6 +91,7 @@ class Client:
     unfreeze_account = call(AsyncClient.unfreeze_account)
     transfer = call(AsyncClient.transfer)
     hold = call(AsyncClient.hold)
+    adjust = call(AsyncClient.adjust)
     capture = call(AsyncClient.capture)
     void = call(AsyncClient.void)
     refund = call(AsyncClient.refund)

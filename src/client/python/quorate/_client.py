@@ -7,7 +7,7 @@ from datetime import date
 from decimal import Decimal
 from typing import TYPE_CHECKING, AsyncContextManager, AsyncGenerator, Callable, Iterable, Literal, Mapping, Sequence
 
-from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, amount_field, check_amounts, is_doubtful
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Spendable, Split, amount_field, check_amounts, is_doubtful
 from ._call import Caller, Json, Level, Source, keyed, present, segment, watch_since
 from ._end_mark import headers_of
 from ._errors import Error, Refused, Unknown
@@ -199,27 +199,38 @@ class AsyncClient:
         return await self._freeze(id, "none", idempotency_key)
 
     async def transfer(
-        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available | Owed, *, fee: Fee | None = None,
-        splits: Sequence[Split] = (), force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
+        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available | Spendable | Owed, *,
+        fee: Fee | None = None, splits: Sequence[Split] = (), force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transfer:
         """Posts a transfer, or finds the existing one with the same fields. `get_transaction` also shows its fee and splits."""
         posting = Posting(debit_account, credit_account, amount, code=code, fee=fee, splits=splits, force=force)
         return (await self._step(id, posting, metadata))[0]
 
     async def hold(
-        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available | Owed, *,
+        self, id: str, debit_account: str, credit_account: str, amount: Amount | MinorUnits | Available | Spendable | Owed, *,
         expires_in: Duration | None = None, force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transfer:
         """Reserves an amount. With `expires_in`, the hold ends by itself after that time."""
         posting = Posting(debit_account, credit_account, amount, "hold", expires_in=expires_in, code=code, force=force)
         return (await self._step(id, posting, metadata))[0]
 
+    async def adjust(
+        self, id: str, of: str, *, change: Amount | MinorUnits | None = None, amount: Amount | MinorUnits | None = None,
+        expires_in: Duration | None = None, force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
+    ) -> Transfer:
+        """Changes the hold `of` by a signed `change` such as "-30.00", or to `amount`. At zero, it ends. `expires_in` replaces its end."""
+        posting = Posting(amount=amount, kind="adjust", of=of, expires_in=expires_in, code=code, force=force, change=change)
+        return (await self._step(id, posting, metadata))[0]
+
     async def capture(
-        self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep: bool = False, fee: Fee | None = None,
+        self, id: str, of: str, *, amount: Amount | MinorUnits | None = None, keep: bool = False, excess: bool = False, fee: Fee | None = None,
         splits: Sequence[Split] = (), force: bool = False, code: int | None = None, metadata: Mapping[str, str] = {},
     ) -> Transaction:
-        """Moves held money, by default all of it. The rest is released, unless `keep` is set. Each hold gets `fee` and `splits`."""
-        posting = Posting(amount=amount, kind="capture", of=of, keep=keep or None, code=code, fee=fee, splits=splits, force=force)
+        """Moves held money, by default all of it. The rest is released, unless `keep` is set. Each hold gets `fee` and `splits`.
+
+        With `excess`, `amount` can be more than the hold has, also after its end. The rest moves by the rules of an ordinary transfer.
+        """
+        posting = Posting(amount=amount, kind="capture", of=of, keep=keep or None, code=code, fee=fee, splits=splits, force=force, excess=excess)
         return await self._step(id, posting, metadata)
 
     async def void(self, id: str, of: str, *, code: int | None = None, metadata: Mapping[str, str] = {}) -> Transaction:
@@ -297,7 +308,7 @@ class AsyncClient:
     async def transfers(
         self, account: str | None = None, *, limit: int | None = None, **options: Unpack[TransferFilter],
     ) -> AsyncGenerator[Transfer, None]:
-        """Lists the transfers that moved money. `kind`, `status` and `metadata` also find holds and voids."""
+        """Lists the transfers that moved money. `kind`, `status` and `metadata` also find holds, adjustments and voids."""
         async for page in self._caller.pages(transfer_list(account, options), limit):
             for row in page["data"]:
                 yield await self._transfer(row)
@@ -312,7 +323,7 @@ class AsyncClient:
     async def transactions(
         self, account: str | None = None, *, limit: int | None = None, **options: Unpack[TransactionFilter],
     ) -> AsyncGenerator[Transaction, None]:
-        """Lists each transaction or single transfer of which a posting matches, also holds, voids and refusals."""
+        """Lists each transaction or single transfer of which a posting matches, also holds, adjustments, voids and refusals."""
         async for page in self._caller.pages(transaction_list(account, options), limit):
             for row in page["data"]:
                 yield await self._transaction(row)
@@ -325,7 +336,7 @@ class AsyncClient:
         return to_page(page, [await self._transaction(row) for row in page["data"]])
 
     async def steps(self, id: str) -> AsyncGenerator[Transfer, None]:
-        """Lists the whole payment to which a transfer belongs, the oldest step first: hold, captures, fees, void and refunds."""
+        """Lists the whole payment to which a transfer belongs, the oldest step first: hold, adjustments, captures, fees, void and refunds."""
         async for page in self._caller.pages(Source(f"/v1/transfers/{segment(id)}/steps")):
             for row in page["data"]:
                 yield await self._transfer(row)
@@ -592,7 +603,7 @@ class AsyncClient:
         whole = None if part.isdigit() else await self._find(f"/v1/transactions/{segment(id)}", "transfer_not_found", query)
         if whole is None:
             return [await self._read(f"/v1/transfers/{segment(f'{id}/{part}' if part.isdigit() else id)}", query)]
-        postings = [row for row in whole["postings"] if row.get("kind") != "void"]
+        postings = [row for row in whole["postings"] if row.get("kind") not in ("void", "adjust")]
         return [row for row in postings if row.get("name") == part] or postings
 
     async def _write(self, method: str, path: str, id: str, body: Json, headers: Mapping[str, str] = {}) -> Transaction:

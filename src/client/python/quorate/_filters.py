@@ -52,14 +52,14 @@ class AccountFilter(Moment, total=False):
 
 
 class TransactionFilter(TurnoverFilter, total=False):
-    """The conditions that a posting meets. A capture, void or refund counts as if it had the `metadata` of its earlier transfer."""
+    """The conditions that a posting meets. A later step, such as a capture, counts as if it had the `metadata` of its earlier transfer."""
 
     ledger: str | None
     #: The beginning of the id of one of the two accounts.
     prefix: str | None
     metadata: Mapping[str, str] | None
-    kind: Literal["transfer", "hold", "capture", "void", "refund"] | None
-    status: Literal["posted", "refused", "held", "captured", "voided", "expired"] | None
+    kind: Literal["transfer", "hold", "adjust", "capture", "void", "refund"] | None
+    status: Literal["posted", "refused", "held", "captured", "voided", "expired", "adjusted"] | None
     side: Literal["debit", "credit"] | None
     #: The name of the token that has posted it.
     author: str | None

@@ -8,7 +8,7 @@ from typing import Any, Literal
 from ._amounts import to_decimal
 from ._call import Json, Source, segment
 
-AMOUNTS = ("amount", "remaining", "credit_limit")
+AMOUNTS = ("amount", "change", "remaining", "credit_limit")
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from datetime import timedelta
 from decimal import Decimal
 from typing import Any, Generic, Literal, Mapping, Sequence, TypeVar
 
-from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Split, to_decimal, to_optional_decimal
+from ._amounts import Amount, Available, BankFee, Fee, MinorUnits, Owed, Spendable, Split, to_decimal, to_optional_decimal
 from ._call import Json
 from ._history import Fact
 from ._times import Duration, to_timedelta
@@ -25,8 +25,8 @@ class Posting:
 
     debit_account: str | None = None
     credit_account: str | None = None
-    amount: Amount | MinorUnits | Available | Owed | None = None
-    kind: Literal["hold", "capture", "void", "refund"] | None = None
+    amount: Amount | MinorUnits | Available | Spendable | Owed | None = None
+    kind: Literal["hold", "adjust", "capture", "void", "refund"] | None = None
     of: str | None = None
     keep: bool | None = None
     expires_in: Duration | None = None
@@ -42,13 +42,17 @@ class Posting:
     keep_fee: bool = False
     #: Required if `of` is a refund. True takes it back, so that its payment is refundable again. With False, the payer pays anew.
     reversal: bool | None = None
-    #: A transaction skips this posting if its amount is `Available` or `Owed`, and there is nothing to take.
+    #: A transaction skips this posting if its amount is `Available`, `Spendable` or `Owed`, and there is nothing to take.
     optional: bool = False
     #: True makes a refund a chargeback. False says that a forced refund is none, or that a reversal withdraws a wrong one.
     chargeback: bool | None = None
     bank_fee: BankFee | None = None
     #: Makes the refund of a chargeback the win of its dispute.
     dispute: Literal["won"] | None = None
+    #: The signed difference by which an adjustment changes its hold. Its `amount` would be the new remainder instead.
+    change: Amount | MinorUnits | None = None
+    #: A capture can take more than its hold has, also after its end.
+    excess: bool = False
 
 
 @dataclass(frozen=True)
@@ -87,7 +91,7 @@ class BatchResult:
     code: str | None
     detail: str | None
     posting: int | None
-    #: The amount that moved if the row asked for all that is available or owed.
+    #: The amount that moved if the row asked for all that is available, spendable or owed.
     minor_units: int | None
     skipped: Sequence[SkippedPosting] = field(default=(), compare=False)
 
@@ -199,15 +203,16 @@ class Account:
 
 @dataclass(frozen=True)
 class Transfer:
-    """A transfer, hold, capture, void or refund. `created` is true if this answer made it, and false if it existed."""
+    """A transfer, hold, adjustment, capture, void or refund. `created` is true if this answer made it, and false if it existed."""
 
     id: str
-    kind: Literal["transfer", "hold", "capture", "void", "refund"]
-    status: Literal["posted", "refused", "held", "captured", "voided", "expired"]
+    kind: Literal["transfer", "hold", "adjust", "capture", "void", "refund"]
+    status: Literal["posted", "refused", "held", "captured", "voided", "expired", "adjusted"]
     debit_account: str
     credit_account: str
+    #: A hold keeps its first amount. An adjustment has the size of its `change`, or the remainder that it has requested.
     amount: Decimal
-    #: What a hold still reserves.
+    #: What a hold still reserves. After a raise, it can exceed `amount`.
     remaining: Decimal | None
     of: str | None
     code: int
@@ -240,6 +245,13 @@ class Transfer:
     reversal: bool = field(default=False, compare=False)
     #: Set in a read of a chargeback.
     dispute: Literal["open", "won", "lost"] | None = field(default=None, compare=False)
+    #: The signed difference that an adjustment has requested, unless it has named an amount.
+    change: Decimal | None = field(default=None, compare=False)
+    #: What the hold reserved before and after an adjustment. None after a refusal, and if the period file is missing.
+    held_before: Decimal | None = field(default=None, compare=False)
+    held_after: Decimal | None = field(default=None, compare=False)
+    #: True for a capture that was allowed to exceed its hold.
+    excess: bool = field(default=False, compare=False)
 
 
 class Transaction(list[Transfer]):
@@ -449,6 +461,8 @@ def to_transfer(row: Json, unit: Unit, created: bool) -> Transfer:
         "ledger": find("ledger"), "asset": unit.asset, "refusal": find("refusal"), "name": find("name"), "role": find("role"),
         "part_of": find("part_of"), "of_id": find("of_id"),
         "forced": find("forced", False), "date": find("date"), "reversal": find("reversal", False), "dispute": find("dispute"),
+        "change": to_optional_decimal(find("change"), scale), "held_before": to_optional_decimal(find("held_before"), scale),
+        "held_after": to_optional_decimal(find("held_after"), scale), "excess": find("excess", False),
     })
     return transfer
 

@@ -16,6 +16,14 @@ export class Available {
   constructor(readonly maxAmount: Amount | MinorUnits | Owed | undefined) {}
 }
 
+/** See `spendable`. */
+export class Spendable {
+  /** Keeps the compiler from taking an `Available` for this class. */
+  readonly isSpendable = true;
+
+  constructor(readonly maxAmount: Amount | MinorUnits | Owed | undefined) {}
+}
+
 /** See `owed`. */
 export class Owed {
   /** Keeps the compiler from taking an `Available` for this class. */
@@ -46,10 +54,10 @@ export interface Split extends Omit<Fee, "remainder"> {
   name?: string;
 }
 
-/** An amount in the smallest unit of the asset: `minorUnits(1250)` is 12.50 USD. */
+/** An amount in the smallest unit of the asset: `minorUnits(1250)` is 12.50 USD. Only the `change` of a hold can be negative. */
 export function minorUnits(count: bigint | number): MinorUnits {
-  if ((typeof count !== "bigint" && !Number.isSafeInteger(count)) || count < 0) {
-    throw new TypeError(`minor units must be a whole number without a sign, and a bigint from 2^53 on, not the ${typeof count} ${count}`);
+  if (typeof count !== "bigint" && !Number.isSafeInteger(count)) {
+    throw new TypeError(`minor units must be a whole number, and a bigint from 2^53 on, not the ${typeof count} ${count}`);
   }
   return new MinorUnits(BigInt(count));
 }
@@ -59,14 +67,21 @@ export function available(maxAmount?: Amount | MinorUnits | Owed): Available {
   return new Available(maxAmount);
 }
 
+/** What is `available`, plus the credit limit of the debit account, but at most `maxAmount`, which can be `owed()`. */
+export function spendable(maxAmount?: Amount | MinorUnits | Owed): Spendable {
+  return new Spendable(maxAmount);
+}
+
 /** All that the credit account owes: its debits, less its credits and the money that is held for it, but at most `maxAmount`. */
 export function owed(maxAmount?: Amount | MinorUnits): Owed {
   return new Owed(maxAmount);
 }
 
+const DECIMAL = /^(\d+)(?:\.(\d+))?$/;
+
 /** Checks the form of an amount, and returns its digits before and after the point. */
 function digitsOf(amount: Amount): { whole: string; fraction: string } {
-  const parts = typeof amount === "string" && /^(\d+)(?:\.(\d+))?$/.exec(amount);
+  const parts = typeof amount === "string" && DECIMAL.exec(amount);
   if (!parts) {
     throw new TypeError(`an amount must be a string such as "12.50" or minorUnits(1250), without a sign, not the ${typeof amount} ${amount}`);
   }
@@ -82,12 +97,25 @@ export function amountText(amount: Amount | MinorUnits | undefined): string | un
 
 /** Writes minor units for a field such as `amount_minor`. */
 export function minorText(amount: Amount | MinorUnits | undefined): string | undefined {
-  return amount instanceof MinorUnits ? amount.count.toString() : undefined;
+  if (!(amount instanceof MinorUnits)) return undefined;
+  if (amount.count < 0) throw new TypeError(`minor units must be a whole number without a sign, not ${amount.count}`);
+  return amount.count.toString();
 }
 
-const WHOLE = /^0*[1-9]\d*$/;
+const SIGN = /^[+-]/;
+
+/** Writes the only amount that can have a sign. */
+export function changeField(change: Amount | MinorUnits): { change: string } | { change_minor: string } {
+  if (change instanceof MinorUnits) return { change_minor: change.count.toString() };
+  if (typeof change !== "string" || !DECIMAL.test(change.replace(SIGN, ""))) {
+    throw new TypeError(`a change must be a string such as "-12.50" or minorUnits(-1250), not the ${typeof change} ${change}`);
+  }
+  return { change: change.includes(".") ? change : `${change}.0` };
+}
+
+const WHOLE = /^[+-]?0*[1-9]\d*$/;
 /** In many countries, 1.500 is fifteen hundred. Without the last zero, it has too many places for a ledger that could mistake it. */
-const THOUSANDS = /^[1-9]\d*\.\d\d0$/;
+const THOUSANDS = /^[+-]?[1-9]\d*\.\d\d0$/;
 
 /** Tells whether the writer may have meant another amount, so that it must be checked before it is sent. */
 export function isDoubtful(amount: Amount | MinorUnits | undefined): boolean {
@@ -99,10 +127,13 @@ export function checkAmounts(amounts: (Amount | MinorUnits | undefined)[], scale
   for (const amount of amounts) {
     if (amount === undefined || amount instanceof MinorUnits) continue;
     if (WHOLE.test(amount) && scale !== 0) {
-      const advice = `write quorate.minorUnits(${amount}n) for minor units, or "${amount}.${"0".repeat(scale ?? 1)}" for the unit of the asset`;
+      const zeros = "0".repeat(scale ?? 1);
+      const advice = `write quorate.minorUnits(${BigInt(amount)}n) for minor units, or "${amount}.${zeros}" for the unit of the asset`;
       throw new TypeError(`the amount ${amount} needs a name or a decimal point: ${advice}`);
     }
-    if (scale !== undefined && (/[1-9]/.test(digitsOf(amount).fraction.slice(scale)) || (scale < 3 && THOUSANDS.test(amount)))) {
+    if (scale === undefined) continue;
+    const { fraction } = digitsOf(typeof amount === "string" ? amount.replace(SIGN, "") : amount);
+    if (/[1-9]/.test(fraction.slice(scale)) || (scale < 3 && THOUSANDS.test(amount))) {
       throw new TypeError(`the amount ${amount} has more than the ${scale} decimal places of its ledger`);
     }
   }

@@ -1,6 +1,8 @@
 // The requests of the client.
 
-import { type Amount, type Available, type MinorUnits, type Owed, amountText, checkAmounts, isDoubtful, minorText } from "./amounts.js";
+import {
+  type Amount, type Available, type MinorUnits, type Owed, type Spendable, amountText, checkAmounts, isDoubtful, minorText,
+} from "./amounts.js";
 import { type Caller, type Level, type Query, keyed, only, segment, sleep } from "./call.js";
 import { Refused, Unknown } from "./errors.js";
 import type { AccountFilter, Moment, StatementFilter, TransactionFilter, TransferFilter, TurnoverFilter } from "./filters.js";
@@ -205,7 +207,7 @@ export class Client {
     id: string,
     debitAccount: string,
     creditAccount: string,
-    amount: Amount | MinorUnits | Available | Owed,
+    amount: Amount | MinorUnits | Available | Spendable | Owed,
     options: Described & Pick<NewPosting, "fee" | "splits" | "force" | "code"> = {},
   ): Promise<Transfer> {
     return (await this.#step(id, options, { debitAccount, creditAccount, amount }))[0]!;
@@ -216,14 +218,22 @@ export class Client {
     id: string,
     debitAccount: string,
     creditAccount: string,
-    amount: Amount | MinorUnits | Available | Owed,
+    amount: Amount | MinorUnits | Available | Spendable | Owed,
     options: Described & Pick<NewPosting, "expiresIn" | "force" | "code"> = {},
   ): Promise<Transfer> {
     return (await this.#step(id, options, { kind: "hold", debitAccount, creditAccount, amount }))[0]!;
   }
 
-  /** Moves held money, by default all of it. The rest is released, unless `keep` is set. Each hold gets `fee` and `splits`. */
-  capture(id: string, of: string, options: Step & Pick<NewPosting, "keep" | "fee" | "splits" | "force"> = {}): Promise<Transaction> {
+  /** Changes the hold `of` by a signed `change` such as "-30.00", or to `amount`. At zero, it ends. `expiresIn` replaces its end. */
+  async adjust(id: string, of: string, options: Step & Pick<NewPosting, "change" | "expiresIn" | "force">): Promise<Transfer> {
+    return (await this.#step(id, options, { kind: "adjust", of }))[0]!;
+  }
+
+  /**
+   * Moves held money, by default all of it. The rest is released, unless `keep` is set. Each hold gets `fee` and `splits`.
+   * With `excess`, `amount` can be more than the hold has, also after its end. The rest moves by the rules of an ordinary transfer.
+   */
+  capture(id: string, of: string, options: Step & Pick<NewPosting, "keep" | "excess" | "fee" | "splits" | "force"> = {}): Promise<Transaction> {
     return this.#step(id, options, { kind: "capture", of });
   }
 
@@ -310,7 +320,7 @@ export class Client {
     return data && this.#transaction(data);
   }
 
-  /** Lists the transfers that moved money. `kind`, `status` and `metadata` also find holds and voids. */
+  /** Lists the transfers that moved money. `kind`, `status` and `metadata` also find holds, adjustments and voids. */
   transfers(filter: TransferFilter & Limited): AsyncGenerator<Transfer, void>;
   transfers(account: string, filter?: Omit<TransferFilter, "account"> & Limited): AsyncGenerator<Transfer, void>;
   async *transfers(first: string | (TransferFilter & Limited), second?: TransferFilter & Limited): AsyncGenerator<Transfer, void> {
@@ -324,7 +334,7 @@ export class Client {
     return toPage(page, await this.#transfers(page.data));
   }
 
-  /** Lists each transaction or single transfer of which a posting matches, also holds, voids and refusals. */
+  /** Lists each transaction or single transfer of which a posting matches, also holds, adjustments, voids and refusals. */
   transactions(filter?: TransactionFilter & Limited): AsyncGenerator<Transaction, void>;
   transactions(account: string, filter?: Omit<TransactionFilter, "account"> & Limited): AsyncGenerator<Transaction, void>;
   async *transactions(
@@ -343,7 +353,7 @@ export class Client {
     return toPage(page, transactions);
   }
 
-  /** Lists the whole payment to which a transfer belongs, the oldest step first: hold, captures, fees, void and refunds. */
+  /** Lists the whole payment to which a transfer belongs, the oldest step first: hold, adjustments, captures, fees, void and refunds. */
   async *steps(id: string): AsyncGenerator<Transfer, void> {
     for await (const row of this.#caller.rows({ path: `/v1/transfers/${segment(id)}/steps` })) yield this.#transfer(row);
   }
@@ -649,7 +659,7 @@ export class Client {
     const isNumbered = /^\d+(\.all)?$/.test(part);
     const whole = isNumbered ? null : await this.#find(`/v1/transactions/${segment(id)}`, "transfer_not_found", query);
     if (!whole) return [await this.#read(`/v1/transfers/${segment(isNumbered ? of.replace(/\.all$/, "") : id)}`, query)];
-    const postings: Json[] = whole.postings.filter(({ kind }: Json) => kind !== "void");
+    const postings: Json[] = whole.postings.filter(({ kind }: Json) => kind !== "void" && kind !== "adjust");
     const named = postings.filter(({ name }) => name === part);
     return named.length > 0 ? named : postings;
   }

@@ -49,7 +49,7 @@ export interface TransactionFilter extends TurnoverFilter {
   ledger?: string;
   /** The beginning of the id of one of the two accounts. */
   prefix?: string;
-  /** A capture, void or refund counts as if it had the metadata of its earlier transfer. */
+  /** A later step, such as a capture, counts as if it had the metadata of its earlier transfer. */
   metadata?: Metadata;
   kind?: Transfer["kind"];
   status?: Transfer["status"];

@@ -16,15 +16,17 @@ export interface FieldValues {
   creditLimit?: Amount;
   closed?: boolean;
   frozen?: "debits" | "credits" | "both" | "none";
-  kind?: "transfer" | "hold" | "capture" | "void" | "refund";
-  status?: "posted" | "held" | "captured" | "voided" | "expired";
+  kind?: "transfer" | "hold" | "adjust" | "capture" | "void" | "refund";
+  status?: "posted" | "held" | "captured" | "voided" | "expired" | "adjusted";
   debitAccount?: string;
   creditAccount?: string;
   amount?: Amount;
+  change?: Amount;
   remaining?: Amount;
   expiresAt?: string;
   of?: string;
   keep?: boolean;
+  excess?: boolean;
   linked?: boolean;
   name?: string;
   role?: "fee" | "split";
@@ -65,7 +67,7 @@ export interface HistoryOptions {
   limit?: number;
 }
 
-const AMOUNTS = ["amount", "remaining", "credit_limit"];
+const AMOUNTS = ["amount", "change", "remaining", "credit_limit"];
 
 export function historyList(resource: string, id: string, { newestFirst, ...rest }: Omit<HistoryOptions, "limit">): Source {
   only(rest);

@@ -6,7 +6,8 @@ import { fixedToken } from "./token.js";
 import { type Reply, type Transport, concatenate } from "./transport.js";
 
 export {
-  type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Split, available, minorUnits, owed,
+  type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Spendable, type Split,
+  available, minorUnits, owed, spendable,
 } from "./amounts.js";
 export type { Level, Options } from "./call.js";
 export type { Client } from "./client.js";

@@ -1,7 +1,8 @@
 // The values that the client takes and returns. Times are strings in the format of RFC 3339.
 
 import {
-  type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Split, placesOf, toDecimal, toOptionalDecimal,
+  type Amount, type Available, type BankFee, type Fee, type MinorUnits, type Owed, type Spendable, type Split,
+  placesOf, toDecimal, toOptionalDecimal,
 } from "./amounts.js";
 import type { Fact } from "./history.js";
 import type { Json } from "./json.js";
@@ -17,10 +18,14 @@ export type Side = "debit" | "credit";
 export interface NewPosting {
   debitAccount?: string;
   creditAccount?: string;
-  amount?: Amount | MinorUnits | Available | Owed;
-  kind?: "hold" | "capture" | "void" | "refund";
+  amount?: Amount | MinorUnits | Available | Spendable | Owed;
+  kind?: "hold" | "adjust" | "capture" | "void" | "refund";
   of?: string;
+  /** The signed difference by which an adjustment changes its hold. Its `amount` would be the new remainder instead. */
+  change?: Amount | MinorUnits;
   keep?: boolean;
+  /** A capture can take more than its hold has, also after its end. */
+  excess?: boolean;
   expiresIn?: Duration;
   /** Without a code, a capture, void or refund has that of its earlier transfer, part by part. */
   code?: number;
@@ -34,7 +39,7 @@ export interface NewPosting {
   keepFee?: boolean;
   /** Required if `of` is a refund. True takes it back, so that its payment is refundable again. With false, the payer pays anew. */
   reversal?: boolean;
-  /** A transaction skips this posting if its amount is `available` or `owed`, and there is nothing to take. */
+  /** A transaction skips this posting if its amount is `available`, `spendable` or `owed`, and there is nothing to take. */
   optional?: boolean;
   /** True makes a refund a chargeback. False says that a forced refund is none, or that a reversal withdraws a wrong one. */
   chargeback?: boolean;
@@ -77,7 +82,7 @@ export interface BatchResult {
   code: string | null;
   detail: string | null;
   posting: number | null;
-  /** The amount that moved if the row asked for all that is available or owed. */
+  /** The amount that moved if the row asked for all that is available, spendable or owed. */
   minorUnits: string | null;
   /** Absent if no posting was left out. */
   skipped?: SkippedPosting[];
@@ -169,15 +174,16 @@ export interface Account {
   readonly index?: string;
 }
 
-/** A transfer, hold, capture, void or refund. `created` is true if this answer made it, and false if it existed. */
+/** A transfer, hold, adjustment, capture, void or refund. `created` is true if this answer made it, and false if it existed. */
 export interface Transfer {
   id: string;
-  kind: "transfer" | "hold" | "capture" | "void" | "refund";
-  status: "posted" | "refused" | "held" | "captured" | "voided" | "expired";
+  kind: "transfer" | "hold" | "adjust" | "capture" | "void" | "refund";
+  status: "posted" | "refused" | "held" | "captured" | "voided" | "expired" | "adjusted";
   debitAccount: string;
   creditAccount: string;
+  /** A hold keeps its first amount. An adjustment has the size of its `change`, or the remainder that it has requested. */
   amount: Amount;
-  /** What a hold still reserves. */
+  /** What a hold still reserves. After a raise, it can exceed `amount`. */
   remaining: Amount | null;
   of: string | null;
   code: number;
@@ -212,6 +218,13 @@ export interface Transfer {
   reversal?: boolean;
   /** Set in a read of a chargeback. */
   dispute?: "open" | "won" | "lost" | null;
+  /** The signed difference that an adjustment has requested, unless it has named an amount. */
+  change?: Amount | null;
+  /** What the hold reserved before and after an adjustment. Null after a refusal, and if the period file is missing. */
+  heldBefore?: Amount | null;
+  heldAfter?: Amount | null;
+  /** True for a capture that was allowed to exceed its hold. */
+  excess?: boolean;
 }
 
 /** An array of postings, with `id` and `created` as a single transfer has them. */
@@ -402,6 +415,10 @@ export function toTransfer(row: Json, { asset, scale }: Unit, created: boolean):
     date: row.date ?? null,
     reversal: row.reversal ?? false,
     dispute: row.dispute ?? null,
+    change: toOptionalDecimal(row.change, scale),
+    heldBefore: toOptionalDecimal(row.held_before, scale),
+    heldAfter: toOptionalDecimal(row.held_after, scale),
+    excess: row.excess ?? false,
   };
 }
 
