@@ -1,10 +1,9 @@
 //! The holds that the steps of a request name.
 
-use quorate_machine::Position;
 use quorate_machine::hold_state::{Hold, HoldStatus};
 use quorate_machine::notes::ByPosition;
+use quorate_machine::{Position, Record, TransferRecord};
 
-use crate::state::archive::rows::Found;
 use crate::state::core::Core;
 use crate::state::db::Table;
 use crate::state::db::hold_rows::read_holds;
@@ -25,9 +24,27 @@ pub struct SimpleHold {
     pub code: u32,
 }
 
+/// The fields of a hold that its page can lack.
+#[derive(Clone, Copy, Default)]
+struct Placed {
+    amount: u128,
+    code: u32,
+    is_linked: bool,
+}
+
+impl Placed {
+    fn of(hold: &TransferRecord<'_>) -> Placed {
+        Placed {
+            amount: hold.amount,
+            code: hold.code,
+            is_linked: hold.linked,
+        }
+    }
+}
+
 impl View {
     /// Returns for each of `ids` its hold, if that is simple and a page or the memory still has its
-    /// accounts and its amount. The fields never change, so the result belongs to no log index.
+    /// accounts. The fields never change, so the result belongs to no log index.
     pub fn simple_holds(&self, ids: &[&str]) -> Result<Vec<Option<SimpleHold>>, ReadFault> {
         let core = &self.core;
         let positions = core.transfer_positions(ids)?;
@@ -52,19 +69,21 @@ impl View {
                 HoldStatus::Whole {
                     is_linked: false,
                     ..
-                }
+                } | HoldStatus::Adjusted
             )
         });
         holds.sort_by_key(|hold| hold.at);
-        let codes = core.codes_of(&holds)?;
+        let placed = core.as_placed(&holds)?;
         let found = Vec::from_iter(holds.iter().map(|hold| hold.at));
         let notes = core.rows_at(&found, |at| ByPosition::Notes.key(at))?;
         let simple = |at: Option<Position>| {
             let place = at.and_then(|at| found.binary_search(&at).ok());
-            let Some(place) = place.filter(|place| notes[*place].is_none()) else {
+            let Some(place) =
+                place.filter(|place| notes[*place].is_none() && !placed[*place].is_linked)
+            else {
                 return Ok(None);
             };
-            let (hold, code) = (&holds[place], codes[place]);
+            let (hold, Placed { amount, code, .. }) = (&holds[place], placed[place]);
             let [debit, credit] = hold.accounts;
             Ok(Some(SimpleHold {
                 position: hold.at,
@@ -72,7 +91,7 @@ impl View {
                     core.fixed(debit)?.id.clone(),
                     core.fixed(credit)?.id.clone(),
                 ],
-                amount: hold.amount,
+                amount,
                 code,
             }))
         };
@@ -81,29 +100,44 @@ impl View {
 }
 
 impl Core {
-    /// Returns the code of each of the sorted `holds`. The pages of cluster version 5 lack it, so the records of those holds are read.
-    fn codes_of(&self, holds: &[Hold]) -> Result<Vec<u32>, ReadFault> {
-        let (mut codes, mut places, floor) = (vec![0; holds.len()], Vec::new(), self.floor());
+    /// Returns each of the sorted `holds` as it was placed. An adjusted hold, or one in a page of cluster version 5, needs its record.
+    fn as_placed(&self, holds: &[Hold]) -> Result<Vec<Placed>, ReadFault> {
+        let (mut placed, mut places, floor) = (
+            vec![Placed::default(); holds.len()],
+            Vec::new(),
+            self.floor(),
+        );
         let mut stubs = StubReader::default();
+        let of_record = |at: Position, record: Record<'_>| {
+            self.db
+                .intact(Table::Journal, at, record.transfer().map(Placed::of))
+        };
         for (place, hold) in holds.iter().enumerate() {
             match hold.status {
                 HoldStatus::Whole {
-                    code: Some(code), ..
-                } => codes[place] = code,
+                    code: Some(code),
+                    is_linked,
+                } => {
+                    placed[place] = Placed {
+                        amount: hold.amount,
+                        code,
+                        is_linked,
+                    }
+                }
                 // A step must not depend on a period file.
-                _ if hold.at.index <= floor => codes[place] = stubs.read(self, hold.at)?.code,
+                _ if hold.at.index <= floor => {
+                    placed[place] = of_record(hold.at, stubs.read(self, hold.at)?.as_record())?
+                }
                 _ => places.push(place),
             }
         }
         let positions = Vec::from_iter(places.iter().map(|place| holds[*place].at));
         let mut places = places.into_iter();
         self.records(&positions, &mut |at, _, found| {
-            codes[places.next().expect("each position has one record")] = match found {
-                Found::Whole(record) => self.db.intact(Table::Journal, at, record.transfer())?.code,
-                Found::Archived(past, _) => past.code,
-            };
+            placed[places.next().expect("each position has one record")] =
+                of_record(at, found.record())?;
             Ok(())
         })?;
-        Ok(codes)
+        Ok(placed)
     }
 }
