@@ -6,6 +6,7 @@
 )]
 
 mod addressees;
+mod adjustments;
 mod amounts;
 mod audit;
 mod authors;
@@ -35,6 +36,7 @@ mod freshness;
 mod full;
 mod headers;
 mod history;
+mod hold_laws;
 mod holds;
 mod idempotency;
 mod joined;

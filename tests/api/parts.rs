@@ -302,7 +302,7 @@ fn a_chargeback_needs_its_scope_and_later_payments_cover_the_debt() {
 }
 
 #[test]
-fn a_freeze_stops_one_side_and_leaves_the_id_free() {
+fn a_freeze_stops_one_side_and_leaves_the_id_of_a_transfer_free() {
     run(async {
         let mut market = Market::open().await;
         market.post("cart", &cart()).await;
@@ -346,7 +346,13 @@ fn a_freeze_stops_one_side_and_leaves_the_id_free() {
             .await;
         assert_eq!(freeze(&market, "credits").await.status, 200);
         for (number, posting) in blocked.chunks(1).enumerate() {
-            assert_eq!(market.send(&format!("t{number}"), posting).await, "created");
+            let mut result = market.send(&format!("t{number}"), posting).await;
+            // Only the refusals of the hold and of the capture are final.
+            if matches!(number, 1 | 2) {
+                assert_eq!(result, "account_frozen");
+                result = market.send(&format!("new{number}"), posting).await;
+            }
+            assert_eq!(result, "created");
         }
         assert_eq!(
             market.send("gift", &[pay("bob", "ann", "1")]).await,

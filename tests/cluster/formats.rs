@@ -8,6 +8,7 @@
 //! `QUORATE_FORMATS` and its program in `QUORATE_BIN`. A folder is never written again: that would only
 //! prove that a version can read its own files.
 
+mod adjustments;
 mod basics;
 mod disputes;
 mod encrypted;
@@ -140,6 +141,10 @@ fn check_lists_by_class(cluster: &Cluster) {
 fn check(fixture: &Fixture) {
     let expected = fixture.expected();
     check_directory(fixture, &expected);
+    // Holds came with cluster version 3.
+    if fixture.cluster_version >= 3 {
+        adjustments::check(fixture);
+    }
     check_backup(&fixture.saved(), &expected["backup"], &expected);
     if fixture.cluster_version >= 4 {
         check_backup(&fixture.target(), &expected["target"], &expected);
