@@ -133,6 +133,8 @@ area_steps() {
     'tests/postgres/closed-month.sh'
   program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
     'tests/undo/undo.sh'
+  program_step cards 2 '' "the card processor of the guide equals independent books over 50,000 messages, while the leader is killed" \
+    'tests/cards/cards.sh'
   program_step guides 1 '' "the examples of the other guides print what the manual shows" \
     'tests/install/manual.sh guides'
   step site 1 setup "the site of the manual is built with all pages and working links" \
@@ -304,8 +306,9 @@ area 'load generators' 'generator etcd-clients' 'benches/compare'
 area 'pages with recipes' 'recipes' 'docs/clients.md docs/changes.md docs/backups.md docs/undo.md docs/bookkeeping.md docs/reference/clients.md
   docs/reference/changes.md'
 area 'old books' 'moving' 'docs/from-postgresql.md tests/postgres/moving.* tests/postgres/server.py tests/install/manual.sh'
+area cards 'cards' 'docs/cards.md tests/cards src/machine src/http/ledger/posting src/client/python'
 area webhooks 'webhooks' 'docs/webhooks.md tests/clients/webhook.* src/client/python'
-area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
+area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/cards.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
   docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md
   docs/bookkeeping.md docs/changes.md docs/console.md docs/journals.md docs/sizing.md'
 area 'kit for tests' 'kit' 'docs/application-tests.md tests/install/kit.* src/cli/dev*

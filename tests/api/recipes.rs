@@ -20,11 +20,7 @@ const OWN: [&str; 7] = [
 const SHARED: [&str; 4] = ["driver", "fees", "platform", "bank"];
 
 /// The balances of [`OWN`] and of [`SHARED`] after each recipe.
-const BALANCES: [[&str; 2]; 9] = [
-    [
-        "-25.00 0.00 0.00 0.00 0.00 0.00 0.00",
-        "20.00 5.00 0.00 0.00",
-    ],
+const BALANCES: [[&str; 2]; 8] = [
     [
         "-15.00 0.00 0.00 0.00 0.00 0.00 0.00",
         "0.00 3.00 -8.00 20.00",
