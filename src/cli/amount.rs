@@ -64,6 +64,27 @@ impl Number {
     }
 }
 
+/// An amount with an optional sign.
+#[derive(Clone, Debug)]
+pub struct SignedNumber {
+    pub is_negative: bool,
+    pub size: Number,
+}
+
+impl FromStr for SignedNumber {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<SignedNumber, Self::Err> {
+        let size = text.strip_prefix(['+', '-']).unwrap_or(text).parse();
+        Ok(SignedNumber {
+            is_negative: text.starts_with('-'),
+            size: size.map_err(
+                |_| "the change must be a number with a decimal point, such as 12.50 or -12.50",
+            )?,
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -119,16 +119,19 @@ fn lines(fact: &Fact) -> Vec<Line> {
     lines
 }
 
-/// Returns the fields that `change` has set. Of a new object, these are the amount and its credit limit, dispute and metadata.
+/// Returns the fields that `change` has set. Of a new object, these are the amount or the change, and its excess, credit limit, dispute and metadata.
 pub fn differences(change: &ObjectChange, unknown: &[String]) -> Vec<Difference> {
     let texts = |values| texts(values, change.scale);
     let before = change.before.as_ref().map(texts).unwrap_or_default();
     let after = texts(&change.after);
     let is_shown = |field: &str| {
         let is_variable = ["credit_limit", "dispute"].contains(&field);
+        // Beside a change, the amount only repeats its size.
+        let is_amount = field == "amount" && change.after.change.is_none();
         change.before.is_some()
             || is_variable
-            || field == "amount"
+            || is_amount
+            || ["change", "excess"].contains(&field)
             || field.starts_with("metadata.")
     };
     let fields = BTreeSet::from_iter(before.keys().chain(after.keys()));
@@ -163,6 +166,12 @@ fn texts(values: &FieldValues, scale: u8) -> BTreeMap<String, String> {
     for (field, amount) in amounts {
         texts
             .extend(amount.map(|amount| (field.to_owned(), decimal::format(amount, scale).into())));
+    }
+    if let Some(change) = values.change {
+        // A plus would make a spreadsheet take the cell for a formula.
+        let sign = if change.is_negative { "-" } else { "" };
+        let text = format!("{sign}{}", decimal::format(change.size, scale));
+        texts.insert("change".to_owned(), text.into());
     }
     let plain = |(field, value): (String, Value)| match value {
         Value::String(text) => (field, text),

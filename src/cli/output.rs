@@ -165,6 +165,7 @@ impl From<Error> for Failure {
             Error::Rejection(rejection) => {
                 // If the transfer was already refused by an earlier request, the message of the node contains a remedy.
                 let is_repeated = RepeatedRefusal::deserialize(&rejection.problem.extra).is_ok();
+                let remedy = of_final(&rejection.problem).or(remedy);
                 let remedy = if is_repeated { None } else { remedy };
                 Failure::new(exit(&rejection.problem), message).with_remedy(remedy)
             }
@@ -340,6 +341,19 @@ fn told(result: Result, lost: &str) -> Result {
             let what = format!("{}\nthe output is incomplete: {lost}", failure.message);
             Err(Failure::new(failure.exit, what))
         }
+    }
+}
+
+/// Returns the remedy for the refusals that the cluster remembers only for some kinds of transfers.
+fn of_final(problem: &Problem) -> Option<&'static str> {
+    match &*problem.code {
+        "account_frozen" if problem.is_final => {
+            Some("this transfer id stays refused: after the freeze, use a new id")
+        }
+        "exceeds_remaining" if problem.is_final => {
+            Some("this transfer id stays refused: to try again, use a new id")
+        }
+        _ => None,
     }
 }
 

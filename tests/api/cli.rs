@@ -5,6 +5,7 @@ mod books;
 mod builds;
 mod disputes;
 mod guards;
+mod holds;
 mod messages;
 mod payments;
 mod pipes;

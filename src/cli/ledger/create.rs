@@ -79,9 +79,12 @@ struct Differing {
 /// Describes the fields that differ according to `problem`, each with its existing value and the
 /// value that was sent. The node chooses the names, so both objects are JSON values.
 fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&Unit>) -> String {
-    // A read does not show a fee, a maximum or the original credit limit as they were sent.
+    // A read does not show a fee, a maximum, an adjustment or the original credit limit as they were sent.
     if sent.is_null()
-        || ["available", "owed"].contains(&sent["amount"].as_str().unwrap_or_default())
+        || [sent, existing]
+            .iter()
+            .any(|object| object["kind"] == "adjust")
+        || ["available", "spendable", "owed"].contains(&sent["amount"].as_str().unwrap_or_default())
         || [sent, existing].iter().any(|object| {
             !object["credit_limit"].is_null() || !object["credit_limit_minor"].is_null()
         })

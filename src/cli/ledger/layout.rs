@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits, NormalSide};
-use quorate_client::api::transfers::{LAST_COLUMNS, SkippedPosting, TransactionBody, TransferBody};
+use quorate_client::api::transfers::{
+    Difference, LAST_COLUMNS, SkippedPosting, TransactionBody, TransferBody,
+};
 use quorate_machine::decimal;
 use quorate_machine::id::transaction_of;
 use quorate_machine::kinds::Kind;
@@ -182,6 +184,7 @@ impl ShownTransfer {
         };
         let kind = match (self.body.role.as_deref(), kind) {
             _ if is_fee_return(&self.body) => "fee return".to_owned(),
+            _ if self.body.excess => "capture with excess".to_owned(),
             (Some(role), Some(kind)) => format!("{role} {kind}"),
             (role, kind) => role.or(kind).unwrap_or("transfer").to_owned(),
         };
@@ -197,8 +200,49 @@ impl ShownTransfer {
         optional(refunded.map(|minor| self.text(minor)))
     }
 
-    fn amount(&self) -> String {
-        self.text(self.body.amount)
+    /// Returns the amount. That of an adjustment is its signed effect, or its request if it has had none that the node knows.
+    pub fn amount(&self) -> String {
+        let body = &self.body;
+        let effect = body.held_before.zip(body.held_after);
+        let effect = effect.map(|(before, after)| Difference {
+            is_negative: after < before,
+            size: after.abs_diff(before),
+        });
+        match effect.or(body.change) {
+            Some(difference) => self.signed(difference),
+            None if body.kind() == Kind::Adjust => format!("to {}", self.text(body.amount)),
+            None => self.text(body.amount),
+        }
+    }
+
+    fn signed(&self, Difference { is_negative, size }: Difference) -> String {
+        let sign = match size {
+            0 => "",
+            _ if is_negative => "-",
+            _ => "+",
+        };
+        format!("{sign}{}", self.text(size))
+    }
+
+    /// Returns the line for the amount as it was requested.
+    fn requested(&self) -> (&'static str, String) {
+        match self.body.change {
+            Some(change) => ("change", self.signed(change)),
+            None => ("amount", self.text(self.body.amount)),
+        }
+    }
+
+    fn held_before(&self) -> String {
+        optional(self.body.held_before.map(|minor| self.text(minor)))
+    }
+
+    fn held_after(&self) -> String {
+        optional(self.body.held_after.map(|minor| self.text(minor)))
+    }
+
+    /// Returns the end that an adjustment has given its hold.
+    fn new_end(&self) -> String {
+        optional((self.body.kind() == Kind::Adjust).then(|| self.expires()))
     }
 
     fn remaining(&self) -> String {
@@ -255,6 +299,8 @@ pub const STEPS: &[Column<ShownTransfer>] = &[
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),
     ("AMOUNT", ShownTransfer::amount),
+    ("THEN HELD", ShownTransfer::held_after),
+    ("NEW END", ShownTransfer::new_end),
     ("REFUNDED", ShownTransfer::refunded),
     ("STATUS", |row| row.body.status.to_string()),
     ("CREATED", |row| seconds(&row.body.created_at)),
@@ -269,7 +315,7 @@ pub const HOLDS: &[Column<ShownTransfer>] = &[
     ("DEBIT", |row| row.body.debit_account.clone()),
     ("CREDIT", |row| row.body.credit_account.clone()),
     ("HELD", ShownTransfer::remaining),
-    ("OF", ShownTransfer::amount),
+    ("AT FIRST", ShownTransfer::amount),
     ("EXPIRES", ShownTransfer::expires),
     ("CREATED", |row| seconds(&row.body.created_at)),
     AUTHOR,
@@ -287,10 +333,13 @@ pub fn transfer(shown: &ShownTransfer) -> String {
         ("name", optional(body.name.as_ref())),
         ("role", optional(body.role.as_ref())),
         ("forced", optional(body.forced.then_some(true))),
+        ("excess", optional(body.excess.then_some(true))),
         ("reversal", optional(body.reversal.then_some(true))),
         ("dispute", optional(body.dispute.as_ref())),
         ("part of", optional(body.part_of.as_ref())),
-        ("amount", shown.amount()),
+        shown.requested(),
+        ("held before", shown.held_before()),
+        ("held after", shown.held_after()),
         ("refunded", shown.refunded()),
         ("remaining", shown.remaining()),
         ("expires", shown.expires()),
@@ -317,8 +366,12 @@ pub fn new_transfer(shown: &ShownTransfer) -> String {
         ("name", optional(body.name.as_ref())),
         ("role", optional(body.role.as_ref())),
         ("forced", optional(body.forced.then_some(true))),
+        ("excess", optional(body.excess.then_some(true))),
         ("reversal", optional(body.reversal.then_some(true))),
-        ("amount", shown.amount()),
+        shown.requested(),
+        ("held before", shown.held_before()),
+        ("held after", shown.held_after()),
+        ("expires", shown.new_end()),
         ("debit", body.debit_account.clone()),
         ("credit", body.credit_account.clone()),
         ("skipped", skipped(&body.skipped)),

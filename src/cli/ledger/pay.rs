@@ -1,9 +1,9 @@
-//! The commands that post one payment: `quorate transfer send`, `hold`, `capture`, `void`,
+//! The commands that post one payment: `quorate transfer send`, `hold`, `adjust`, `capture`, `void`,
 //! `refund`, `chargeback` and `win-dispute`. `lose-dispute` is here too, although it moves no money.
 
 use std::time::Duration;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use quorate_client::api::transfers::{PostedBody, TransactionBody, TransferBody};
 use quorate_client::ledgers::path;
 use quorate_client::request::new_key;
@@ -19,7 +19,7 @@ use super::create::explained;
 use super::layout;
 use super::show::{print_transaction, print_transfer};
 use crate::cli::Global;
-use crate::cli::amount::Number;
+use crate::cli::amount::{Number, SignedNumber};
 use crate::cli::arguments::{check_once, checked_id, checked_reference, duration};
 use crate::cli::changes::pair;
 use crate::cli::format::decode;
@@ -50,8 +50,9 @@ Without --id, the command generates one and prints it.")]
         labels: Labels,
     },
     /// Reserve money, to capture or release it later.
-    #[command(after_help = "Example:
-  quorate transfer hold --id order-77 --debit users:alice --credit shops:bob --amount 100.00 --expires-in 7d")]
+    #[command(after_help = "Examples:
+  quorate transfer hold --id order-77 --debit users:alice --credit shops:bob --amount 100.00 --expires-in 7d
+  quorate transfer hold --debit users:alice --credit shops:bob --amount spendable --max-amount 600.00")]
     Hold {
         #[command(flatten)]
         between: Between,
@@ -63,9 +64,25 @@ Without --id, the command generates one and prints it.")]
         #[command(flatten)]
         labels: Labels,
     },
+    /// Raise or lower a hold, or move its end. No money moves.
+    #[command(after_help = "Examples:
+  quorate transfer adjust order-77 --id order-77-more --change 50.00 --expires-in 7d
+  quorate transfer adjust order-77 --id order-77-less --change -30.00
+  quorate transfer adjust order-77 --id order-77-total --amount 42.10
+
+A raise is refused as a new hold would be. A hold that reaches zero ends, and no hold opens again.")]
+    Adjust {
+        #[command(flatten)]
+        adjustment: AdjustOptions,
+        #[command(flatten)]
+        force: Force,
+        #[command(flatten)]
+        labels: Labels,
+    },
     /// Take money that is held. The rest is released.
     #[command(after_help = "Examples:
   quorate transfer capture order-77 --amount 60.00 --keep
+  quorate transfer capture order-77 --amount 120.00 --excess
   quorate transfer capture order-77 --fee 2.9% --fee-account fees")]
     Capture {
         #[command(flatten)]
@@ -73,6 +90,9 @@ Without --id, the command generates one and prints it.")]
         /// Keep holding the rest.
         #[arg(long)]
         keep: bool,
+        /// Let the amount exceed the hold, also after its end. The rest moves by the rules of an ordinary transfer.
+        #[arg(long)]
+        excess: bool,
         #[command(flatten)]
         parts: PartOptions,
         #[command(flatten)]
@@ -157,6 +177,27 @@ The token needs the scope ledger:force. Repeating the command is harmless.")]
     },
 }
 
+/// A hold, and what changes in it.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("changes").args(["change", "amount", "minor_units", "expires_in"]).required(true).multiple(true)))]
+pub struct AdjustOptions {
+    /// Id of the hold, or of a posting such as cart/books.
+    #[arg(value_name = "HOLD", value_parser = checked_reference)]
+    of: String,
+    /// The difference, such as 50.00 or -30.00.
+    #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true, conflicts_with_all = ["amount", "minor_units"])]
+    change: Option<SignedNumber>,
+    /// The amount that is held from now on, such as 42.10.
+    #[arg(long, allow_negative_numbers = true)]
+    amount: Option<Number>,
+    /// The amount that is held from now on in minor units, such as cents.
+    #[arg(long, value_name = "N", conflicts_with = "amount")]
+    minor_units: Option<u128>,
+    /// Time from now after which the hold ends by itself, such as 30m, 12h or 7d [default: the end stays].
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    expires_in: Option<Duration>,
+}
+
 /// The fee of the bank for a chargeback.
 #[derive(Debug, Args)]
 pub struct BankFeeOptions {
@@ -194,13 +235,14 @@ pub struct Between {
     /// Id of the account to credit.
     #[arg(long, value_parser = checked_id)]
     credit: String,
-    /// The amount, such as 12.50, `available` for all money of the debit account that is not held, or `owed` for all that the credit account owes.
+    /// The amount, such as 12.50, `available` for all money of the debit account that is not held, `spendable` for that plus its credit limit,
+    /// or `owed` for all that the credit account owes.
     #[arg(long, value_parser = wanted, allow_negative_numbers = true, required_unless_present = "minor_units")]
     amount: Option<Wanted>,
     /// The amount in minor units, such as cents.
     #[arg(long, value_name = "N", conflicts_with = "amount")]
     minor_units: Option<u128>,
-    /// The most that `--amount available` or `owed` takes: a number, or the other one of the two words.
+    /// The most that `--amount available`, `spendable` or `owed` takes: a number, or a word for the other account.
     #[arg(long, value_name = "AMOUNT", value_parser = wanted, allow_negative_numbers = true)]
     max_amount: Option<Wanted>,
 }
@@ -209,12 +251,14 @@ pub struct Between {
 enum Wanted {
     Exact(Number),
     Available,
+    Spendable,
     Owed,
 }
 
 fn wanted(text: &str) -> Result<Wanted, &'static str> {
     match text {
         "available" => Ok(Wanted::Available),
+        "spendable" => Ok(Wanted::Spendable),
         "owed" => Ok(Wanted::Owed),
         number => number.parse().map(Wanted::Exact),
     }
@@ -333,16 +377,28 @@ impl Pay {
                 }
                 (force.of(hold), labels)
             }
+            Pay::Adjust {
+                adjustment,
+                force,
+                labels,
+            } => (force.of(cashier.adjustment(adjustment).await?), labels),
             Pay::Capture {
                 part,
                 keep,
+                excess,
                 parts,
                 force,
                 labels,
             } => {
+                if excess && part.amount.is_none() && part.minor_units.is_none() {
+                    return Err(Failure::usage("--excess needs --amount or --minor-units"));
+                }
                 let mut capture = cashier.part(NewPosting::capture(&part.of), part).await?;
                 if keep {
                     capture = capture.keep();
+                }
+                if excess {
+                    capture = capture.excess();
                 }
                 (cashier.with_parts(force.of(capture), parts).await?, labels)
             }
@@ -419,25 +475,35 @@ impl Cashier<'_> {
     async fn quantity(&mut self, between: &Between) -> Result<Quantity> {
         let amount = match (&between.amount, &between.max_amount) {
             (Some(Wanted::Available), None) => return Ok(Quantity::Available),
+            (Some(Wanted::Spendable), None) => return Ok(Quantity::Spendable),
             (Some(Wanted::Owed), None) => return Ok(Quantity::Owed),
             (Some(Wanted::Available), Some(Wanted::Owed))
             | (Some(Wanted::Owed), Some(Wanted::Available)) => {
                 return Ok(Quantity::AvailableUpToOwed);
             }
-            (Some(source @ (Wanted::Available | Wanted::Owed)), Some(Wanted::Exact(max))) => {
+            (Some(Wanted::Spendable), Some(Wanted::Owed))
+            | (Some(Wanted::Owed), Some(Wanted::Spendable)) => {
+                return Ok(Quantity::SpendableUpToOwed);
+            }
+            (
+                Some(source @ (Wanted::Available | Wanted::Spendable | Wanted::Owed)),
+                Some(Wanted::Exact(max)),
+            ) => {
                 let max = self.amount(max, &between.debit).await?;
-                return Ok(if matches!(source, Wanted::Owed) {
-                    Quantity::OwedUpTo(max)
-                } else {
-                    Quantity::AvailableUpTo(max)
+                return Ok(match source {
+                    Wanted::Owed => Quantity::OwedUpTo(max),
+                    Wanted::Spendable => Quantity::SpendableUpTo(max),
+                    _ => Quantity::AvailableUpTo(max),
                 });
             }
-            (Some(Wanted::Available | Wanted::Owed), Some(_)) => {
-                return Err(Failure::usage("--max-amount must differ from --amount"));
+            (Some(Wanted::Available | Wanted::Spendable | Wanted::Owed), Some(_)) => {
+                return Err(Failure::usage(
+                    "--max-amount must differ from --amount: write a number, or a word for the other account",
+                ));
             }
             (_, Some(_)) => {
                 return Err(Failure::usage(
-                    "--max-amount needs --amount available or owed",
+                    "--max-amount needs --amount available, spendable or owed",
                 ));
             }
             (Some(Wanted::Exact(number)), None) => {
@@ -461,6 +527,29 @@ impl Cashier<'_> {
         };
         let amount = number.to_amount(self.certain_unit(&part.of)).await?;
         Ok(whole.amount(amount))
+    }
+
+    async fn adjustment(&mut self, options: AdjustOptions) -> Result<NewPosting> {
+        let mut adjustment = NewPosting::adjust(&options.of);
+        if let Some(time) = options.expires_in {
+            adjustment = adjustment.expires_in(time);
+        }
+        let Some(SignedNumber { is_negative, size }) = options.change else {
+            let remainder = Part {
+                of: options.of,
+                amount: options.amount,
+                minor_units: options.minor_units,
+            };
+            return self.part(adjustment, remainder).await;
+        };
+        let size = size.to_amount(self.certain_unit(&options.of)).await;
+        Ok(if is_negative {
+            // The advice in the error has no sign, and would turn the lowering into a raise.
+            adjustment
+                .lower_by(size.map_err(|why| why.within("the number after the minus of --change"))?)
+        } else {
+            adjustment.raise_by(size?)
+        })
     }
 
     async fn with_bank_fee(

@@ -77,7 +77,7 @@ const COLUMNS: &[Column<TransactionRow>] = &[
     ("CREDIT", |row| {
         row.each(|own| own.body.credit_account.clone())
     }),
-    ("AMOUNT", |row| row.total(|own| own.amount)),
+    ("AMOUNT", TransactionRow::amount),
     ("FEES", |row| row.parts("fee")),
     ("SPLITS", |row| row.parts("split")),
     ("REFUNDED", |row| row.total(|own| own.refunded.unwrap_or(0))),
@@ -126,12 +126,22 @@ impl TransactionRow {
         if own.iter().any(|row| row.body.status == "refused") {
             return Vec::from_iter(own.pop());
         }
-        // Beside other postings, a void only frees the money for them.
-        let is_void = |row: &ShownTransfer| row.body.kind() == Kind::Void;
-        if own.iter().any(|row| !is_void(row)) {
-            own.retain(|row| !is_void(row));
+        // Beside other postings, a void or an adjustment only prepares the money for them.
+        for kind in [Kind::Adjust, Kind::Void] {
+            if own.iter().any(|row| row.body.kind() != kind) {
+                own.retain(|row| row.body.kind() != kind);
+            }
         }
         own
+    }
+
+    /// Returns the total amount, or the effect of each adjustment.
+    fn amount(&self) -> String {
+        let own = self.principal();
+        if own.iter().all(|row| row.body.kind() == Kind::Adjust) {
+            return Vec::from_iter(own.into_iter().map(ShownTransfer::amount)).join(", ");
+        }
+        self.total(|own| own.amount)
     }
 
     /// Returns the total of an `amount` of the principal postings.

@@ -42,7 +42,7 @@ The file contains the body of the request:
         #[command(flatten)]
         pairs: Pairs,
     },
-    /// List payments with their fees and splits, also holds, voids and refusals.
+    /// List payments with their fees and splits, also holds, adjustments, voids and refusals.
     #[command(after_help = "Examples:
   quorate transaction list --status held
   quorate transaction list --dispute open --newest-first

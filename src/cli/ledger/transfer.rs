@@ -45,7 +45,7 @@ pub enum Transfer {
   quorate transfer list --prefix users:ann: --author billing
   quorate transfer list --ledger usd --by date --from 2026-01-31 --to 2026-02-01 -o spreadsheet >january-31.csv")]
     List(Search),
-    /// List the hold, captures, void, refunds and fees of a payment.
+    /// List the hold, adjustments, captures, void, refunds and fees of a payment.
     #[command(after_help = "Example:\n  quorate transfer steps order-77 -o spreadsheet")]
     Steps {
         /// Id of any of the steps.
@@ -147,7 +147,7 @@ const SELECTING: [&str; 8] = [
 pub struct Search {
     #[command(flatten)]
     filters: Filters,
-    /// Also find holds by their metadata, and the captures, voids, refunds, fees and splits that follow from a match.
+    /// Also find holds by their metadata, and the adjustments, captures, voids, refunds, fees and splits that follow from a match.
     #[arg(long, requires = "metadata")]
     inherit: bool,
     /// The same as --status held.
@@ -209,7 +209,7 @@ async fn list_transfers(
         let (value, json) = (shown(global, &mut units, row.value).await, row.json);
         Some(WithJson { value, json })
     };
-    let rare = ["NAME", "AUTHOR", "DISPUTE"];
+    let rare = ["NAME", "THEN HELD", "NEW END", "AUTHOR", "DISPUTE"];
     list_with(
         global,
         ask,
