@@ -47,9 +47,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         Err(error) => println!("not paid: {error}"),
     }
 
-    let hold = NewPosting::hold("alice", "shop", "60.00".parse::<Amount>()?);
+    let hold = NewPosting::hold("alice", "shop", "40.00".parse::<Amount>()?);
     let hold = hold.expires_in(Duration::from_secs(3600));
     q.post(&TransactionTerms::new("order-2", hold)).await?;
+    let more = NewPosting::adjust("order-2").raise_by("20.00".parse()?);
+    q.post(&TransactionTerms::new("order-2-more", more)).await?;
     let capture = NewPosting::capture("order-2").amount("47.50".parse()?);
     q.post(&TransactionTerms::new("order-2-paid", capture))
         .await?;
