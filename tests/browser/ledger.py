@@ -127,7 +127,7 @@ def test_holds(browser):
     tab.shoot("holds")
     page.locator(".news a").click()
     expect(page.locator("h1")).to_have_text("1,000.00 USD Partly captured")
-    expect(page.locator("#actions > button")).to_have_text(["Capture", "Void", "Refund", "Chargeback", "Edit metadata"])
+    expect(page.locator("#actions > button")).to_have_text(["Capture", "Void", "Adjust", "Refund", "Chargeback", "Edit metadata"])
     fill_in(page, "Refund", {"amount": "600.01"})
     expect(page.get_by_role("alert")).to_contain_text("Only 600.00 USD is left.")
     fill_in(page, "Refund", {"amount": "150"})

@@ -100,8 +100,8 @@ def test_offers(browser):
             [*create, "Capture", "Void"],
             [*create, "Set the time zone", "Close the books"],
             ["New transfer", "Credit limit", "Freeze", "Close account", edit],
-            ["Refund", "Chargeback", "Return fee", edit, "Reverse refund"],
-            ["Capture", "Void", edit],
+            ["Refund", "Chargeback", "Return fee", edit, "Capture after the end", "Reverse refund"],
+            ["Capture", "Void", "Adjust", edit],
             ["Refund", "Chargeback", edit],
         ],
     }

@@ -2,7 +2,7 @@
 
 import { html } from '../vendor/preact.js';
 import { Act, Field, Select, address, money, rewrite } from '../parts.js';
-import { datesOf, hasMoved, isFee, isFeeReturn, isPaid, isRefund, principal, totalsOf } from './postings.js';
+import { datesOf, hasMoved, isAdjustment, isFee, isFeeReturn, isPaid, isPartlyCaptured, isRefund, principal, totalsOf } from './postings.js';
 import { download } from './requests.js';
 import { chargesOf } from './summary.js';
 
@@ -14,14 +14,34 @@ export const transferLink = (ledger, id) => link({ ledger: ledger.id, transfer: 
 
 export const withAsset = (units, ledger) => `${money(units, ledger.scale)} ${ledger.asset}`;
 
+export const withSign = (units, ledger) => `${units > 0 ? '+' : ''}${withAsset(units, ledger)}`;
+
+/** Returns the amount of a posting. That of an adjustment is its signed effect, or its request if it has had none that the node knows. */
+export function amountOf(row) {
+  const { amount, change, held_before: before, held_after: after, ledger } = row;
+  if (!isAdjustment(row)) return withAsset(amount, ledger);
+  if (after) return withSign(BigInt(after) - BigInt(before), ledger);
+  return change ? withSign(change, ledger) : `to ${withAsset(amount, ledger)}`;
+}
+
+/** Says what an adjustment has left of its hold, if the node knows this. */
+export function outcomeOf({ held_before: before, held_after: after, expires_at: end, ledger }) {
+  if (!after) return undefined;
+  if (after === '0') return before === '0' ? 'The hold had already ended' : 'The hold has ended';
+  return `${withAsset(after, ledger)} held${end ? ` until ${moment(end)} UTC` : ''}`;
+}
+
 /** Returns the amount of a payment, or the total of another field, in each of its currencies. */
-export const total = (rows, field) => totalsOf(principal(rows), field)
-  .map(({ units, ledger }) => withAsset(units, ledger)).join('\nand ');
+export function total(rows, field) {
+  const own = principal(rows);
+  const texts = !field && own.every(isAdjustment) ? own.map(amountOf) : totalsOf(own, field).map(({ units, ledger }) => withAsset(units, ledger));
+  return texts.join('\nand ');
+}
 
 /** The name of a fee only repeats that of its payment. */
 export const nameOf = ({ role, name }) => (role === 'fee' ? role : [role, name].filter(Boolean).join(' '));
 
-const TITLES = { hold: 'Hold', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
+const TITLES = { hold: 'Hold', adjust: 'Adjustment', capture: 'Capture', void: 'Void', refund: 'Refund', fee: 'Fee', split: 'Split' };
 
 function stepOf(row) {
   if (row.reversal) return 'Reversal';
@@ -37,7 +57,7 @@ export function titleOf(row) {
 
 /** Tells a posting from the others of its payment. */
 export const postingLabel = (row) =>
-  `${row.name ?? row.role ?? ''} ${withAsset(row.amount, row.ledger)}, ${row.debit_account} → ${row.credit_account}`.trim();
+  `${row.name ?? row.role ?? ''} ${amountOf(row)}, ${row.debit_account} → ${row.credit_account}`.trim();
 
 /** Times are in UTC, so that everyone who opens an address sees the same statement. */
 export const moment = (time) => time.slice(0, 19).replace('T', ' ');
@@ -142,11 +162,12 @@ function stateOfRefund(row) {
   return Number(row.refunded) > 0 ? [`${name} partly taken back`, 'info'] : [name, ''];
 }
 
-/** Returns the state of a posting in words, and its color. Refunds count for all that are `paid`. */
-function stateOf(row, paid) {
-  const { status, kind, amount, remaining } = row;
+/** Returns the state of a posting in words, and its color. Refunds count for all that are `paid`. `steps` are those of its payment. */
+function stateOf(row, paid, steps) {
+  const { status, kind } = row;
   if (status === 'refused') return ['Refused', 'bad'];
-  if (status === 'held') return [remaining === amount ? 'Held' : 'Partly captured', 'warn'];
+  if (status === 'held') return [isPartlyCaptured(row, steps) ? 'Partly captured' : 'Held', 'warn'];
+  if (status === 'adjusted') return ['Adjusted', ''];
   if (status === 'captured') return ['Captured', ''];
   if (status === 'expired') return ['Expired', ''];
   if (status === 'voided' || kind === 'void') return ['Voided', ''];
@@ -161,7 +182,8 @@ function stateOf(row, paid) {
 export const Forced = ({ rows }) => rows.some((row) => row.forced) && badge('Forced', 'bad');
 
 /** The state of one posting. */
-export const Badges = ({ row }) => html`${badge(...stateOf(row, [row]))}<${Forced} rows=${[row]} />`;
+export const Badges = ({ row, steps = [row] }) => html`
+  ${badge(...stateOf(row, [row], steps))}${row.excess && badge('With excess', 'info')}<${Forced} rows=${[row]} />`;
 
 /** Returns the states of the `paid` postings of a payment together. A chargeback is no refund, although it lowers `refundable` too. */
 function statesOfPaid(paid, steps) {
@@ -171,9 +193,9 @@ function statesOfPaid(paid, steps) {
   if (returns.some((row) => row.dispute && row.dispute !== 'won')) {
     return returns.some((row) => !row.dispute && row.refundable !== '0') ? [['Partly refunded', 'info'], ...states] : states;
   }
-  if (paid.some((row) => Number(row.refunded) > 0)) return [stateOf(paid[0], paid), ...states];
+  if (paid.some((row) => Number(row.refunded) > 0)) return [stateOf(paid[0], paid, steps), ...states];
   // The state of the hold says that a part is paid.
-  if (steps.some((row) => row.status === 'held' && row.remaining !== row.amount)) return states;
+  if (steps.some((row) => isPartlyCaptured(row, steps))) return states;
   return [[paid.every((row) => row.kind === 'capture') ? 'Captured' : 'Posted', 'good'], ...states];
 }
 
@@ -182,7 +204,7 @@ export function State({ payment }) {
   const charges = principal(chargesOf(payment));
   const paid = charges.filter(isPaid);
   const states = new Map([
-    ...charges.filter((row) => !isPaid(row)).map((row) => stateOf(row, paid)),
+    ...charges.filter((row) => !isPaid(row)).map((row) => stateOf(row, paid, payment.steps)),
     ...(paid.length ? statesOfPaid(paid, payment.steps) : []),
   ]);
   // The steps of a dispute are always forced.

@@ -10,25 +10,28 @@ import { LIMIT } from './requests.js';
 const EVENTS = { account: 'Created', account_changed: 'Changed', transfer_changed: 'Changed', expired: 'Expired' };
 const LABELS = {
   amount: 'Amount', limits: 'Limit', credit_limit: 'Credit limit', closed: 'Closed', frozen: 'Frozen', status: 'Status', remaining: 'Held',
-  dispute: 'Dispute',
+  dispute: 'Dispute', change: 'Change', excess: 'With excess', expires_at: 'Expires',
 };
 const AMOUNTS = ['amount', 'credit_limit', 'remaining'];
 /** The fields that the creation of an object shows. */
-const OF_NEW = ['amount', 'credit_limit', 'dispute'];
+const OF_NEW = ['amount', 'change', 'excess', 'credit_limit', 'dispute'];
 
 const quiet = (text) => html`<span class="quiet">${text}</span>`;
 
 function textOf(name, value, scale) {
   if (value === undefined) return undefined;
   if (AMOUNTS.includes(name)) return money(value, scale);
-  if (name === 'closed') return value ? 'yes' : 'no';
+  if (name === 'change') return `${value > 0 ? '+' : ''}${money(value, scale)}`;
+  if (name === 'expires_at') return moment(value);
+  if (name === 'closed' || name === 'excess') return value ? 'yes' : 'no';
   if (name === 'limits') return Object.keys(value).filter((limit) => value[limit]).join(', ').replaceAll('_', ' ') || undefined;
   return value;
 }
 
 /** Returns the label and both texts of each value that `change` has set. */
 function differences({ before, after, scale }, unknown) {
-  const names = (before ? Object.keys(LABELS) : OF_NEW).filter((name) => name in after);
+  // Beside a change, the amount only repeats its size.
+  const names = (before ? Object.keys(LABELS) : OF_NEW).filter((name) => name in after && !(name === 'amount' && 'change' in after));
   const fields = names.map((name) => ({
     label: LABELS[name],
     old: unknown.includes(`before.${name}`) ? quiet('unknown') : textOf(name, before?.[name], scale),

@@ -5,10 +5,10 @@ import { useData } from '../loader.js';
 import { useAddress } from '../parts.js';
 import { forgetLastTransfer, useLastTransfer } from '../writes.js';
 import { Account } from './account.js';
-import { link, total, withAsset } from './elements.js';
+import { amountOf, link, outcomeOf, total, withAsset } from './elements.js';
 import { Home } from './home.js';
 import { Payment } from './payment.js';
-import { isFeeReturn } from './postings.js';
+import { isAdjustment, isFeeReturn } from './postings.js';
 import { withLedgers } from './requests.js';
 
 /** The number of postings that a confirmation names: enough for a payment and its fee. */
@@ -22,7 +22,10 @@ function effectOf(row) {
   return `${isFeeReturn(row) ? 'was returned' : 'moved'} from ${from} to ${to}`;
 }
 
-const sentenceOf = (row) => `${row.role ? `A ${row.role} of ` : ''}${withAsset(row.amount, row.ledger)} ${effectOf(row)}. `;
+function sentenceOf(row) {
+  if (isAdjustment(row)) return `The hold on ${row.debit_account} was adjusted: ${amountOf(row)}. ${outcomeOf(row)}. `;
+  return `${row.role ? `A ${row.role} of ` : ''}${withAsset(row.amount, row.ledger)} ${effectOf(row)}. `;
+}
 
 /** Says what a transfer or a transaction has done. */
 function News({ answer }) {

@@ -5,8 +5,8 @@ import { mayAll } from '../identity.js';
 import { Pending, Refresh, useData, useList } from '../loader.js';
 import { Empty } from '../parts.js';
 import {
-  Badges, Export, Forced, Gap, Metadata, Route, State, Trail, accountLink, dated, link, moment, postingLabel, titleOf, total, transferLink,
-  withAsset,
+  Badges, Export, Forced, Gap, Metadata, Route, State, Trail, accountLink, amountOf, dated, link, moment, outcomeOf, postingLabel, titleOf,
+  total, transferLink, withSign,
 } from './elements.js';
 import { EditMetadata } from './forms.js';
 import { PaymentHistory } from './history.js';
@@ -15,11 +15,12 @@ import {
 } from './postings.js';
 import { getSteps, getTransaction, refresh, transferPath } from './requests.js';
 import { Find } from './search.js';
-import { EndDispute, Refund, ReverseRefund, Settle } from './steps.js';
+import { Adjust, EndDispute, LateCapture, Refund, ReverseRefund, Settle } from './steps.js';
 import { amountsOf, chargesOf, describedBy, paymentsIn } from './summary.js';
 
 /** The title of other steps says all about their state. A posting that a bank has taken back must not read as refunded. */
 function hasState(row, steps) {
+  if (row.status === 'adjusted') return false;
   if (['refund', 'void'].includes(row.kind)) return Boolean(row.dispute);
   return !steps.some((step) => step.dispute && step.dispute !== 'won' && step.of_id === row.id);
 }
@@ -31,14 +32,14 @@ function Timeline({ id, steps, buttons }) {
   const entry = (row) => html`<li key=${row.id} class=${row.status === 'refused' ? 'refused' : row.kind}
       aria-current=${transactionId(row.id) === id ? 'step' : null}>
     <div class="step"><span><b>${titleOf(row)}</b> ${row.name !== row.role && row.name}
-      ${hasState(row, steps) ? html`<${Badges} row=${row} />` : html`<${Forced} rows=${[row]} />`}</span>
-      <b>${withAsset(row.amount, row.ledger)}</b></div>
-    <${Route} row=${row} /> <span class="bad">${row.refusal}</span>
+      ${hasState(row, steps) ? html`<${Badges} ...${{ row, steps }} />` : html`<${Forced} rows=${[row]} />`}</span>
+      <b>${amountOf(row)}</b></div>
+    <${Route} row=${row} /> <span class="bad">${row.refusal}</span>${row.held_after && html`<div>${outcomeOf(row)}</div>`}
     <div><small>${moment(row.created_at)} UTC · ${dated([row]) && `${dated([row])} · `}
       ${transferLink(row.ledger, row.id)}${row.author && ` · by ${row.author}`}</small></div>
     <${Metadata} pairs=${row.metadata} />${actions(row)}</li>`;
   const expiry = (row) => html`<li key=${`expiry ${row.id}`} class="void">
-    <div class="step"><b>Hold expired</b></div><small>${moment(row.expires_at)} UTC · ${row.id}</small></li>`;
+    <div class="step"><span><b>Hold expired</b></span></div><small>${moment(row.expires_at)} UTC · ${row.id}</small></li>`;
   // An expiry is no transfer, so the node does not list it.
   const events = [
     ...steps.map((row) => ({ time: row.created_at, item: entry(row) })),
@@ -94,7 +95,7 @@ function Net({ steps }) {
   const moves = steps.filter(hasMoved);
   return moves.length > 1 && html`<section class="card" id="net"><h2>Net of these steps</h2>
     <dl>${netOf(moves).map(({ id, ledger, units }) => html`
-      <dt>${accountLink(ledger, id)}</dt><dd>${units > 0 ? '+' : ''}${withAsset(units, ledger)}</dd>`)}</dl></section>`;
+      <dt>${accountLink(ledger, id)}</dt><dd>${withSign(units, ledger)}</dd>`)}</dl></section>`;
 }
 
 function metadataTargets({ transactions }) {
@@ -113,7 +114,7 @@ const isOf = (postings, id) => transactionId(postings[0].id) === id;
 function Actions({ payment: whole, id, knowsParts }) {
   const payment = { ...whole, transactions: [...whole.transactions].sort((a, b) => isOf(b, id) - isOf(a, id)) };
   const isWaiting = payment.steps.some((row) => row.status === 'held' || row.dispute === 'open');
-  return html`<div class="actions" id="actions"><${Settle} main payment=${payment} />
+  return html`<div class="actions" id="actions"><${Settle} main payment=${payment} /><${Adjust} payment=${payment} />
     ${knowsParts && html`<${EndDispute} main payment=${payment} /><${Refund} main=${!isWaiting} payment=${payment} />`}
     <${EditMetadata} targets=${metadataTargets(payment)} /></div>`;
 }
@@ -141,7 +142,7 @@ export function Payment({ shown }) {
   const isRefused = opened.postings.some((row) => row.status === 'refused');
   const knowsParts = !opened.isPartial || hasAllSteps;
   const buttons = (id) => knowsParts && payment.transactions.filter((postings) => isOf(postings, id))
-    .map((postings) => html`<${ReverseRefund} payment=${payment} postings=${postings} />`);
+    .map((postings) => html`<${LateCapture} ...${{ payment, postings }} /><${ReverseRefund} ...${{ payment, postings }} />`);
   return html`<${Trail} ledger=${opened.postings[0].ledger.id ?? shown.ledger} text=${`Payment ${payment.id}`} />
     <div class="title"><h1>${total(amountsOf(payment))}<${State} payment=${payment} /></h1>${renew}
       ${!isRefused && html`<${Actions} ...${{ payment, id, knowsParts }} />`}</div>

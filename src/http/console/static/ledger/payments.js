@@ -6,9 +6,9 @@ import { Pending, useList } from '../loader.js';
 import { Empty, useSettled } from '../parts.js';
 import {
   Export, Filter, Gap, Metadata, Period, Route, State,
-  accountLink, byDate, dated, dayAfter, link, moment, nameOf, total, withAsset, withoutDate,
+  accountLink, amountOf, byDate, dated, dayAfter, link, moment, nameOf, total, withoutDate,
 } from './elements.js';
-import { distinct, hasMoved, isPaid, mergedMetadata, principal, withoutParts } from './postings.js';
+import { distinct, hasMoved, isAdjustment, isPaid, mergedMetadata, principal, withoutParts } from './postings.js';
 import { LIMIT, getPayments } from './requests.js';
 import { EndDispute, Settle } from './steps.js';
 import { amountsOf, chargesOf, describedBy } from './summary.js';
@@ -19,7 +19,7 @@ const LINES = 6;
 /** A page counts transactions, and a payment often has this many: its hold and its capture. */
 const TRANSACTIONS = 2;
 
-const KINDS = { '': 'all', transfer: 'transfers', hold: 'holds', capture: 'captures', void: 'voids', refund: 'refunds' };
+const KINDS = { '': 'all', transfer: 'transfers', hold: 'holds', adjust: 'adjustments', capture: 'captures', void: 'voids', refund: 'refunds' };
 const STATUSES = {
   '': 'all', posted: 'posted', held: 'held', captured: 'captured', voided: 'voided', expired: 'expired', refused: 'refused',
   forced: 'forced',
@@ -69,8 +69,12 @@ function heldBy(postings, account) {
 }
 
 function Line({ row, postings }) {
-  const amount = withAsset(row.amount, row.ledger);
-  // A void moves nothing, so it gets no arrow.
+  const amount = amountOf(row);
+  // An adjustment and a void move nothing, so they get no arrow.
+  if (isAdjustment(row)) {
+    return html`<div class="route quiet"><small>Hold on ${accountLink(row.ledger, row.debit_account)}
+      ${row.status === 'refused' ? ' not adjusted' : ` adjusted: ${amount}`}</small></div>`;
+  }
   if (row.kind === 'void') {
     return html`<div class="route quiet"><small>Hold of ${amount} on ${accountLink(row.ledger, row.debit_account)}
       ${row.status === 'refused' ? ' not voided' : ' voided'}</small></div>`;
@@ -84,7 +88,7 @@ function Line({ row, postings }) {
 
 /** Names the step whose time a row shows, and its author. An ordinary payment needs no name. */
 function captionOf([{ kind, dispute, reversal, author }]) {
-  const step = (dispute && 'chargeback') || (reversal && 'reversal') || kind;
+  const step = (dispute && 'chargeback') || (reversal && 'reversal') || (kind === 'adjust' && 'adjustment') || kind;
   return [step, author && `by ${author}`].filter(Boolean).join(' ');
 }
 

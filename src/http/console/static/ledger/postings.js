@@ -13,6 +13,12 @@ export const hasMoved = (row) => row.status === 'posted' && row.kind !== 'void';
 
 export const isPaid = (row) => hasMoved(row) && row.kind !== 'refund';
 
+export const isAdjustment = (row) => row.kind === 'adjust';
+
+/** The remainder of a hold does not tell this, because adjustments change it too. */
+export const isPartlyCaptured = (row, steps) =>
+  row.status === 'held' && steps.some((step) => step.kind === 'capture' && hasMoved(step) && step.of_id === row.id);
+
 export const isFee = (row) => row.role === 'fee';
 
 /** A reversal has the kind `refund` too. */
@@ -39,9 +45,9 @@ export function principal(rows) {
   const own = withoutParts(rows);
   // The node keeps only the first posting and the cause of a refused transaction.
   if (own.some((row) => row.status === 'refused')) return own.slice(-1);
-  // Beside other postings, a void only frees the money for them.
-  const others = own.filter((row) => row.kind !== 'void');
-  return others.length ? others : own;
+  // Beside other postings, a void or an adjustment only prepares the money for them.
+  const withoutAdjustments = own.filter((row) => !isAdjustment(row));
+  return [withoutAdjustments.filter((row) => row.kind !== 'void'), withoutAdjustments].find((some) => some.length) ?? own;
 }
 
 /** Returns what each account gains or loses by the amounts in `field`. */

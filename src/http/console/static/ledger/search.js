@@ -97,8 +97,9 @@ async function findByValue(text) {
 /** An amount has its meaning only with a currency, so it is looked for in the chosen ledger. */
 function ByText({ ledger, text }) {
   const wanted = unitsIn(text, ledger);
+  // A customer knows an adjusted hold by its new amount.
   const hasAmount = ({ postings }) => [principal(postings), ...postings.map((row) => [row])]
-    .flatMap((rows) => totalsOf(rows)).some((sum) => sum.ledger.id === ledger.id && sum.units === wanted);
+    .flatMap((rows) => [...totalsOf(rows), ...totalsOf(rows, 'held_after')]).some((sum) => sum.ledger.id === ledger.id && sum.units === wanted);
   const load = async (filter) => {
     const [page, byId = [], byValue] = await Promise.all([
       wanted === null ? { data: [] } : getPayments(filter),

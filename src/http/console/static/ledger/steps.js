@@ -1,10 +1,10 @@
-// The buttons that capture, void and refund a payment or one of its postings, that take a refund back, and that record a dispute.
+// The buttons that adjust, capture, void and refund a payment or one of its postings, that take a refund back, and that record a dispute.
 // A button offers only the postings for which the token permits its step.
 
 import { html } from '../vendor/preact.js';
 import { Dialog } from '../form.js';
 import { mayAll } from '../identity.js';
-import { Check, Field, Select, decimal } from '../parts.js';
+import { Check, Field, Select, decimal, minorUnits } from '../parts.js';
 import { nameOf, postingLabel, total, withAsset } from './elements.js';
 import { Amount, Fee, Force, Notes, checkAccounts, effect, feeEffect, feeOf, metadataOf, positiveUnits } from './forms.js';
 import { distinct, hasMoved, isFee, isPaid, isRefund, postingId, referenceTo, transactionId, withParts, withoutParts } from './postings.js';
@@ -12,6 +12,7 @@ import { getSteps, getTransaction, posting, transferPath } from './requests.js';
 
 const isHold = (row) => row.kind === 'hold' && row.status !== 'refused';
 const leftOf = (row) => BigInt(row.remaining ?? row.refundable ?? row.amount);
+const hasRest = (row) => leftOf(row) > 0;
 
 const mayWrite = ({ rows }) => mayAll('ledger:write', rows);
 const mayForce = (target) => mayWrite(target) && mayAll('ledger:force', target.rows);
@@ -21,10 +22,10 @@ const mayUndo = (rows) => mayAll('ledger:refund', rows) && !rows.some((row) => r
 /**
  * Returns what a step can be taken for in one transaction, the whole first. `fits` says whether a posting is of
  * the right kind. A target has the `rows` that it changes, the `references` for `of`, all `postings` of the
- * transaction, and `single` if it can take an amount.
+ * transaction, and `single` if it can take an amount. `isOpen` says whether a posting can still have the step.
  */
-function targetsIn(postings, fits) {
-  const open = postings.filter((row) => fits(row) && leftOf(row) > 0);
+function targetsIn(postings, fits, isOpen = hasRest) {
+  const open = postings.filter((row) => fits(row) && isOpen(row));
   const payments = withoutParts(open);
   const reference = (row) => referenceTo(row, postings);
   // The receiver of a split can give it back alone. A fee has its own button for that.
@@ -39,9 +40,10 @@ function targetsIn(postings, fits) {
 }
 
 /** Returns the targets in all transactions of a payment, such as in each of its captures. */
-function targetsOf({ steps, transactions }, fits) {
+function targetsOf({ steps, transactions }, fits, isOpen) {
   const own = new Set(steps);
-  const each = transactions.map((postings) => targetsIn(postings, (row) => own.has(row) && fits(row))).filter((targets) => targets.length);
+  const each = transactions.map((postings) => targetsIn(postings, (row) => own.has(row) && fits(row), isOpen))
+    .filter((targets) => targets.length);
   return each.flat().map((target) => (each.length > 1 ? { ...target, label: `${transactionId(target.id)}: ${target.label}` } : target));
 }
 
@@ -67,24 +69,26 @@ function HowMuch({ target: { rows, single }, values }) {
   const isTyped = !values.all;
   return html`${single && html`<div class="wide"><${Amount} key=${isTyped} ledger=${single.ledger} required
       ...${!isTyped && { disabled: true, value: decimal(leftOf(single), single.ledger.scale) }} /></div>`}
-    <${Check} label=${`All that is left: ${totalOf(rows, leftOf)}`} name="all" />`;
+    ${(!values.excess || rows.some(hasRest)) && html`
+      <${Check} label=${`All that is left: ${totalOf(rows, leftOf)}`} name="all" disabled=${Boolean(values.excess)} />`}`;
 }
 
 /** Returns the amount that a step takes of each posting that is no part of another. */
 function amountsOf({ rows, single }, values) {
-  if (!withoutParts(rows).some((row) => leftOf(row) > 0)) throw new Error('Nothing is left.');
+  if (!values.excess && !withoutParts(rows).some(hasRest)) throw new Error('Nothing is left.');
   if (values.all) return leftOf;
   if (!single) throw new Error('Choose "All that is left", or one posting under "Applies to".');
   const units = positiveUnits(values.amount, single.ledger);
-  if (units > leftOf(single)) throw new Error(`Only ${withAsset(leftOf(single), single.ledger)} is left.`);
+  if (!values.excess && units > leftOf(single)) throw new Error(`Only ${withAsset(leftOf(single), single.ledger)} is left.`);
   return () => units;
 }
 
 /**
  * `Fields` gets the chosen target and the values. `plan` gets them with the result of `amountsOf`, and returns the `postings` to send, their
- * `effects` and possibly a function to `verify` them. A step that `takesAll` asks for no amount.
+ * `effects`, and possibly a `text` and a function to `verify` them. A step that `takesAll` leaves any amount to its `Fields`.
+ * Further properties replace those of the form.
  */
-function Step({ title, noun, main, targets, about, Fields, takesAll, plan }) {
+function Step({ title, noun, main, targets, about, Fields, takesAll, plan, ...ofForm }) {
   const fields = (values, all) => {
     const target = chosen(all, values);
     const leavesOut = all.some(({ rows }) => !target.rows.includes(rows[0]));
@@ -101,35 +105,45 @@ function Step({ title, noun, main, targets, about, Fields, takesAll, plan }) {
     // With its amount in the request, a step cannot take more or less than the form has shown.
     const amount = target.single && !takesAll ? decimal(amountOf(target.single), target.single.ledger.scale) : undefined;
     return {
-      ...change,
       text: `the ${noun} of ${totalOf(withoutParts(target.rows), amountOf)} for ${transactionId(target.id)}`,
-      request: posting(postings.map((one) => ({ ...one, amount })), metadataOf(values)),
+      ...change,
+      request: posting(postings.map((one) => ({ amount, ...one })), metadataOf(values)),
     };
   };
-  return targets.length > 0 && html`<${Dialog} ...${{ main, title, fields, reread }} subject=${targets} facts=${factsOf} plan=${planned} />`;
+  return targets.length > 0 && html`
+    <${Dialog} ...${{ main, title, fields, reread }} subject=${targets} facts=${factsOf} plan=${planned} ...${ofForm} />`;
 }
 
 const rowEffect = (row, units, words) => effect(withAsset(units, row.ledger), words, nameOf(row));
 
-function CaptureFields({ target: { rows, single }, values }) {
+const OptionalForce = ({ target }) => mayForce(target) && html`<${Force} />`;
+
+function CaptureFields({ target, values }) {
+  const { rows, single } = target;
   const ledgers = distinct(rows.map((row) => row.ledger));
-  return html`${single && !values.all && html`<${Check} label="Keep the rest held" name="keep" />`}
+  return html`${single && !values.all && html`<${Check} label="Keep the rest held" name="keep" />
+      <${Check} label="Allow more than is held" name="excess" />${values.excess && html`<${OptionalForce} target=${target} />`}`}
     ${ledgers.length === 1 && html`<${Fee} ledger=${ledgers[0]} values=${values} isForSeveral=${!single} />`}`;
 }
 
+const LateCaptureFields = ({ target, values }) => html`<input type="hidden" name="excess" value="on" />
+  <${OptionalForce} target=${target} /><${Fee} ledger=${target.single.ledger} values=${values} />`;
+
 function capture({ rows, references }, values, amountOf) {
   const [{ ledger }] = rows;
+  const { keep, excess, force } = values;
   const fee = feeOf(values, ledger);
   const effectsOf = (row) => {
     const rest = leftOf(row) - amountOf(row);
     return [
       rowEffect(row, amountOf(row), `moves from ${row.debit_account} to ${row.credit_account}`),
+      rest < 0 && rowEffect(row, -rest, `of it is not held, and comes from the free money of ${row.debit_account}`),
       fee && feeEffect(fee, row.credit_account, ledger),
-      rest > 0 && rowEffect(row, rest, `${values.keep ? 'stays held' : 'becomes free again'} on ${row.debit_account}`),
+      rest > 0 && rowEffect(row, rest, `${keep ? 'stays held' : 'becomes free again'} on ${row.debit_account}`),
     ].filter(Boolean);
   };
   return {
-    postings: references.map((of) => ({ kind: 'capture', of, keep: values.keep && true, fee })),
+    postings: references.map((of) => ({ kind: 'capture', of, keep: keep && true, excess: excess && true, force: force && true, fee })),
     effects: rows.flatMap(effectsOf),
     verify: () => checkAccounts([fee?.account], ledger),
   };
@@ -146,6 +160,65 @@ export function Settle({ payment, main }) {
   return html`<${Step} main=${main} title="Capture" noun="capture" targets=${holds.filter(mayWrite)} Fields=${CaptureFields} plan=${capture} />
     <${Step} title="Void" noun="void" targets=${holds.filter(({ rows }) => mayUndo(rows))} takesAll plan=${release} />`;
 }
+
+/** Adds the amount that was captured so far to each target. No remainder shows that someone else has just captured an ended hold. */
+const withCaptured = (targets, steps) => targets.map((target) => {
+  const captures = steps.filter((row) => row.kind === 'capture' && hasMoved(row) && row.of_id === target.single.id);
+  return { ...target, captured: withAsset(captures.reduce((sum, row) => sum + BigInt(row.amount), 0n), target.single.ledger) };
+});
+
+const rereadCaptured = async (values, targets) => withCaptured(targets, (await getSteps(chosen(targets, values).single.id)).data);
+
+const capturedOf = (targets, values) => ({ Captured: chosen(targets, values).captured });
+
+/** Captures a hold that has ended, among the `postings` of one transaction. */
+export function LateCapture({ payment, postings }) {
+  const ended = targetsOf({ ...payment, transactions: [postings] }, isHold, (row) => row.status !== 'held');
+  const targets = withCaptured(ended.filter(({ single }) => single).filter(mayWrite), payment.steps);
+  return html`<${Step} title="Capture after the end" noun="capture" targets=${targets} Fields=${LateCaptureFields} plan=${capture}
+    reread=${rereadCaptured} facts=${capturedOf}
+    about="Nothing is held any more. The amount is charged in addition to any earlier capture." />`;
+}
+
+const ADJUSTMENTS = { raise: 'Raise by', lower: 'Lower by', set: 'Set to' };
+
+const AdjustFields = ({ target }) => html`<${Select} label="Change" name="how" options=${ADJUSTMENTS} />
+  <${Amount} ledger=${target.single.ledger} placeholder="empty for no change" />
+  <div class="wide"><${Field} label="Expires in" name="expires_in" placeholder="such as 7d; empty to keep the end" /></div>
+  <${OptionalForce} target=${target} />`;
+
+/** Returns the field of the request for the amount that was typed, and what the hold then reserves. */
+function adjustmentOf(hold, { how, amount = '' }) {
+  const [{ ledger }, left] = [hold, leftOf(hold)];
+  if (!amount.trim()) return { after: left };
+  if (how === 'set') {
+    const after = minorUnits(amount, ledger.scale);
+    return { field: { amount: decimal(after, ledger.scale) }, after };
+  }
+  const change = positiveUnits(amount, ledger) * (how === 'lower' ? -1n : 1n);
+  if (left + change < 0) throw new Error(`Only ${withAsset(left, ledger)} is left.`);
+  return { field: { change: decimal(change, ledger.scale) }, after: left + change };
+}
+
+function adjust({ id, single: hold, references: [of] }, values) {
+  const { field, after } = adjustmentOf(hold, values);
+  const [change, duration] = [after - leftOf(hold), values.expires_in?.trim() || undefined];
+  if (!field && !duration) throw new Error('Enter an amount or a new end.');
+  const until = duration ? `, until ${duration} from now` : '';
+  return {
+    text: `the adjustment of ${transactionId(id)} to ${withAsset(after, hold.ledger)}`,
+    postings: [{ kind: 'adjust', of, ...field, expires_in: duration, force: values.force && true }],
+    effects: [
+      change > 0 && rowEffect(hold, change, `more is held on ${hold.debit_account}`),
+      change < 0 && rowEffect(hold, -change, `becomes free again on ${hold.debit_account}`),
+      after > 0 ? rowEffect(hold, after, `is then held for ${hold.credit_account}${until}`) : 'The hold ends.',
+    ].filter(Boolean),
+  };
+}
+
+/** Changes one open hold. */
+export const Adjust = ({ payment }) => html`<${Step} title="Adjust" noun="adjustment" takesAll Fields=${AdjustFields} plan=${adjust}
+  targets=${targetsOf(payment, isHold).filter(({ single }) => single).filter(mayWrite)} />`;
 
 /**
  * Returns the line for a fee or a split, which goes back with the same fraction as its `payment`. An earlier refund can have kept some of it.
@@ -178,8 +251,6 @@ function refund({ rows, references, postings }, { keep_fee: keepsFee, force }, a
 }
 
 const KeepFee = ({ target: { rows } }) => rows.some(isFee) && html`<${Check} label="Keep the fee" name="keep_fee" />`;
-
-const OptionalForce = ({ target }) => mayForce(target) && html`<${Force} />`;
 
 const RefundFields = ({ target }) => html`${mayUndo(target.rows) ? html`<${KeepFee} target=${target} />` : html`
     <input type="hidden" name="keep_fee" value="on" /><p class="quiet">The fee stays, because the token does not permit its account.</p>`}
