@@ -2,9 +2,10 @@
 //!
 //! The command keeps no state. Each of its postings takes *all that is left* of an earlier one, so
 //! the ledger itself prevents a second reversal, whichever process sends it under whichever id.
-//! The exception is the undo of a reversal, which has a fixed amount and therefore a fixed id.
+//! The exceptions are the undos of reversals and adjustments, which have fixed amounts and therefore fixed ids.
 
 mod dates;
+mod holds;
 mod incident;
 mod payments;
 mod plan;
@@ -39,9 +40,9 @@ const READS_MAX: usize = 8;
   quorate undo --author billing --from 2026-03-02T14:03:00Z --to 2026-03-02T14:20:00Z
   quorate undo --author billing --from 2026-03-02T14:03:00Z --to 2026-03-02T14:20:00Z --yes
 
-The command refunds transfers, reverses refunds and voids open holds, the newest first, and each transaction
-completely or not at all. It is safe to interrupt and to repeat. With --yes, it ends with 10 if it lists
-something as not reversed.")]
+The command refunds transfers, reverses refunds, voids open holds and takes adjustments of other holds back,
+the newest first, and each transaction completely or not at all. It is safe to interrupt and to repeat. With
+--yes, it ends with 10 if it lists something as not reversed.")]
 pub struct Undo {
     #[command(flatten)]
     incident: Incident,

@@ -41,6 +41,14 @@ def step(kind, of, amount=None, **more):
     return {"kind": kind, "of": of, "reversal": False, **({"amount_minor": str(amount)} if amount else {}), **more}
 
 
+def adjust(of: str, change: int, **more: str) -> dict[str, str]:
+    return {"kind": "adjust", "of": of, "change_minor": str(change), **more}
+
+
+def set_to(of: str, amount: int) -> dict[str, str]:
+    return {"kind": "adjust", "of": of, "amount_minor": str(amount)}
+
+
 def left(lines):
     return {line["id"]: line["code"] for line in lines if line["result"] == "not_reversed"}
 
@@ -273,6 +281,85 @@ class OneNode(Books):
         stays = {self.wrong(step(kind, self.good(hold))): "hold_lost" for kind in ("void", "capture")}
         stays[self.good(step("capture", self.wrong(hold), 30, keep=True))] = "capture_kept"
         self.assert_undoes({"bank": -30, "shop": 30}, stays)
+
+    def hold(self, payer: str = "bank") -> dict[str, str]:
+        return self.pay(payer, "shop", 100, kind="hold")
+
+    def test_a_wrong_hold_is_released_whoever_has_adjusted_it(self) -> None:
+        raised, again, ended = (self.wrong(self.hold()) for _ in range(3))
+        self.wrong(adjust(raised, 50, expires_in="7d"))
+        self.good(adjust(raised, 5))
+        self.wrong(adjust(again, 30))
+        stays = {self.good(step("capture", again, 30, keep=True)): "capture_kept"}
+        self.wrong(set_to(ended, 0))
+        self.wrong(step("capture", ended, 500, excess=True))
+        self.assert_undoes({"bank": -30, "shop": 30}, stays, token=self.bad)
+
+    def test_a_good_hold_gets_its_amount_back_and_keeps_the_good_steps(self) -> None:
+        holds = [self.good(self.hold()) for _ in range(4)]
+        self.wrong(adjust(holds[0], 50), self.pay("bank", "ann", 7), adjust(holds[1], -30))
+        self.good(adjust(holds[0], 5), step("capture", holds[1], 20, keep=True))
+        self.wrong(set_to(holds[2], 1))
+        self.wrong(set_to(holds[2], 900))
+        self.batch(self.bad, [self.pay("bank", "ann", 1, linked=True), adjust(holds[3], 11)])
+        self.assert_undoes({"bank": -20, "shop": 20, "held": 385}, token=self.bad)
+        self.assertEqual([self.each("remaining", hold)[0] for hold in holds], ["105", "80", "100", "100"])
+
+    def test_adjustments_are_taken_back_once_by_commands_that_overlap(self) -> None:
+        hold = self.good(self.hold())
+        self.batch(self.bad, [adjust(hold, 1)] * 300)
+        shown = testbed.run(*self.command(), env=self.environment())
+        self.assertIn("refunds: 0, voids: 0, adjustments: 300, not reversed: 0", shown.stderr)
+        overtaken = self.begin_undo()
+        self.undo()
+        overtaken.communicate(timeout=PATIENCE)
+        self.assertEqual((overtaken.returncode, self.balances()), (0, {"held": 100}))
+
+    def test_the_undo_of_a_raise_does_not_end_a_good_hold(self) -> None:
+        holds = [self.good(self.hold()) for _ in range(3)]
+        self.wrong(adjust(holds[0], -60))
+        self.wrong(adjust(holds[0], 50))
+        self.wrong(adjust(holds[1], -60), adjust(holds[1], 50))
+        self.good(*(step("capture", hold, 70, keep=True) for hold in holds[:2]))
+        stays = {self.wrong(adjust(holds[2], 50)): "raise_kept", self.wrong(step("capture", holds[2], 120, keep=True)): "hold_lost"}
+        self.assert_undoes({"bank": -140, "shop": 140, "held": 90}, stays)
+        self.good(adjust(holds[2], 120))
+        self.undo(status=INCOMPLETE)
+        self.assertEqual([self.each("remaining", hold)[0] for hold in holds], ["30", "30", "100"])
+
+    def test_a_lowering_is_taken_back_with_money_or_with_force(self) -> None:
+        self.good(self.pay("bank", "ann", 100))
+        lowered = self.wrong(adjust(self.good(self.hold("ann")), -60))
+        self.good(self.pay("ann", "bank", 60))
+        self.assert_undoes(self.balances(), {lowered: "exceeds_credits"})
+        self.undo("--force")
+        self.assert_undoes({"bank": -40, "ann": 40, "held": 100})
+
+    def test_what_an_adjustment_has_done_for_good_is_listed(self) -> None:
+        ended, short, taken, voided, extended, replaced = (self.good(self.hold()) for _ in range(6))
+        stays = {self.wrong(set_to(ended, 0)): "hold_lost", self.wrong(adjust(short, -10)): "hold_lost"}
+        self.wrong(adjust(ended, -5))
+        self.wrong(adjust(taken, 50), adjust(voided, -10))
+        self.good(step("capture", short), step("void", voided))
+        stays[self.good(step("capture", taken))] = "capture_kept"
+        moved = self.wrong(adjust(extended, 9, expires_in="90d"))
+        stays[self.wrong(adjust(replaced, 50))] = "amount_replaced"
+        self.good(set_to(replaced, 70), token=self.token("ledger:write", other := f"other{next(NUMBERS)}"))
+        self.assert_undoes({"bank": -240, "shop": 240, "held": 170}, stays | {moved: "end_kept"})
+        self.good(adjust(extended, 0, expires_in="7d"))
+        author, self.author = self.author, other
+        self.undo()
+        self.author = author
+        stays.popitem()
+        self.assert_undoes({"bank": -240, "shop": 240, "held": 200}, stays)
+
+    def test_a_capture_with_excess_is_refunded_whole(self) -> None:
+        tipped, voided = self.good(self.hold()), self.good(self.hold())
+        expired = self.good(self.hold() | {"expires_in": "1ms"})
+        self.good(step("void", voided))
+        wait_for("the expiry", lambda: self.each("status", expired) == ["expired"])
+        captures = [self.wrong(step("capture", hold, 130, excess=True)) for hold in (tipped, voided, expired)]
+        self.assert_undoes({}, {captures[0]: "hold_lost"})
 
     def test_a_refusal_is_tried_again_with_money_or_with_force(self):
         spent, frozen = self.wrong(self.pay("bank", "ann", 100)), self.wrong(self.pay("bank", "fees", 5))

@@ -61,6 +61,14 @@ pub fn undone_transaction(transfer: &TransferBody) -> Option<&String> {
     undone_author(transfer).and(transfer.metadata.as_ref()?.get(UNDO_OF))
 }
 
+/// Returns the name of the posting that takes `adjustment` back. Unlike a refund, that posting cannot refer to it, but only to its hold.
+pub fn undo_name(adjustment: &TransferBody) -> String {
+    format!(
+        "{UNDO_PREFIX}{}-{}",
+        adjustment.created_index, adjustment.seq
+    )
+}
+
 /// Returns whether the mark of `transfer` shows that its undo has counted `refund`.
 pub fn is_marked_for(transfer: &TransferBody, refund: &TransferBody) -> bool {
     let mark = transfer

@@ -7,6 +7,7 @@ use quorate_machine::id::{is_posting, posting};
 use quorate_machine::kinds::Kind;
 use quorate_machine::postings::{Refundable, refunds_of_parts};
 
+use super::incident::undo_name;
 use super::payments::{Grouping, PostedTransaction};
 use super::tree::left_of;
 
@@ -49,6 +50,10 @@ pub enum Action {
     Reverse,
     /// The transfer is a reversal, so its amount of the payment with this id is refunded again.
     RefundAgain(String),
+    /// The transfer is an adjustment that has raised the hold with this id.
+    Lower(String),
+    /// The transfer is an adjustment that has lowered the hold with this id.
+    Raise(String),
 }
 
 impl Action {
@@ -73,12 +78,19 @@ pub struct UndoneTransfer {
 impl UndoneTransfer {
     /// Returns the step for `of`, which stands for the transfer or for its whole transaction.
     pub fn step(&self, of: &str) -> NewPosting {
+        let amount = Amount::minor_units(self.amount);
+        let adjust = |hold| {
+            let step = NewPosting::adjust(&only(hold)).code(self.transfer.code);
+            step.name(&undo_name(&self.transfer))
+        };
         match &self.action {
             Action::Void => NewPosting::void(of),
+            Action::Lower(hold) => adjust(hold).lower_by(amount),
+            Action::Raise(hold) => adjust(hold).raise_by(amount),
             Action::Reverse => NewPosting::refund(of).reversal(),
             Action::Refund => NewPosting::refund(of),
             Action::RefundAgain(payment) => NewPosting::refund(&only(payment))
-                .amount(Amount::minor_units(self.amount))
+                .amount(amount)
                 .code(self.transfer.code),
         }
     }
@@ -120,6 +132,8 @@ pub struct UndoPlan {
     pub id: String,
     /// The id of the payment.
     pub of: String,
+    /// The ids of its postings.
+    pub postings: Vec<String>,
     /// The date of the payment, unless it can still move or is known to be closed.
     pub date: Option<String>,
     /// The transfers to take back, in this order.
@@ -136,17 +150,19 @@ impl UndoPlan {
     pub fn new(payment: &PostedTransaction, date: Option<String>) -> UndoPlan {
         UndoPlan {
             of: payment.id.clone(),
+            postings: Vec::from_iter(payment.postings.iter().map(|row| row.id.clone())),
             date,
             ..UndoPlan::default()
         }
     }
 
-    /// Adds `transfer` as a target, unless `action` would find nothing to take.
+    /// Adds all that is left of `transfer` as a target, unless that is nothing.
     pub fn take(&mut self, transfer: &TransferBody, action: Action) {
-        let amount = match action {
-            Action::RefundAgain(_) => transfer.amount,
-            Action::Void | Action::Refund | Action::Reverse => left_of(transfer),
-        };
+        self.take_amount(transfer, action, left_of(transfer));
+    }
+
+    /// Does the same for an `action` with a fixed `amount`.
+    pub fn take_amount(&mut self, transfer: &TransferBody, action: Action, amount: u128) {
         if amount > 0 {
             self.targets.push(UndoneTransfer {
                 transfer: transfer.clone(),
@@ -169,9 +185,12 @@ impl UndoPlan {
     }
 
     pub fn has_fixed_amount(&self) -> bool {
-        self.targets
-            .iter()
-            .any(|target| matches!(target.action, Action::RefundAgain(_)))
+        self.targets.iter().any(|target| {
+            matches!(
+                target.action,
+                Action::RefundAgain(_) | Action::Lower(_) | Action::Raise(_)
+            )
+        })
     }
 
     /// Completes a plan whose targets were added from the last posting of `payment` to the first.
@@ -184,9 +203,14 @@ impl UndoPlan {
             && open()
                 .map(|row| &row.id)
                 .eq(self.targets.iter().map(|target| &target.transfer.id));
-        // Voids free money for the refunds.
-        self.targets
-            .sort_by_key(|target| target.action != Action::Void);
+        // Voids and lowerings free money for the other steps. But a lowering must not end a hold that the plan also raises.
+        let actions = Vec::from_iter(self.targets.iter().map(|target| target.action.clone()));
+        self.targets.sort_by_key(|target| match &target.action {
+            Action::Lower(hold) if actions.contains(&Action::Raise(hold.clone())) => 3,
+            Action::Void | Action::Lower(_) => 0,
+            Action::Refund | Action::Reverse | Action::RefundAgain(_) => 1,
+            Action::Raise(_) => 2,
+        });
     }
 
     /// Returns the target and the value of `of` for each step.

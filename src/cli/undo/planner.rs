@@ -17,8 +17,9 @@ use quorate_client::transactions::TransferQuery;
 use quorate_client::{Client, Error, Level};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::transaction_of;
-use quorate_machine::kinds::Kind;
+use quorate_machine::kinds::{Kind, Status};
 
+use super::holds::Timeline;
 use super::incident::{Incident, UNDO_AUTHOR, UNDO_PREFIX, is_marked_for, undone_author};
 use super::payments::{Grouping, PostedTransaction};
 use super::plan::{Action, Mark, Reason, UndoPlan};
@@ -158,25 +159,18 @@ impl<'a> Planner<'a> {
             }
         }
         let kind = wrong.kind();
-        if matches!(kind, Kind::Capture | Kind::Void)
-            && !self
-                .reader
-                .parent(wrong)
-                .await?
-                .is_some_and(|hold| self.incident.contains(&hold))
-        {
-            let hold = wrong.of_id.as_deref().unwrap_or("its hold");
-            let detail = format!("{hold} cannot reserve this amount again: post a new hold");
-            plan.leave(wrong, Reason::new("hold_lost", detail));
-        }
-        if kind == Kind::Void {
-            return Ok(Verdict::Proceed);
+        if matches!(kind, Kind::Adjust | Kind::Capture | Kind::Void) {
+            let verdict = self.add_step_of_hold(wrong, plan).await?;
+            if kind != Kind::Capture {
+                return Ok(verdict);
+            }
         }
         let may_be_restored = self
             .restored
             .as_ref()
             .is_none_or(|ids| ids.contains(&wrong.id));
-        if left_of(wrong) == wrong.amount && !may_be_restored {
+        // A hold with a capture can have been raised to its first amount again.
+        if kind != Kind::Hold && left_of(wrong) == wrong.amount && !may_be_restored {
             plan.take(wrong, Action::against(wrong));
             return Ok(Verdict::Proceed);
         }
@@ -189,6 +183,44 @@ impl<'a> Planner<'a> {
         } else {
             self.add_tree(&steps, wrong, plan)
         })
+    }
+
+    /// Adds to `plan` what the hold of `wrong` needs. A wrong hold needs nothing here, because its own plan voids it.
+    async fn add_step_of_hold(
+        &self,
+        wrong: &TransferBody,
+        plan: &mut UndoPlan,
+    ) -> Result<Verdict, Error> {
+        let hold = self.reader.parent(wrong).await?;
+        if hold
+            .as_ref()
+            .is_some_and(|hold| self.incident.contains(hold))
+        {
+            return Ok(Verdict::Proceed);
+        }
+        if wrong.kind() == Kind::Adjust || wrong.excess {
+            let steps = self.reader.steps(wrong).await?;
+            let timeline = Timeline::of(wrong, &steps, self.incident);
+            if wrong.kind() == Kind::Adjust {
+                let why = "the steps of its hold are in a missing period file";
+                let added = timeline.ok_or_else(|| stays("steps_unknown", why));
+                let added = added.and_then(|timeline| timeline.add(wrong, plan));
+                return Ok(added.map_or_else(Verdict::Stay, |()| Verdict::Proceed));
+            }
+            if timeline.is_some_and(|timeline| timeline.had_ended_before(wrong)) {
+                return Ok(Verdict::Proceed);
+            }
+        }
+        let id = wrong.of_id.as_deref().unwrap_or("its hold");
+        let detail = if hold.is_some_and(|hold| hold.status == Status::Held.name()) {
+            format!(
+                "{id} does not reserve this amount again: raise it with `quorate transfer adjust`"
+            )
+        } else {
+            format!("{id} cannot reserve this amount again: post a new hold")
+        };
+        plan.leave(wrong, Reason::new("hold_lost", detail));
+        Ok(Verdict::Proceed)
     }
 
     /// Reports `wrong` if the reports by date or by code would differ had it been undone first.
@@ -244,7 +276,11 @@ impl<'a> Planner<'a> {
         // A later command must be able to tell which reversal the refund belongs to.
         match steps.restored_by(reversal) {
             Some(payment) if steps.restorers_in(&plan.of, payment).eq([&reversal.id]) => {
-                plan.take(reversal, Action::RefundAgain(payment.clone()));
+                plan.take_amount(
+                    reversal,
+                    Action::RefundAgain(payment.clone()),
+                    reversal.amount,
+                );
                 Verdict::Proceed
             }
             _ => kept(

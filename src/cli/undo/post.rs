@@ -94,7 +94,8 @@ impl Poster<'_> {
         let mut steps = plan.steps().into_iter().map(|(target, of)| {
             // An undo opens no dispute and wins none, and it withdraws a wrong chargeback.
             let step = match target.action {
-                Action::Void => return target.step(&of),
+                Action::Void | Action::Lower(_) => return target.step(&of),
+                Action::Raise(_) => target.step(&of),
                 Action::Reverse => target.step(&of).no_chargeback(),
                 Action::Refund | Action::RefundAgain(_) => {
                     target.step(&of).no_reversal().no_chargeback()

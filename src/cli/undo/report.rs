@@ -10,6 +10,7 @@ use quorate_machine::kinds::Kind;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::holds::WAITING;
 use super::incident::Incident;
 use super::payments::MissingFile;
 use super::plan::{Reason, UndoPlan, UndoneTransfer};
@@ -66,9 +67,10 @@ const COLUMNS: &[Column<Line>] = &[
 struct Pass {
     payments: usize,
     posted: usize,
-    /// Lines for what was not reversed. The next three fields count some of them.
+    /// Lines for what was not reversed. The next four fields count some of them.
     left: usize,
     beyond_limits: usize,
+    waiting: usize,
     overtaken: usize,
     forbidden: usize,
 }
@@ -82,6 +84,7 @@ pub struct Report<'a> {
     csv: Csv,
     refunds: usize,
     voids: usize,
+    adjustments: usize,
     /// The refunded minor units by ledger.
     sums: BTreeMap<Option<String>, (Unit, u128)>,
     pass: Pass,
@@ -103,6 +106,7 @@ impl<'a> Report<'a> {
             csv: Csv::default(),
             refunds: 0,
             voids: 0,
+            adjustments: 0,
             sums: BTreeMap::new(),
             pass: Pass::default(),
             spool: tempfile::tempfile().map_err(spool_failed)?,
@@ -118,7 +122,8 @@ impl<'a> Report<'a> {
 
     /// Returns whether a refusal of this pass may be out of date.
     pub fn needs_another_pass(&self) -> bool {
-        self.pass.overtaken > 0 || (self.pass.beyond_limits > 0 && self.pass.posted > 0)
+        let pass = &self.pass;
+        pass.overtaken > 0 || (pass.beyond_limits + pass.waiting > 0 && pass.posted > 0)
     }
 
     /// Adds what no reversal can take back. Every plan must come here.
@@ -194,6 +199,10 @@ impl<'a> Report<'a> {
             self.voids += 1;
             return;
         }
+        if transfer.kind() == Kind::Adjust {
+            self.adjustments += 1;
+            return;
+        }
         self.refunds += 1;
         if let Some(unit) = self.units.of(self.global, transfer).await {
             let (_, sum) = self
@@ -211,6 +220,7 @@ impl<'a> Report<'a> {
             "exceeds_remaining" | "hold_ended" | "exists_with_different_fields" => {
                 self.pass.overtaken += 1
             }
+            WAITING => self.pass.waiting += 1,
             "forbidden" => self.pass.forbidden += 1,
             _ => {}
         }
@@ -244,7 +254,7 @@ impl<'a> Report<'a> {
     }
 
     fn has_posted(&self) -> bool {
-        self.mode == Mode::Post && self.refunds + self.voids > 0
+        self.mode == Mode::Post && self.refunds + self.voids + self.adjustments > 0
     }
 
     /// Returns the failure of a command that has not reached the end of its work.
@@ -277,8 +287,11 @@ impl<'a> Report<'a> {
         }
         let sums = Vec::from_iter(self.sums.values().map(|(unit, sum)| unit.text(*sum)));
         let sums = optional((!sums.is_empty()).then(|| format!(" ({})", sums.join(", "))));
+        let adjustments =
+            (self.adjustments > 0).then(|| format!(", adjustments: {}", self.adjustments));
+        let adjustments = adjustments.unwrap_or_default();
         note(&format!(
-            "wrong payments: {payments}, refunds: {refunds}{sums}, voids: {voids}, not reversed: {left}"
+            "wrong payments: {payments}, refunds: {refunds}{sums}, voids: {voids}{adjustments}, not reversed: {left}"
         ));
         if self.mode == Mode::Show {
             note("nothing was posted, and funds were not checked: --yes posts these reversals");

@@ -50,7 +50,8 @@ impl Steps {
         self.transfers.insert(step.id.clone(), step);
     }
 
-    fn parent(&self, step: &TransferBody) -> Option<&TransferBody> {
+    /// Returns the transfer of which `step` is a child.
+    pub fn parent(&self, step: &TransferBody) -> Option<&TransferBody> {
         let of = step.of_id.as_ref()?;
         let reversal =
             undone_transaction(step).and_then(|undone| self.restorers_in(undone, of).next());
