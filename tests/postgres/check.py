@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import random
 import re
 import signal
 import subprocess
@@ -292,6 +293,57 @@ class Feed(unittest.TestCase):
         # With the events of older nodes, the view must not guess.
         early.sql("update quorate_events set data = data - 'keep'")
         self.assertEqual(early.sql(query).splitlines(), ["|", expected[1], "|", *expected[3:]])
+
+    def test_adjusted_holds_and_captures_with_excess_agree_with_the_node(self) -> None:
+        chance, count = random.Random(1), 40
+        hold = {"kind": "hold", "debit_account": "usd:a", "credit_account": "usd:b", "amount": "1.00"}
+        adjust, capture = {"kind": "adjust"}, {"kind": "capture", "excess": True}
+        late = [
+            adjust | {"change": "-0.40"}, adjust | {"change": "-0.40", "expires_in": "9d"}, adjust | {"amount": "0.00"},
+            capture | {"amount": "0.20"}, capture | {"amount": "0.30", "keep": True}, capture | {"amount": "1.30", "keep": True},
+        ]
+        kept = {"kind": "capture", "amount": "0.01", "keep": True}
+        lapse = adjust | {"expires_in": "1ms"}
+        timely = [adjust | {"change": "0.50"}, adjust | {"amount": "0.90"}, adjust | {"expires_in": "30d"}, kept, lapse, {"kind": "void"}]
+        holds = [f"cards{number}" for number in range(count)]
+        for name in holds:
+            ask("POST", "/v1/transfers", id=name, metadata={"card": name}, **hold, **chance.choice([{}, {"expires_in": "7d"}]))
+        # These copies read each hold while it is open, so only its later events can tell them its state.
+        early, released = new_copy(), Copy(RECIPE)
+        released.sql((HERE / "released-0.1.7.sql").read_text() + "create view of_the_user as select * from quorate_holds, quorate_calendar")
+        for copy in (early, released):
+            self.assert_continues(copy)
+        for name in holds:
+            for _ in range(chance.randint(1, 5)):
+                is_open = ask("GET", f"/v1/transfers/{name}")["status"] == "held"
+                step = chance.choice(timely * 2 + late if is_open else late)
+                after = [{"debit_account": "usd:a", "credit_account": "usd:b", "amount": "0.01"}] * chance.randint(0, 1)
+                ask("POST", "/v1/transactions", id=f"t{next(NUMBERS)}", postings=[step | {"of": name}, *after])
+                if step is lapse:
+                    wait_for("the expiry", lambda name=name: ask("GET", f"/v1/transfers/{name}")["status"] == "expired")
+        states = [ask("GET", f"/v1/transfers/{name}") for name in holds]
+        self.assertEqual({row["status"] for row in states}, {"held", "captured", "voided", "expired"})
+        steps = [row for name in holds for row in ask("GET", f"/v1/transfers/{name}/steps")["data"] if row.get("of_id") == name]
+        fields = ("id", "kind", "amount", "change", "held_before", "held_after")
+        for copy in (new_copy(), early, released):
+            self.assert_continues(copy)
+            for row in states:
+                end = f"'{row['expires_at']}'" if "expires_at" in row else "null"
+                query = f"select status, remaining, expires_at is not distinct from {end} from quorate_holds where id = '{row['id']}'"
+                self.assertEqual(copy.sql(query), f"{row['status']}|{row['remaining']}|t", row)
+            columns = "id, event, amount::text, change::text, held_before::text, held_after::text, excess"
+            copied = json.loads(copy.sql(f"select json_agg(json_build_array({columns})) from quorate_steps where \"of\" like 'cards%'"))
+            self.assertCountEqual(copied, [[*map(row.get, fields), "excess" in row] for row in steps])
+            moved = copy.sql("select id, refundable from quorate_transfers where excess").splitlines()
+            self.assertCountEqual(moved, [f"{row['id']}|{row['refundable']}" for row in steps if "excess" in row])
+            total = ask("GET", "/v1/accounts/usd:b")["balance"]["credits_posted"]
+            self.assertEqual(copy.sql("select credits_posted from quorate_balances where account = 'usd:b'"), total)
+        for name in holds:
+            listed = [row["id"] for row in ask("GET", f"/v1/transfers?metadata.card={name}&inherit=true")["data"]]
+            self.assertCountEqual(early.sql(f"select id from quorate_steps where metadata->>'card' = '{name}'").splitlines(), listed)
+        last = "select distinct on (id) id, after->>'remaining' from quorate_history where id like 'cards%' and after ? 'remaining'"
+        remainders = early.sql(f"{last} order by id, log_index desc, seq desc").splitlines()
+        self.assertCountEqual(remainders, [f"{row['id']}|{row['remaining']}" for row in states])
 
     def test_refunds_and_disputes_agree_with_the_node(self):
         payment = {"debit_account": "usd:a", "credit_account": "usd:b", "amount": "10.00", "fee": {"account": "usd:a", "share": "10%"}}

@@ -5,10 +5,10 @@
 //! | 0.1.3 or earlier | the cluster, the epoch and the ledger of its position | `tables.sql`, `position.sql`, [`Clues`] |
 //! | 0.1.5 or earlier | the dates of transfers | `warnings.sql` |
 //! | 0.1.6 or earlier | the column `fact`, and the state of disputes | `tables.sql`, `facts.sql`, `warnings.sql`, `dispute.sql` |
-//! | 0.1.7 or earlier | the normal sides in its views | [`guarded_claim`] |
+//! | 0.1.7 or earlier | the normal sides and the adjustments in its views | [`guarded_claim`] |
 //!
 //! No folder of `tests/formats` has a copy. `tests/postgres/check.py` proves these rules with the tables of `released.sql` and
-//! `released-views.sql`.
+//! `released-views.sql`, and with the views of `released-0.1.7.sql`.
 
 use quorate_client::api::events::{EventBody, EventPage, FeedObject};
 use quorate_client::ledgers::Range;
@@ -45,6 +45,7 @@ pub fn guarded_claim(schema: &str, claim: &str) -> String {
         "begin\n\
          if not exists (select from pg_attribute where attrelid = 'quorate_events'::regclass and attname = 'fact')\n\
          or not (select to_jsonb(quorate_feed) ? 'cluster' from quorate_feed)\n\
+         or (select not bool_or(attname = 'held_after') from pg_attribute where attrelid = to_regclass('quorate_postings'))\n\
          or (select not bool_or(attname = 'normal_side') from pg_attribute where attrelid = to_regclass('quorate_balances')) then\n{schema}end if;\n\
          exception when insufficient_privilege then\n\
          raise warning 'the owner of the tables must run quorate feed --schema to bring them up to date: %', sqlerrm;\n\

@@ -15,6 +15,7 @@ create index if not exists quorate_creations on quorate_events (event) where eve
 create index if not exists quorate_ids on quorate_events ((data->>'id'));
 create index if not exists quorate_hold_steps
   on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event in ('capture', 'void');
+create index if not exists quorate_adjustments on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event = 'adjust';
 create index if not exists quorate_expiries on quorate_events ((data->>'created_index'), (data->>'seq')) where event = 'expired';
 create index if not exists quorate_refunds on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event = 'refund';
 create index if not exists quorate_days on quorate_events (log_index) where event in ('close', 'time_zone');
@@ -71,10 +72,12 @@ create or replace view quorate_postings as
       ) latest
       where data ? 'date'
     ) as date,
-    coalesce((data->>'reversal')::boolean, false) as reversal
+    coalesce((data->>'reversal')::boolean, false) as reversal,
+    (data->>'change')::numeric as change, (data->>'held_before')::numeric as held_before, (data->>'held_after')::numeric as held_after,
+    coalesce((data->>'excess')::boolean, false) as excess
   -- A copy that began after the creation of a ledger does not know its asset.
   from quorate_events posted left join quorate_ledgers ledgers on ledgers.id = data->>'ledger'
-  where event in ('transfer', 'hold', 'capture', 'void', 'refund');
+  where event in ('transfer', 'hold', 'adjust', 'capture', 'void', 'refund');
 create or replace view quorate_transfers as
   select log_index, seq, event, id, ledger, debit_account, credit_account, amount, code, created_at, metadata, decimal_amount, asset, "of",
     name, role, part_of, forced, author, date, reversal, refunded, case when reversal then 0 else amount - refunded end as refundable,
@@ -89,7 +92,7 @@ create or replace view quorate_transfers as
         union all select own.log_index, own.seq, own.data from quorate_events own where (own.log_index, own.seq) = (moved.log_index, moved.seq)
         order by 1 desc, 2 desc limit 1
       ) latest
-    ) end as dispute
+    ) end as dispute, excess
   from (
     select *, (
       -- A refund counts as far as no reversal has taken it back.
@@ -120,32 +123,46 @@ create or replace view quorate_steps as
       )
       select pairs from ancestors order by depth desc limit 1
     ) end as metadata,
-    decimal_amount, asset, "of", name, role, part_of, forced, author, date, reversal
+    decimal_amount, asset, "of", name, role, part_of, forced, author, date, reversal, change, held_before, held_after, excess
   from quorate_postings step;
 -- The event of a hold has its state at the time of reading. The later events complete it.
 create or replace view quorate_holds as
   select log_index, seq, hold.id, ledger, debit_account, credit_account, amount, code, created_at, metadata, decimal_amount, hold.asset,
-    name, author, (data->>'expires_at')::timestamptz as expires_at, status, remaining, remaining * minor_unit as decimal_remaining, date
+    name, author, ends::timestamptz as expires_at, status, remaining, remaining * minor_unit as decimal_remaining, date
   from quorate_postings hold join quorate_events using (log_index, seq) left join quorate_ledgers ledgers on ledgers.id = ledger,
+  -- The last adjustment that has found the hold open says what was left of it. Only the captures after it count.
+  lateral (
+    select coalesce((array_agg((step.data->>'held_after')::numeric order by step.log_index desc, step.seq desc))[1], amount) as reserved,
+      max(array[step.log_index, step.seq]) as adjusted,
+      coalesce(
+        (array_agg(step.data->>'expires_at' order by step.log_index desc, step.seq desc) filter (where step.data ? 'expires_at'))[1],
+        quorate_events.data->>'expires_at'
+      ) as ends
+    from quorate_events step
+    where step.event = 'adjust' and regexp_replace(step.data->>'of', '/1$', '') = hold.id and step.data->>'held_before' <> '0'
+  ) adjustments,
   lateral (
     select coalesce(sum((step.data->>'amount')::numeric), 0) as taken, bool_or(step.event = 'void') as is_voided,
-      (array_agg((step.data->>'keep')::boolean order by step.log_index desc, step.seq desc))[1] as is_kept
+      bool_and((step.data->>'keep')::boolean) as is_kept
     from quorate_events step where step.event in ('capture', 'void') and regexp_replace(step.data->>'of', '/1$', '') = hold.id
+      and (adjusted is null or array[step.log_index, step.seq] > adjusted)
+      -- A capture with `excess` can follow the expiry.
+      and (ends is null or (step.data->>'created_at') collate "C" < ends)
   ) steps,
   lateral (
     select case
       when data->>'status' <> 'held' then data->>'status'
-      when is_voided then 'voided'
-      when taken = amount or not is_kept then 'captured'
+      when is_voided or reserved = 0 then 'voided'
+      when taken >= reserved or not is_kept then 'captured'
       when exists (
         select from quorate_events expiry where expiry.event = 'expired'
           and expiry.data->>'created_index' = hold.log_index::text and expiry.data->>'seq' = hold.seq::text
       ) then 'expired'
       -- Without a step that has `keep`, only the amounts can show that the hold is open. The status is null if they do not.
-      when is_kept or amount - taken >= (data->>'remaining')::numeric then 'held'
+      when is_kept or taken = 0 or reserved - taken >= (data->>'remaining')::numeric then 'held'
     end as status
   ) state,
-  lateral (select case when status = 'held' then amount - taken when status is not null then 0 end as remaining) rest
+  lateral (select case when status = 'held' then reserved - taken when status is not null then 0 end as remaining) rest
   where hold.event = 'hold';
 create or replace view quorate_accounts as
   select distinct on (data->>'id') data->>'id' as id, data->>'ledger' as ledger, data->'balance'->>'asset' as asset,
@@ -171,7 +188,7 @@ create or replace view quorate_balances as
       select data->>'id', data->>'ledger', null, data->>'normal_side' from quorate_events where event in ('account', 'account_changed')
     ) postings group by account, ledger
   ) accounts left join quorate_ledgers ledgers on ledgers.id = ledger;
--- An event changes its own object, and a capture or a void also its hold. Each branch has an index for its id.
+-- An event changes its own object, and an adjustment, a capture or a void also its hold. Each branch has an index for its id.
 create or replace view quorate_history as
   select log_index, seq, (fact->>'time')::timestamptz as time, fact->>'author' as author, event, change->>'object' as object, id,
     coalesce(change->>'ledger', data->>'ledger', id) as ledger, (change->>'scale')::int as scale, change->'before' as before, change->'after' as after,
