@@ -103,6 +103,12 @@ pub struct PostingRow {
     pub amount: Option<Amount>,
     /// The amount once more, which a list of transfers has in the unit of the asset.
     pub decimal_amount: Option<Amount>,
+    /// The difference by which an adjustment changes its hold, without its sign.
+    pub change: Option<Amount>,
+    pub is_negative: bool,
+    /// What the hold of a step reserved before it and after it.
+    pub held_before: Option<Amount>,
+    pub held_after: Option<Amount>,
     pub code: Option<u32>,
     pub date: Option<Dated>,
     /// With its text.
@@ -118,6 +124,7 @@ pub struct PostingRow {
     pub role: Option<Role>,
     pub part_of: Option<String>,
     pub keep: bool,
+    pub excess: bool,
     pub is_forced: bool,
     pub is_reversal: Option<bool>,
     pub is_chargeback: Option<bool>,
@@ -167,6 +174,18 @@ impl<R: Row> Draft<'_, R> {
     /// Returns the `parsed` value of `text`, or adds the problem that it is not as `wanted`.
     fn expect<T>(&mut self, name: &str, text: &str, parsed: Option<T>, wanted: &str) -> Option<T> {
         self.accept(parsed.ok_or_else(|| format!("{name} {} is {wanted}", shown(text))))
+    }
+
+    /// Returns an amount without its sign, and whether it is negative.
+    fn signed(&mut self, name: &str, text: &str) -> (Option<Amount>, bool) {
+        let in_brackets = text
+            .strip_prefix('(')
+            .and_then(|rest| rest.strip_suffix(')'));
+        let negative = in_brackets
+            .or(text.strip_prefix(['-', '\u{2212}']))
+            .or(text.strip_suffix('-'));
+        let size = negative.or(text.strip_prefix('+')).unwrap_or(text);
+        (self.amount(name, size), negative.is_some())
     }
 
     fn moment(&mut self, name: &str, text: &str) -> Option<Dated> {
@@ -271,16 +290,7 @@ impl Row for AccountRow {
         match name {
             "id" => draft.row.id = draft.id(name, text),
             "ledger" => draft.row.ledger = draft.id(name, text),
-            "balance" => {
-                let in_brackets = text
-                    .strip_prefix('(')
-                    .and_then(|rest| rest.strip_suffix(')'));
-                let debt = in_brackets
-                    .or(text.strip_prefix(['-', '\u{2212}']))
-                    .or(text.strip_suffix('-'));
-                draft.row.is_negative = debt.is_some();
-                draft.row.balance = draft.amount(name, debt.unwrap_or(text));
-            }
+            "balance" => (draft.row.balance, draft.row.is_negative) = draft.signed(name, text),
             "code" => draft.row.code = draft.number(name, text).unwrap_or_default(),
             "debits_must_not_exceed_credits" => {
                 draft.row.debits_must_not_exceed_credits = draft.yes_or_no(name, text)
@@ -321,7 +331,7 @@ impl Row for AccountRow {
 
 impl Row for PostingRow {
     const VALID: &'static str = "id, date, created_at, kind, of, debit_account, credit_account, amount, fee, fee_account, code, \
-        status, expires_at, keep, dispute, reversal, transaction, metadata.NAME, and those of `quorate books export`";
+        status, expires_at, change, keep, excess, dispute, reversal, transaction, metadata.NAME, and those of `quorate books export`";
     const FIELDS: &'static [&'static str] = &[
         "id",
         "date",
@@ -353,6 +363,10 @@ impl Row for PostingRow {
         "transaction",
         "created_index",
         "decimal_amount",
+        "change",
+        "held_before",
+        "held_after",
+        "excess",
     ];
     const NEEDED: &'static [&'static str] = &["id", "amount"];
     /// A list of transfers has these too. They describe only the log.
@@ -391,6 +405,9 @@ impl Row for PostingRow {
                 draft.row.dispute = draft.choice(name, text, &DisputeState::ALL, DisputeState::name)
             }
             "amount" => draft.row.amount = draft.amount(name, text),
+            "change" => (draft.row.change, draft.row.is_negative) = draft.signed(name, text),
+            "held_before" => draft.row.held_before = draft.amount(name, text),
+            "held_after" => draft.row.held_after = draft.amount(name, text),
             "fee" => draft.row.fee = draft.amount(name, text),
             "refunded" => draft.row.refunded = draft.amount(name, text),
             "refundable" | "remaining" => draft.row.remaining = draft.amount(name, text),
@@ -417,6 +434,7 @@ impl Row for PostingRow {
             "author" => draft.row.author = Some(draft.short_text(name, text)),
             "name" => draft.row.name = Some(text.to_owned()),
             "keep" => draft.row.keep = draft.yes_or_no(name, text),
+            "excess" => draft.row.excess = draft.yes_or_no(name, text),
             "forced" => draft.row.is_forced = draft.yes_or_no(name, text),
             "reversal" => draft.row.is_reversal = Some(draft.yes_or_no(name, text)),
             "chargeback" => draft.row.is_chargeback = Some(draft.yes_or_no(name, text)),
@@ -444,7 +462,7 @@ impl Row for PostingRow {
         }
     }
 
-    /// A void has no amount, and another step can take all that is left.
+    /// A void has no amount, an adjustment can have a change instead, and another step can take all that is left.
     fn needs(&self, name: &str) -> bool {
         name != "amount" || self.of.is_none()
     }

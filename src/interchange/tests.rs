@@ -252,13 +252,29 @@ fn a_hold_or_a_step_is_refused_even_if_it_was_exported() {
         ))
     };
     assert_eq!(file("", "", "7").unwrap().len(), 1);
-    let steps = ["capture", "refund", "void", ""].map(|kind| (kind, "t0"));
+    let steps = ["adjust", "capture", "refund", "void", ""].map(|kind| (kind, "t0"));
     for (kind, of) in steps.into_iter().chain([("hold", ""), ("capture", "")]) {
         for index in ["7", ""] {
             let refused = file(kind, of, index).unwrap_err();
             let count = refused.matches("send holds and steps as JSON").count();
             assert_eq!(count, 1, "{refused}");
         }
+    }
+}
+
+#[test]
+fn the_columns_of_adjustments_are_accepted_only_without_a_meaning() {
+    let file = |cells: &str| {
+        rows(&format!(
+            "id,debit_account,credit_account,amount,created_index,seq,change,held_before,held_after,excess\nt1,a,b,5,7,0,{cells}\n"
+        ))
+    };
+    for cells in [",,,", ",,,false"] {
+        assert_eq!(file(cells).unwrap().len(), 1);
+    }
+    for cells in ["-5,9,4,false", ",,,true"] {
+        let refused = file(cells).unwrap_err();
+        assert!(refused.contains("only ordinary transfers"), "{refused}");
     }
 }
 

@@ -14,7 +14,7 @@ use super::stream::RowReader;
 /// A row cannot become a step, because an export lacks a part of the request, such as whether a
 /// capture keeps the rest. As an ordinary transfer, it would leave the money to be taken again.
 const ONLY_TRANSFERS: &str = "a file contains only ordinary transfers, so send holds and steps as JSON, \
-    or with `quorate transfer send|hold|capture|void|refund`, and likewise forced transfers. `quorate books import` moves old books whole";
+    or with `quorate transfer send|hold|adjust|capture|void|refund`, and likewise forced transfers. `quorate books import` moves old books whole";
 
 impl Row for Transfer {
     const VALID: &'static str = "id, debit_account, credit_account, amount or amount_minor, code, linked, date, metadata.NAME";
@@ -40,6 +40,8 @@ impl Row for Transfer {
         "role",
         "part_of",
         "chargeback",
+        "change",
+        "excess",
         "date",
         "created_at",
         "created_index",
@@ -58,6 +60,8 @@ impl Row for Transfer {
         "keep",
         "remaining",
         "expires_at",
+        "held_before",
+        "held_after",
         "balances_after",
         "debit_debits_posted",
         "debit_credits_posted",
@@ -100,7 +104,7 @@ impl Row for Transfer {
                     shown(text)
                 ));
             }
-            "force" | "forced" | "reversal" if text.eq_ignore_ascii_case("false") => {}
+            "force" | "forced" | "reversal" | "excess" if text.eq_ignore_ascii_case("false") => {}
             _ => draft.defer(name, text),
         }
     }

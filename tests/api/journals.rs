@@ -253,6 +253,45 @@ fn an_export_has_every_transaction_once() {
 }
 
 #[test]
+fn a_journal_has_the_whole_of_a_capture_with_excess_and_no_adjustment() {
+    run(async {
+        let (nodes, url) = prepared().await;
+        let raise = json!({ "kind": "adjust", "of": "h", "change": "2.00" });
+        let capture =
+            |amount| json!({ "kind": "capture", "of": "h", "amount": amount, "excess": true });
+        let hold = json!({ "kind": "hold", "debit_account": "bank", "credit_account": "users:alice", "amount": "5.00" });
+        for (id, postings) in [
+            ("h", json!([hold])),
+            ("raise", json!([raise])),
+            ("tip", json!([raise, capture("10.00")])),
+            ("late", json!([capture("0.50")])),
+        ] {
+            let body =
+                json!({ "id": id, "metadata": { "date": "2026-01-02" }, "postings": postings });
+            assert_eq!(nodes.post(1, "/v1/transactions", &body).await.status, 201);
+        }
+        let journal = expect(&url, 0, "journal export").await.out;
+        let amounts = Vec::from_iter(
+            journal
+                .lines()
+                .filter(|line| line.ends_with(" USD"))
+                .map(str::trim),
+        );
+        assert_eq!(
+            amounts,
+            [
+                "bank  -10.00 USD",
+                "users:alice  10.00 USD",
+                "bank  -0.50 USD",
+                "users:alice  0.50 USD"
+            ],
+            "{journal}"
+        );
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn an_exported_transaction_is_not_posted_again() {
     run(async {
         let (nodes, url) = prepared().await;

@@ -1,11 +1,14 @@
 //! Tests `quorate books import` with the files of another database.
 
+mod adjusted;
 mod forms;
 mod large;
 mod late_request;
 mod other_clock;
 mod random;
 mod whole;
+
+use std::time::{Duration, Instant};
 
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
@@ -93,6 +96,14 @@ impl Cluster {
         let mut page = self.get(&format!("{path}&limit=1000")).await;
         assert_eq!(page["has_more"], false, "{path}");
         std::mem::take(page["data"].as_array_mut().unwrap())
+    }
+
+    async fn await_status(&self, id: &str, status: &str) {
+        let deadline = Instant::now() + PATIENCE;
+        while self.get(&format!("transfers/{id}")).await["status"] != status {
+            assert!(Instant::now() < deadline, "{id} is not {status}");
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
     }
 
     async fn ids(&self, path: &str) -> Vec<String> {

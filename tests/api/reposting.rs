@@ -46,6 +46,8 @@ fn no_export_of_a_hold_or_a_step_is_posted_as_an_ordinary_transfer() {
         ] {
             expect(&url, 0, &format!("transfer {line}")).await;
         }
+        let adjustment = json!({ "id": "raise", "kind": "adjust", "of": "open", "change": "1.00" });
+        assert_eq!(old.post(1, "/v1/transfers", &adjustment).await.status, 201);
         for (format, media) in MEDIA {
             for command in [
                 "list --ledger usd",
@@ -56,6 +58,7 @@ fn no_export_of_a_hold_or_a_step_is_posted_as_an_ordinary_transfer() {
                 "steps freed",
                 "show capture",
                 "show void",
+                "show raise",
             ] {
                 let text = expect(&url, 0, &format!("transfer {command} -o {format}")).await;
                 assert_refused(&new, &text.out, media, REFUSAL).await;

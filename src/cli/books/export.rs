@@ -12,6 +12,7 @@ use quorate_client::api::ledgers::{AccountState, Freeze, Ledger, Limits};
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_client::{Ask, Level};
 use quorate_interchange::books::{DisputeState, Metadata};
+use quorate_machine::calendar::parse_time;
 use quorate_machine::decimal;
 use quorate_machine::kinds::{Kind, Status};
 use quorate_storage::directory::{self, keep_private};
@@ -21,7 +22,7 @@ use serde_json::json;
 use crate::cli::Global;
 use crate::cli::format::{decode, record_lines, tell};
 use crate::cli::import::{
-    ACCOUNTS, CREDIT, DEBIT, LEDGERS, Meter, Pages, TRANSFERS, check_whole, whole_list,
+    ACCOUNTS, CREDIT, DEBIT, DiskMap, LEDGERS, Meter, Pages, TRANSFERS, check_whole, whole_list,
 };
 use crate::cli::new_file::NewFile;
 use crate::cli::output::{Exit, Failure, Result, at, note};
@@ -101,6 +102,26 @@ impl Totals {
     }
 }
 
+/// The times at which the holds so far have expired, by their ids. A capture does not say whether it came too late for its hold.
+#[derive(Default)]
+struct Expiries(DiskMap<Option<u64>>);
+
+impl Expiries {
+    /// Takes the next posting, and returns what its hold reserved before it, as far as an import needs that.
+    fn held_before(&mut self, posting: &TransferBody) -> Result<Option<u128>> {
+        if posting.status == Status::Expired.name() {
+            let end_ns = posting.expires_at.as_deref().and_then(parse_time);
+            self.0.put(&*posting.id, end_ns)?;
+        }
+        let (true, Some(hold)) = (posting.excess, &posting.of_id) else {
+            return Ok(posting.held_before);
+        };
+        let end_ns = self.0.get(hold)?.flatten();
+        let is_late = end_ns.is_some() && end_ns <= parse_time(&posting.created_at);
+        Ok(is_late.then_some(0))
+    }
+}
+
 impl ExportBooks {
     pub async fn run(self, global: &Global) -> Result {
         let client = global.client()?;
@@ -173,6 +194,7 @@ async fn write_transfers(
     totals: &mut Totals,
 ) -> Result<u64> {
     let (client, mut refusals) = (global.client()?, 0);
+    let mut expiries = Expiries::default();
     let (mut pages, mut meter) = (
         Pages::of("/v1/transactions?sort=created_at"),
         Meter::new("exporting", index),
@@ -198,7 +220,8 @@ async fn write_transfers(
                 })?;
                 totals.add(posting);
                 let id = (transaction.postings.len() > 1).then_some(&*transaction.id);
-                out.write(&PostingLine::new(posting, id, *scale))?;
+                let held_before = expiries.held_before(posting)?;
+                out.write(&PostingLine::new(posting, id, held_before, *scale))?;
             }
         }
     }
@@ -297,6 +320,12 @@ struct PostingLine<'a> {
     debit_account: &'a str,
     credit_account: &'a str,
     amount: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    change: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    held_before: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    held_after: Option<String>,
     code: u32,
     status: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -307,6 +336,8 @@ struct PostingLine<'a> {
     part_of: Option<&'a str>,
     #[serde(skip_serializing_if = "Not::not")]
     keep: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    excess: bool,
     #[serde(skip_serializing_if = "Not::not")]
     forced: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -330,7 +361,12 @@ struct PostingLine<'a> {
 }
 
 impl<'a> PostingLine<'a> {
-    fn new(body: &'a TransferBody, transaction: Option<&'a str>, scale: u8) -> PostingLine<'a> {
+    fn new(
+        body: &'a TransferBody,
+        transaction: Option<&'a str>,
+        held_before: Option<u128>,
+        scale: u8,
+    ) -> PostingLine<'a> {
         let number = |minor| decimal::format(minor, scale);
         let lacks = |name: &str| {
             body.metadata
@@ -352,12 +388,19 @@ impl<'a> PostingLine<'a> {
             debit_account: &body.debit_account,
             credit_account: &body.credit_account,
             amount: number(body.amount),
+            change: body.change.map(|change| {
+                let sign = if change.is_negative { "-" } else { "" };
+                format!("{sign}{}", number(change.size))
+            }),
+            held_before: held_before.map(number),
+            held_after: body.held_after.map(number),
             code: body.code,
             status: &body.status,
             name: body.name.as_deref(),
             role: body.role.as_deref(),
             part_of: body.part_of.as_deref(),
             keep: body.keep.unwrap_or_default(),
+            excess: body.excess,
             forced: body.forced,
             reversal: is_refund.then_some(body.reversal),
             chargeback: (is_refund && body.forced && !body.reversal).then_some(dispute.is_some()),

@@ -6,12 +6,13 @@
 //! | ledgers and accounts, beside those of the cluster, and their stated sums | `chart`, `held` |
 //! | rows to transactions, and those to requests | `transfers`, `transaction`, `request` |
 //! | find the transactions that the cluster has already | `presence` |
-//! | let the state machine play each one, and compare the end of the books | `play`, `plan` |
+//! | let the state machine play each one, and compare the end of the books | `play`, `plan`, `lapses` |
 //! | send them, give the accounts their state, and compare again | `post` |
 
 mod chart;
 mod folder;
 mod held;
+mod lapses;
 mod plan;
 mod play;
 mod post;
@@ -21,6 +22,7 @@ mod transaction;
 mod transfers;
 
 use clap::Args;
+use quorate_storage::clock::now_ns;
 use serde_json::json;
 
 use self::chart::Chart;
@@ -48,7 +50,7 @@ The folder has these files, as `quorate books export` writes them or as CSV with
   accounts   id, ledger, balance, and debits_pending if it has open holds; optionally normal_side, credit_limit,
              debits_must_not_exceed_credits, closed, frozen and metadata.NAME
   transfers  id, date or created_at, debit_account, credit_account, amount; optionally kind, of, fee, fee_account, expires_at,
-             status, dispute, reversal, transaction and metadata.NAME. The oldest row comes first
+             change, excess, status, dispute, reversal, transaction and metadata.NAME. The oldest row comes first
 
 Nothing is sent unless all rows can be posted and give the stated sums. A transfer that a limit would refuse is forced. At the
 end, the sums in the cluster are compared. After an interruption, or with newer files, run the command again: it continues
@@ -90,7 +92,8 @@ impl ImportBooks {
 
     async fn import(&self, global: &Global, sender: &Sender<'_>) -> Result<Tally> {
         let mut cause = String::new();
-        for _ in 0..PLANS_MAX {
+        for attempt in 1..=PLANS_MAX {
+            let read_ns = now_ns();
             let mut chart = Chart::read(global, &self.folder).await?;
             let mut transfers = Transfers::read(&self.folder, &mut chart)?;
             if let count @ 1.. = chart.unkept {
@@ -99,11 +102,22 @@ impl ImportBooks {
                 ));
             }
             // The last request of a killed import can still arrive. The sums of the accounts may or may not include it.
-            if presence::mark(global, &mut transfers).await? > chart.index {
+            let presence = presence::mark(global, &mut transfers).await?;
+            if presence.newest > chart.index {
                 cause = "another import is posting the same books".to_owned();
                 continue;
             }
-            let plan = BooksPlan::make(&mut chart, transfers, self.dry_run)?;
+            let plan = BooksPlan::make(&mut chart, transfers, self.dry_run);
+            if attempt < PLANS_MAX
+                && plan
+                    .as_ref()
+                    .is_err_and(|failure| failure.exit() == Exit::Refused)
+                && let Some(hold) = presence.unreleased(read_ns)
+            {
+                sender.wait_for_expiry(hold).await?;
+                continue;
+            }
+            let plan = plan?;
             if self.dry_run {
                 return Ok(plan.tally);
             }

@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use quorate_machine::calendar::parse_time;
+use quorate_storage::clock::now_ns;
 use quorate_test_support::random::Random;
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ use crate::cli::program;
 use crate::market::{pay, step, with};
 use crate::nodes::run;
 
-const REQUESTS: u64 = 320;
+const REQUESTS: u64 = 360;
 /// Each ledger with its scale and its time zone.
 const LEDGERS: [(&str, u8, &str); 2] = [("usd", 2, "America/New_York"), ("jpy", 0, "Asia/Tokyo")];
 const ACCOUNTS: [&str; 7] = ["bank", "fees", "ann", "bob", "shop", "courier", "till"];
@@ -94,6 +95,7 @@ impl Author<'_> {
             }
         }
         self.write_disputes().await;
+        self.write_cards().await;
         // The old books then have overdrafts, holds beyond a limit, and accounts and days that accept nothing.
         let limited = json!({ "limits": { "debits_must_not_exceed_credits": true } });
         self.must("PATCH", "accounts/usd:bank", limited).await;
@@ -151,6 +153,68 @@ impl Author<'_> {
         .await;
     }
 
+    /// Posts each way in which a hold can change and end, followed by the steps that an ended hold accepts.
+    async fn write_cards(&self) {
+        let adjust = |fields| with(json!({ "kind": "adjust" }), fields);
+        let capture = |amount: &str, keep: bool| json!({ "kind": "capture", "amount": amount, "excess": true, "keep": keep });
+        let [raise, lapse] = [
+            json!({ "change": "2.00", "expires_in": "9d" }),
+            json!({ "expires_in": "1ms" }),
+        ]
+        .map(adjust);
+        let cases = [
+            (
+                "held",
+                "7d",
+                vec![
+                    raise.clone(),
+                    adjust(json!({ "amount": "0.70" })),
+                    adjust(json!({ "expires_in": "20d" })),
+                ],
+            ),
+            ("voided", "7d", vec![adjust(json!({ "change": "-5.00" }))]),
+            (
+                "voided",
+                "7d",
+                vec![raise.clone(), json!({ "kind": "void" })],
+            ),
+            ("captured", "7d", vec![raise.clone(), capture("3.50", true)]),
+            ("expired", "1ms", vec![]),
+            ("expired", "7d", vec![raise, lapse.clone()]),
+            ("expired", "7d", vec![capture("0.10", true), lapse]),
+        ];
+        let late = [
+            capture("0.20", true),
+            adjust(json!({ "change": "-0.10" })),
+            with(capture("4.00", false), json!({ "force": true })),
+            adjust(json!({ "amount": "0.00" })),
+        ];
+        let card = json!({ "id": "usd:card", "ledger": "usd", "credit_limit": "50.00" });
+        self.must("POST", "accounts", card).await;
+        for (number, (status, lasts, timely)) in cases.into_iter().enumerate() {
+            let id = format!("card{number}");
+            let hold = json!({ "id": id, "kind": "hold", "amount": "spendable", "max_amount": "1.00", "expires_in": lasts });
+            self.must(
+                "POST",
+                "transfers",
+                with(pay("usd:card", "usd:fees", "1.00"), hold),
+            )
+            .await;
+            let post = async |name: &str, steps: &[Value]| {
+                for (place, step) in steps.iter().enumerate() {
+                    let fields = json!({ "id": format!("{id}-{name}{place}"), "of": id });
+                    self.must("POST", "transfers", with(step.clone(), fields))
+                        .await;
+                }
+            };
+            post("timely", &timely).await;
+            self.cluster.await_status(&id, status).await;
+            if status != "held" {
+                post("late", &late).await;
+            }
+        }
+    }
+
     fn date(&mut self) -> String {
         format!(
             "2025-0{}-{:02}",
@@ -206,6 +270,13 @@ impl Author<'_> {
                 json!({ "expires_in": "7d" }),
                 json!({ "expires_in": "1ms" }),
             ];
+            if self.random.percent(15) {
+                let most = posting.as_object_mut().unwrap().remove("amount_minor");
+                posting = with(
+                    posting,
+                    json!({ "amount": "spendable", "max_amount_minor": most }),
+                );
+            }
             with(
                 with(posting, json!({ "kind": "hold" })),
                 self.random.pick(&expiry).clone(),
@@ -226,8 +297,29 @@ impl Author<'_> {
             .collect()
     }
 
+    fn adjustment(&mut self, of: &str) -> Value {
+        let size = self.random.between(1, 900);
+        let ways = [
+            json!({ "change_minor": size.to_string() }),
+            json!({ "change_minor": size.to_string(), "force": true, "expires_in": "9d" }),
+            json!({ "change_minor": format!("-{size}") }),
+            json!({ "amount_minor": size.to_string(), "code": 5 }),
+            json!({ "amount_minor": "0" }),
+            json!({ "expires_in": "20d" }),
+            json!({ "expires_in": "1ms" }),
+        ];
+        with(step("adjust", of), self.random.pick(&ways).clone())
+    }
+
     fn step(&mut self) -> Value {
-        let earlier = self.recent();
+        let mut earlier = self.recent();
+        if earlier["kind"] == "adjust" {
+            let hold = self
+                .postings
+                .iter()
+                .find(|hold| hold["id"] == earlier["of_id"]);
+            earlier = hold.unwrap().clone();
+        }
         let (id, ledger) = (
             earlier["id"].as_str().unwrap(),
             earlier["ledger"].as_str().unwrap(),
@@ -244,7 +336,17 @@ impl Author<'_> {
             ])
             .clone();
         let mut step = match earlier["kind"].as_str() {
+            Some("hold") if self.random.percent(45) => return self.adjustment(&of),
             Some("hold") if self.random.percent(15) => return step("void", &of),
+            Some("hold") if self.random.percent(45) => {
+                let fields = json!({
+                    "amount_minor": self.random.between(20, 2500).to_string(),
+                    "excess": true,
+                    "keep": self.random.percent(50),
+                    "force": self.random.percent(30),
+                });
+                return with(with(step("capture", &of), fields), self.parts(ledger));
+            }
             Some("hold") => with(
                 with(
                     step("capture", &of),
@@ -358,18 +460,40 @@ async fn postings(cluster: &Cluster) -> BTreeMap<String, Value> {
         .collect()
 }
 
+/// Returns the events of the payment with this `hold`, each with what it has done to that hold.
+async fn timeline(cluster: &Cluster, hold: &str) -> Vec<Value> {
+    let path = format!("transfers/{}/history?limit=1000", hold.replace('/', "%2F"));
+    let effect = |event: &Value| {
+        let mut changes = event["changes"].as_array().unwrap().iter();
+        let change =
+            changes.find(|change| change["id"] == hold && event["kind"] != "transfer_changed")?;
+        let after = &change["after"];
+        Some(json!([
+            event["kind"],
+            event["changes"][0]["id"],
+            change["before"]["remaining"],
+            after["remaining"],
+            after["status"]
+        ]))
+    };
+    let events = cluster.get(&path).await;
+    Vec::from_iter(events["data"].as_array().unwrap().iter().filter_map(effect))
+}
+
 async fn assert_same(source: &Cluster, target: &Cluster) {
-    let mut copies = postings(target).await;
-    for (id, mut posting) in postings(source).await {
+    let (originals, mut copies) = (postings(source).await, postings(target).await);
+    for (id, mut posting) in originals.clone() {
         let mut copy = copies
             .remove(&id)
             .unwrap_or_else(|| panic!("{id} is missing"));
-        if copies
-            .remove(&format!("{}.expired", id.replace('/', ".")))
-            .is_some()
-        {
-            assert_eq!([&posting["status"], &copy["status"]], ["expired", "voided"]);
+        let void = format!("{}.expired", id.replace('/', "."));
+        if posting["status"] == "expired" && copies.remove(&void).is_some() {
+            assert_eq!(copy["status"], "voided");
             copy["status"] = json!("expired");
+            let is_capture = |step: &Value| step["kind"] == "capture" && step["of_id"] == id;
+            assert!(originals.values().any(is_capture), "{id}");
+        } else if posting["kind"] == "hold" {
+            assert_eq!(timeline(source, &id).await, timeline(target, &id).await);
         }
         let [(expiry, was_forced), (new_expiry, is_forced)] =
             [&mut posting, &mut copy].map(|posting| {
@@ -383,7 +507,11 @@ async fn assert_same(source: &Cluster, target: &Cluster) {
             });
         assert_eq!(posting, copy);
         assert!(is_forced || !was_forced, "{id}");
-        if posting["status"] == "held" {
+        let hold = posting["of_id"]
+            .as_str()
+            .map_or(&posting, |of| &originals[of]);
+        // An end that has passed would let the hold expire before its next adjustment.
+        if hold["status"] == "held" && expiry.is_none_or(|end_ns| end_ns > now_ns()) {
             let delay = expiry
                 .zip(new_expiry)
                 .map(|(old, new)| Duration::from_nanos(new.abs_diff(old)));
@@ -472,6 +600,8 @@ fn random_books_are_the_same_in_a_new_cluster_also_after_kills() {
             "expired",
             "void",
             "keep",
+            "adjust",
+            "excess",
             "split",
             "bank_fee",
             "reversal",
@@ -490,6 +620,14 @@ fn random_books_are_the_same_in_a_new_cluster_also_after_kills() {
         let done = target.import(0, &books, "-o json").await.json();
         assert!(done["forced"].as_u64().unwrap() > 0, "{done}");
         assert_same(&source, &target).await;
+        // The times of these books are those of the import, while their metadata has the first ones.
+        let (again, third) = (tempfile::tempdir().unwrap(), Cluster::new().await);
+        target
+            .run(0, &format!("books export {}", again.path().display()))
+            .await;
+        third.import(0, &again, "").await;
+        assert_same(&target, &third).await;
+        third.nodes.end().await;
         target.nodes.end().await;
 
         let target = Cluster::new().await;

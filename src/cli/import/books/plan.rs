@@ -10,9 +10,10 @@ use quorate_storage::clock::now_ns;
 use serde::{Deserialize, Serialize};
 
 use super::chart::Chart;
+use super::lapses::Lapses;
 use super::play::{Unplayable, play};
 use super::presence::conflict;
-use super::transaction::{BookPosting, BookTransaction, CREDIT, DEBIT, PostingRef, Stated};
+use super::transaction::{BookPosting, BookTransaction, CREDIT, DEBIT, LAPSED, PostingRef, Stated};
 use super::transfers::Transfers;
 use crate::cli::import::input::fail_if_any;
 use crate::cli::import::meter::Meter;
@@ -47,7 +48,7 @@ pub struct Tally {
 pub struct BooksPlan {
     pub transactions: Tape<BookTransaction>,
     pub amendments: Tape<Amendment>,
-    /// The last of the holds that expire as soon as they are posted.
+    /// The last of the holds that expire at once, unless a transaction waits for it.
     pub last_lapsed: Option<String>,
     pub tally: Tally,
 }
@@ -66,6 +67,7 @@ impl BooksPlan {
             transfers,
             plan: BooksPlan::default(),
             refunded: Tape::default(),
+            lapses: Lapses::default(),
             wrong: Unreadable::default(),
             conflicts: Unreadable::default(),
             refused: Unreadable::default(),
@@ -80,34 +82,30 @@ impl BooksPlan {
                 .by_id
                 .get(id?)?
                 .expect("each id has its transaction");
-            let is_untouched =
-                |hold: &BookPosting| hold.is_due(planner.now_ns) && hold.last_step.is_none();
+            let is_untouched = |hold: &BookPosting| {
+                hold.is_due(planner.now_ns) && hold.last_step.is_none() && !hold.has_late_step
+            };
             if !transaction.is_posted() && transaction.postings.iter().all(is_untouched) {
                 lapsed.push(transaction)?;
                 continue;
             }
-            // A hold that has expired cannot be given a time that lets its captures and the other postings of its transaction come
-            // first. It gets none, and a void after the last of them ends it.
-            for void in planner.add(transaction, None)? {
-                planner.add_void(void)?;
-            }
+            planner.add(transaction)?;
         }
-        // A hold counts for the limits until a later log entry ends it. As the last ones, these holds get in the way of no payment.
-        let mut expiries = Tape::default();
+        // As the last ones, these holds get in the way of no payment, and no hold is worth a wait for another.
+        planner.lapses.release(&mut planner.chart.rehearsal)?;
+        planner.lapses.is_suspended = true;
         for transaction in lapsed.iter() {
-            let transaction = transaction?;
-            planner.plan.last_lapsed = Some(transaction.id.clone());
-            planner
-                .add(transaction, Some(0))?
-                .into_iter()
-                .try_for_each(|void| expiries.push(void))?;
+            planner.add(transaction?)?;
         }
-        for void in expiries.iter() {
-            planner.play(&mut void?, false)?;
-        }
+        planner.lapses.is_suspended = false;
+        planner.lapses.release(&mut planner.chart.rehearsal)?;
+        planner.plan.last_lapsed = planner.lapses.awaited.take();
         planner.finish(ids.len())
     }
 }
+
+/// The place of a posting in its transaction, and the hold that it is or refers to.
+type StepOfHold = (usize, PostingRef, BookPosting);
 
 struct Planner<'a> {
     chart: &'a mut Chart,
@@ -115,6 +113,7 @@ struct Planner<'a> {
     plan: BooksPlan,
     /// The postings with refunds whose rows state their end, which only the last row shows.
     refunded: Tape<(Position, BookPosting)>,
+    lapses: Lapses,
     /// The rows that no node would accept, that differ from the cluster, and that contradict other rows or a close.
     wrong: Unreadable,
     conflicts: Unreadable,
@@ -124,88 +123,138 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    /// Adds `transaction` to the plan, unless the cluster has it. Its holds that are due get the time `expires_ns`. Returns a void for
-    /// each hold that is due, and of which this was the last row.
-    fn add(
-        &mut self,
-        mut transaction: BookTransaction,
-        expires_ns: Option<u64>,
-    ) -> Result<Vec<BookTransaction>> {
+    /// Adds `transaction` to the plan, unless the cluster has it. Ends each hold that is due, and of which this was the last row in time.
+    fn add(&mut self, mut transaction: BookTransaction) -> Result {
         let mut holds = Vec::new();
         for (place, step) in transaction.postings.iter().enumerate() {
-            if let (Kind::Capture | Kind::Void, Some(of)) = (step.kind, &step.of) {
+            if let (Kind::Adjust | Kind::Capture | Kind::Void, Some(of)) = (step.kind, &step.of) {
                 holds.push((place, of.clone(), self.transfers.posting(of)?));
             }
         }
-        let mut is_counted = transaction.is_posted();
-        for (place, of, _) in holds
-            .iter()
-            .filter(|(.., hold)| has_ended(hold) && !transaction.is_posted())
-        {
-            // A lone void has nothing left to do.
-            is_counted = true;
-            let step = &transaction.postings[*place];
-            if step.kind == Kind::Capture || transaction.postings.len() > 1 {
-                let why = format!(
-                    "the hold {} has ended in the cluster: make this row an ordinary transfer",
-                    of.id()
-                );
-                self.refused.add(Problem::new(step.line, why));
-            }
-        }
+        let is_counted = transaction.is_posted() || self.is_overtaken(&mut transaction, &holds)?;
         if !self.play(&mut transaction, is_counted)? {
-            return Ok(Vec::new());
+            return Ok(());
         }
         self.amend(&transaction)?;
-        let mut voids = Vec::new();
-        for (place, posting) in transaction.postings.iter().enumerate() {
-            if posting.last_step.is_none() {
-                let left = if posting.kind == Kind::Void || posting.label.is_reversal {
-                    0
-                } else {
-                    posting.amount
-                };
-                voids.extend(
-                    self.settle(posting, left)?
-                        .then(|| void_of(posting, transaction.reference(place))),
-                );
-            } else if posting.kind != Kind::Hold && posting.stated != Stated::default() {
-                self.refunded
-                    .push((transaction.position(place), posting.clone()))?;
+        let due = self.settle_all(&transaction, &holds)?;
+        for posting in &mut transaction.postings {
+            posting.awaits_steps = posting.last_step.is_some();
+            if posting.is_due(self.now_ns) {
+                posting.expires_ns = None;
             }
-            let is_last_step = |(step, _, hold): &&(usize, _, BookPosting)| {
-                *step == place && hold.last_step == Some(transaction.position(place))
+        }
+        for (place, _, hold) in &holds {
+            let awaits_steps = hold.last_step > Some(transaction.position(*place));
+            let step = &mut transaction.postings[*place];
+            step.awaits_steps = awaits_steps;
+            step.expires_ns = match step.expires_ns {
+                _ if hold.is_due(self.now_ns) => None,
+                // A later adjustment replaces this end, and the hold must last until then.
+                Some(time_ns) if time_ns <= self.now_ns => hold.expires_ns,
+                end => end,
             };
-            if let Some((_, of, hold)) = holds.iter().find(is_last_step) {
-                let left = self
-                    .chart
-                    .rehearsal
-                    .left(of.at)?
-                    .expect("a hold with a step is kept");
-                voids.extend(self.settle(hold, left)?.then(|| void_of(hold, of.clone())));
+        }
+        let mut voids = Vec::new();
+        for (place, of, hold) in due {
+            let last = &mut transaction.postings[place];
+            if has_ended(&hold) {
+                if hold.has_late_step {
+                    self.play(&mut void_of(&hold, of), true)?;
+                }
+            } else if !is_counted && matches!(last.kind, Kind::Hold | Kind::Adjust) {
+                last.expires_ns = LAPSED;
+                self.lapses.add(&of, &hold)?;
+            } else {
+                // No end could let a capture come first, and then follow it at once.
+                voids.push(void_of(&hold, of));
             }
         }
         if is_counted {
             self.plan.tally.exists += 1;
-            return Ok(voids);
+        } else {
+            self.check_dates(&transaction);
+            self.queue(transaction)?;
         }
-        let first_date = transaction.postings[0].date;
-        for posting in &mut transaction.postings {
+        voids.into_iter().try_for_each(|void| self.add_void(void))
+    }
+
+    /// Looks for steps of a new `transaction` whose `holds` are open in the books, but have ended in the cluster. Returns true if it
+    /// therefore cannot be posted, or has nothing left to do.
+    fn is_overtaken(
+        &mut self,
+        transaction: &mut BookTransaction,
+        holds: &[StepOfHold],
+    ) -> Stored<bool> {
+        let (is_alone, mut is_overtaken) = (transaction.postings.len() == 1, false);
+        for (place, of, hold) in holds {
+            if !has_ended(hold) || self.chart.rehearsal.left(of.at)? == Some(0) {
+                continue;
+            }
+            let step = &mut transaction.postings[*place];
+            step.is_overtaken = step.excess;
+            is_overtaken |= !step.excess;
+            let remedy = match step.kind {
+                Kind::Capture if !step.excess => "set excess in this row",
+                Kind::Adjust | Kind::Void if !is_alone => "remove this row",
+                _ => continue,
+            };
+            let why = format!("the hold {} has ended in the cluster: {remedy}", of.id());
+            self.refused.add(Problem::new(step.line, why));
+        }
+        Ok(is_overtaken)
+    }
+
+    /// Settles the postings of which `transaction` has the last row. Returns the holds among them that are due and have money left.
+    fn settle_all(
+        &mut self,
+        transaction: &BookTransaction,
+        holds: &[StepOfHold],
+    ) -> Stored<Vec<StepOfHold>> {
+        let mut due = Vec::new();
+        for (place, posting) in transaction.postings.iter().enumerate() {
+            if posting.last_step.is_none() {
+                let is_spent =
+                    matches!(posting.kind, Kind::Adjust | Kind::Void) || posting.label.is_reversal;
+                if self.settle(posting, if is_spent { 0 } else { posting.amount })? {
+                    due.push((place, transaction.reference(place), posting.clone()));
+                }
+            } else if posting.kind != Kind::Hold && posting.stated != Stated::default() {
+                self.refunded
+                    .push((transaction.position(place), posting.clone()))?;
+            }
+            let is_last_step = |(step, _, hold): &&StepOfHold| {
+                *step == place && hold.last_step == Some(transaction.position(place))
+            };
+            let Some((_, of, hold)) = holds.iter().find(is_last_step) else {
+                continue;
+            };
+            let left = self.chart.rehearsal.left(of.at)?;
+            let left = left.expect("a hold with a step is kept");
+            if self.settle(hold, left)? {
+                due.push((place, of.clone(), hold.clone()));
+            } else if left > 0 && has_ended(hold) && !transaction.is_posted() {
+                let why = format!(
+                    "the hold {} has ended in the cluster, and cannot open again: add a void of it, and a new hold",
+                    of.id()
+                );
+                self.refused.add(Problem::new(posting.line, why));
+            }
+        }
+        Ok(due)
+    }
+
+    fn check_dates(&mut self, transaction: &BookTransaction) {
+        for posting in &transaction.postings {
             // A posting gets the date of the first one, and its own by an amendment. Both must be open.
             let (ledger, date) = (
                 &self.chart.ledgers[posting.ledger],
-                posting.date.min(first_date),
+                posting.date.min(transaction.postings[0].date),
             );
             if posting.moves() && ledger.first_open > Some(date) {
                 let why = format!("the date {date} is closed in the ledger {}", ledger.row.id);
                 self.refused.add(Problem::new(posting.line, why));
             }
-            if posting.is_due(self.now_ns) {
-                posting.expires_ns = expires_ns;
-            }
         }
-        self.queue(transaction)?;
-        Ok(voids)
     }
 
     fn add_void(&mut self, mut void: BookTransaction) -> Result {
@@ -220,7 +269,8 @@ impl Planner<'_> {
         Ok(self.queue(void)?)
     }
 
-    fn queue(&mut self, transaction: BookTransaction) -> Stored {
+    fn queue(&mut self, mut transaction: BookTransaction) -> Stored {
+        transaction.waits_for = self.lapses.awaited.take();
         if self.is_dry_run {
             return Ok(());
         }
@@ -230,7 +280,13 @@ impl Planner<'_> {
     /// Plays `transaction`, and compares the result with the cluster. Returns false if no node would accept it.
     fn play(&mut self, transaction: &mut BookTransaction, is_counted: bool) -> Result<bool> {
         let line = transaction.postings[0].line;
-        match play(self.chart, &mut self.transfers, transaction, is_counted) {
+        match play(
+            self.chart,
+            &mut self.transfers,
+            &mut self.lapses,
+            transaction,
+            is_counted,
+        ) {
             Ok(false) => {}
             Ok(true) => {
                 self.plan.tally.forced += 1;
@@ -296,7 +352,7 @@ impl Planner<'_> {
     }
 
     /// Compares the row of `posting` with the amount that the later rows have `left` of it. Returns true for a hold that is due, and
-    /// that neither a row nor the cluster has ended.
+    /// that no row has ended.
     fn settle(&mut self, posting: &BookPosting, left: u128) -> Stored<bool> {
         if let Some(why) =
             contradiction(posting, left, self.chart.ledgers[posting.ledger].row.scale)
@@ -315,7 +371,7 @@ impl Planner<'_> {
                 })?;
             }
         }
-        Ok(is_due && !has_ended(posting))
+        Ok(is_due)
     }
 
     fn finish(mut self, transactions: u64) -> Result<BooksPlan> {
@@ -363,7 +419,7 @@ fn contradiction(posting: &BookPosting, left: u128, scale: u8) -> Option<String>
             "the hold is held, but a later row ends it"
         }
         (Kind::Hold, Some(Status::Captured | Status::Voided), _) if left > 0 => {
-            "the hold has ended, but no capture or void ends it"
+            "the hold has ended, but no later row ends it"
         }
         (_, _, Some(DisputeState::Known(Dispute::Open | Dispute::Lost))) if left == 0 => {
             "the dispute is not won, but later rows reverse the chargeback"
@@ -396,9 +452,11 @@ fn void_of(hold: &BookPosting, of: PostingRef) -> BookTransaction {
             metadata: [(DATE.to_owned(), hold.date.to_string())].into(),
             label: Default::default(),
             own_name: None,
+            expires_ns: None,
             last_step: None,
             in_cluster: None,
             ..hold.clone()
         }],
+        waits_for: None,
     }
 }

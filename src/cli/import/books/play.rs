@@ -9,10 +9,12 @@ use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Intent, Label, Role};
 use quorate_machine::postings::{Posting, PostingTerms, Tie};
 use quorate_machine::{
-    AccountRef, Command, Fault, NewTransfer, Position, Refusal, Step, TransferResult, decimal, id,
+    AccountRef, Adjustment, Command, Fault, NewTransfer, Position, Refusal, Step, TransferResult,
+    decimal, id,
 };
 
-use super::chart::Chart;
+use super::chart::{Chart, ChartLedger};
+use super::lapses::Lapses;
 use super::transaction::{BookPosting, BookTransaction, CREDIT, DEBIT, WithParts};
 use super::transfers::Transfers;
 use crate::cli::import::rehearsal::{Effect, Rehearsal, Trial};
@@ -38,6 +40,7 @@ impl From<Fault> for Unplayable {
 pub fn play(
     chart: &mut Chart,
     transfers: &mut Transfers,
+    lapses: &mut Lapses,
     transaction: &mut BookTransaction,
     is_counted: bool,
 ) -> Result<bool, Unplayable> {
@@ -63,12 +66,22 @@ pub fn play(
         let places = first..first + 1 + added.count();
         let left = resolve_amounts(rehearsal, &mut transaction.postings[places.clone()])?;
         let head = &transaction.postings[first];
+        if head.has_late_step && left > 0 && lapses.release(rehearsal)? {
+            continue;
+        }
         if head.of.is_none() && head.label.role.is_some() {
             let why =
                 "a fee or a split must follow its payment or capture, and the fee must come first";
             return Err(Unplayable::Wrong(Problem::new(head.line, why)));
         }
+        check_held(
+            head,
+            "held_before",
+            [head.held[0], Some(left)],
+            &chart.ledgers,
+        )?;
         let held = if head.kind == Kind::Refund { 0 } else { left };
+        let is_overtaken = head.is_overtaken;
         let mut group = Group {
             at: transaction.position(first),
             effect: if is_counted {
@@ -85,6 +98,9 @@ pub fn play(
         }
         let is_stated = group.postings.iter().any(|posting| posting.label.is_forced);
         let mut trial = group.attempt(rehearsal, is_stated)?;
+        if refusal(&trial).is_some() && lapses.release(rehearsal)? {
+            trial = group.attempt(rehearsal, is_stated)?;
+        }
         let needs_force = !is_stated && refusal(&trial).is_some();
         if needs_force {
             trial = group.attempt(rehearsal, true)?;
@@ -104,10 +120,43 @@ pub fn play(
             "the machine has made the postings of the file"
         );
         group.postings[0].label.is_forced = is_stated || needs_force;
+        if is_overtaken {
+            // The money has moved as in the cluster. What is left of the hold must still follow the books.
+            rehearsal.commit(trial, false)?;
+            group.effect = Effect::Counted { held };
+            trial = group.attempt(rehearsal, true)?;
+        }
         rehearsal.commit(trial, is_referred)?;
+        let head = &group.postings[0];
+        if let (Some(of), stated @ Some(_)) = (&head.of, head.held[1]) {
+            check_held(
+                head,
+                "held_after",
+                [stated, rehearsal.left(of.at)?],
+                &chart.ledgers,
+            )?;
+        }
         (first, is_forced) = (places.end, is_forced || needs_force);
     }
     Ok(is_forced)
+}
+
+/// Fails if the row of `step` states another amount in `column` than the rehearsal has found.
+fn check_held(
+    step: &BookPosting,
+    column: &str,
+    amounts: [Option<u128>; 2],
+    ledgers: &[ChartLedger],
+) -> Result<(), Unplayable> {
+    match amounts {
+        [Some(stated), Some(found)] if stated != found => {
+            let scale = ledgers[step.ledger].row.scale;
+            let [stated, found] = [stated, found].map(|amount| decimal::format(amount, scale));
+            let why = format!("{column} is {stated}, but the rows up to here give {found}");
+            Err(Unplayable::Wrong(Problem::new(step.line, why)))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Gives the steps without an amount all that is left. Returns what is left for the first one.
@@ -121,7 +170,7 @@ fn resolve_amounts(
             Some(of) => rehearsal.left(of.at)?.ok_or(Unplayable::FollowsWrongRow)?,
             None => 0,
         };
-        if posting.amount == 0 {
+        if posting.amount == 0 && posting.kind != Kind::Adjust {
             posting.amount = left;
         }
     }
@@ -250,10 +299,17 @@ impl Group<'_> {
             },
         };
         let step = match (head.kind, head.of.as_ref().map(|of| of.at)) {
+            // A capture with excess moves money as a transfer does once its hold has ended.
+            (Kind::Capture, _) if head.is_overtaken && self.effect == Effect::New => Step::Transfer,
+            (Kind::Adjust, Some(of)) => Step::Adjust {
+                of,
+                how: head.adjustment.unwrap_or(Adjustment::To),
+                lasts_ns: 0,
+            },
             (Kind::Capture, Some(of)) => Step::Capture {
+                excess: head.excess,
                 of,
                 keep: head.keep,
-                excess: false,
             },
             (Kind::Void, Some(of)) => Step::Void { of },
             (Kind::Refund, Some(of)) => Step::Refund { of },
@@ -325,9 +381,16 @@ fn explain(
         (Refusal::PartsExceedPayment, _) => {
             "the fee and the splits are more than the payment".to_owned()
         }
-        (Refusal::HoldEnded { .. }, _) => {
-            format!("{of} has ended: a capture that leaves the rest held needs keep")
+        (Refusal::HoldEnded { .. }, _) if posting.kind == Kind::Adjust => {
+            format!("{of} has ended, so it cannot be raised or extended: make this row a new hold")
         }
+        (Refusal::HoldEnded { .. }, _) => format!(
+            "{of} has ended: a capture that leaves the rest held needs keep, and one after the end needs excess"
+        ),
+        (Refusal::ExceedsHold { remaining }, _) => format!(
+            "only {} is left of {of}: a capture above its hold needs excess",
+            decimal::format(remaining, chart.ledgers[posting.ledger].row.scale)
+        ),
         (Refusal::ExceedsRemaining { remaining }, _) => {
             format!(
                 "only {} is left of {of}",

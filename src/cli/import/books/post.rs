@@ -22,7 +22,7 @@ use serde::Serialize;
 
 use super::chart::{Chart, ChartAccount};
 use super::plan::{Amendment, BooksPlan};
-use super::transaction::{BookTransaction, CREDIT, DEBIT};
+use super::transaction::{BookTransaction, CREDIT, DEBIT, LAPSED};
 use super::{held, request};
 use crate::cli::Global;
 use crate::cli::format::decode;
@@ -107,7 +107,9 @@ impl Batch {
                     .map(|account| account.limits)
             };
             let is_changed = |side: usize| self.accounts.contains(&hold.numbers[side]);
+            // Only in their order does the expiry of one hold show that the earlier ones have expired.
             if hold.kind != Kind::Hold
+                || hold.expires_ns == LAPSED
                 || is_changed(DEBIT) && limits(DEBIT)?.debits_must_not_exceed_credits
                 || is_changed(CREDIT) && limits(CREDIT)?.credits_must_not_exceed_debits
             {
@@ -225,15 +227,16 @@ impl<'a> Sender<'a> {
             let mut transaction = transaction?;
             for place in 0..transaction.postings.len() {
                 // A hold that a row ends must wait for that row, however long the import takes.
-                let (at, hold) = (
+                let (at, posting) = (
                     transaction.position(place),
                     &mut transaction.postings[place],
                 );
-                if hold.expires_ns.is_some()
-                    && hold.last_step.is_some()
-                    && rehearsal.left(at)? == Some(0)
+                let hold = posting.of.as_ref().map_or(at, |of| of.at);
+                if posting.expires_ns.is_some()
+                    && posting.awaits_steps
+                    && rehearsal.left(hold)? == Some(0)
                 {
-                    hold.expires_ns = None;
+                    posting.expires_ns = None;
                 }
             }
             let weight = Weight::of(&transaction);
@@ -241,7 +244,8 @@ impl<'a> Sender<'a> {
                 .postings
                 .iter()
                 .filter_map(|posting| posting.of.as_ref());
-            if referred.any(|of| batches[1].numbers.contains(&of.at.index))
+            if transaction.waits_for.is_some()
+                || referred.any(|of| batches[1].numbers.contains(&of.at.index))
                 || !batches
                     .iter()
                     .all(|batch| batch.has_room(weight, self.postings_max))
@@ -250,6 +254,9 @@ impl<'a> Sender<'a> {
                     return Ok(refusal);
                 }
                 meter.at(done);
+            }
+            if let Some(hold) = &transaction.waits_for {
+                self.wait_for_expiry(hold).await?;
             }
             let [ahead, rest] = &mut batches;
             let batch = if rest.can_be_passed(&transaction, rehearsal)? {
@@ -290,7 +297,7 @@ impl<'a> Sender<'a> {
         Ok(None)
     }
 
-    async fn wait_for_expiry(&self, id: &str) -> Result {
+    pub async fn wait_for_expiry(&self, id: &str) -> Result {
         let ask = Ask::read(path("transfers", id, ""), Level::Leader);
         while decode::<TransferBody>(&self.global.ask(&ask).await?)?.status == Status::Held.name() {
             tokio::time::sleep(POLL).await;

@@ -3,6 +3,7 @@
 use quorate_client::api::transfers::{TransactionBody, TransferBody};
 use quorate_interchange::books::Metadata;
 use quorate_interchange::{Problem, Unreadable};
+use quorate_machine::Adjustment;
 use quorate_machine::calendar::parse_time;
 use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::notes::Intent;
@@ -21,21 +22,30 @@ use crate::cli::output::{Exit, Result};
 const LISTED_PER_READ: u64 = 4;
 const LABEL: &str = "looking for posted transactions";
 
+/// A hold can still be in the sums of its accounts if it has expired less than this time before they were read, in nanoseconds.
+const RELEASE_NS: u64 = 5_000_000_000;
+
 #[derive(Default)]
-struct Presence {
+pub struct Presence {
     conflicts: Unreadable,
     /// The log index of the newest transaction that was found.
-    newest: u64,
+    pub newest: u64,
+    /// The time and the id of the hold that has expired last.
+    last_expiry: Option<(u64, String)>,
 }
 
-/// Marks the `transfers` that are posted, and returns the log index of the newest one. Fails if an id stands for something else.
-pub async fn mark(global: &Global, transfers: &mut Transfers) -> Result<u64> {
-    let presence = match by_listing(global, transfers).await? {
+/// Marks the `transfers` that are posted. Fails if an id stands for something else.
+pub async fn mark(global: &Global, transfers: &mut Transfers) -> Result<Presence> {
+    let mut presence = match by_listing(global, transfers).await? {
         Some(presence) => presence,
         None => by_ids(global, transfers).await?,
     };
-    fail_if_any(&transfers.name, presence.conflicts, Exit::Conflict)?;
-    Ok(presence.newest)
+    fail_if_any(
+        &transfers.name,
+        std::mem::take(&mut presence.conflicts),
+        Exit::Conflict,
+    )?;
+    Ok(presence)
 }
 
 /// Lists all transactions of the cluster. Returns `None` if they are far more than those of the books, or partly in missing period files.
@@ -77,6 +87,12 @@ async fn by_ids(global: &Global, Transfers { ids, by_id, .. }: &mut Transfers) -
 }
 
 impl Presence {
+    /// Returns the id of a hold that counts as ended, although sums that were read after the time `read_ns` can still have it.
+    pub fn unreleased(&self, read_ns: u64) -> Option<&str> {
+        let (time_ns, id) = self.last_expiry.as_ref()?;
+        (time_ns.saturating_add(RELEASE_NS) > read_ns).then_some(id)
+    }
+
     fn add(&mut self, body: &TransactionBody, by_id: &mut DiskMap<BookTransaction>) -> Stored {
         by_id.update(&body.id, |transaction| {
             if let Some(how) = difference(transaction, &body.postings) {
@@ -87,6 +103,10 @@ impl Presence {
             for (own, present) in transaction.postings.iter_mut().zip(&body.postings) {
                 let expires_ns = present.expires_at.as_deref().and_then(parse_time);
                 let is_due = expires_ns.is_some_and(|time_ns| time_ns <= now_ns());
+                if own.kind == Kind::Hold && is_due {
+                    let expiry = expires_ns.map(|time_ns| (time_ns, present.id.clone()));
+                    self.last_expiry = self.last_expiry.take().max(expiry);
+                }
                 let differs = |pairs: &Metadata| {
                     own.metadata
                         .keys()
@@ -115,7 +135,15 @@ pub fn conflict(transaction: &BookTransaction, how: &str) -> Problem {
     Problem::new(transaction.postings[0].line, why)
 }
 
-/// Says how the `postings` in the cluster differ from `transaction`. Force and expiry depend on the time of an import, and do not count.
+fn adjustment_of(posting: &TransferBody) -> Option<Adjustment> {
+    (posting.kind() == Kind::Adjust).then_some(match posting.change {
+        Some(change) if change.is_negative => Adjustment::Lower,
+        Some(_) => Adjustment::Raise,
+        None => Adjustment::To,
+    })
+}
+
+/// Says how the `postings` in the cluster differ from `transaction`. Force, excess and expiry depend on the time of an import, and do not count.
 fn difference(transaction: &BookTransaction, postings: &[TransferBody]) -> Option<&'static str> {
     if postings.iter().any(|posting| posting.refusal.is_some()) {
         return Some("as a refusal, which is final");
@@ -139,6 +167,10 @@ fn difference(transaction: &BookTransaction, postings: &[TransferBody]) -> Optio
                 (
                     own.amount > 0 && present.amount != own.amount,
                     "with another amount",
+                ),
+                (
+                    adjustment_of(present) != own.adjustment,
+                    "with another change",
                 ),
                 (present.code != own.code, "with another code"),
                 (

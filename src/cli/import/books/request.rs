@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_client::Amount;
 use quorate_client::transactions::{BankFee, Fee, NewPosting, Split, TransactionTerms};
 use quorate_interchange::Problem;
+use quorate_machine::Adjustment;
 use quorate_machine::kinds::Kind;
 use quorate_machine::notes::{Intent, Role};
 
@@ -16,7 +17,7 @@ use super::transaction::{BookPosting, BookTransaction, CREDIT, DEBIT};
 const SPLITS_MAX: usize = 100;
 /// Maximum length of a name in a request.
 const NAME_LEN_MAX: usize = 60;
-/// A hold whose captures are still to be posted lasts at least this long.
+/// A hold whose steps are still to be posted lasts at least this long.
 const TIME_FOR_STEPS: Duration = Duration::from_secs(3600);
 /// The shortest time that a hold can last.
 const AT_ONCE: Duration = Duration::from_millis(1);
@@ -157,15 +158,23 @@ fn posting(group: &[BookPosting], now_ns: u64) -> NewPosting {
     };
     let mut posting = match head.kind {
         Kind::Transfer => NewPosting::transfer(debit, credit, amount),
-        Kind::Hold => match lasts(head, now_ns) {
-            Some(time) => NewPosting::hold(debit, credit, amount).expires_in(time),
-            None => NewPosting::hold(debit, credit, amount),
+        Kind::Hold => NewPosting::hold(debit, credit, amount),
+        Kind::Adjust => match head.adjustment {
+            Some(Adjustment::Raise) => NewPosting::adjust(&of).raise_by(amount),
+            Some(Adjustment::Lower) => NewPosting::adjust(&of).lower_by(amount),
+            Some(Adjustment::To) | None => NewPosting::adjust(&of).amount(amount),
         },
         Kind::Capture if head.keep => NewPosting::capture(&of).amount(amount).keep(),
         Kind::Capture => NewPosting::capture(&of).amount(amount),
-        Kind::Void | Kind::Adjust => NewPosting::void(&of),
+        Kind::Void => NewPosting::void(&of),
         Kind::Refund => refund(head, &of).amount(amount),
     };
+    if let Some(time) = lasts(head, now_ns) {
+        posting = posting.expires_in(time);
+    }
+    if head.excess {
+        posting = posting.excess();
+    }
     if !head
         .with_parts
         .map_or(head.of.is_none() && head.code == 0, |form| {
@@ -217,11 +226,11 @@ fn with_part(posting: NewPosting, part: &BookPosting) -> NewPosting {
     })
 }
 
-/// Returns the time after which the `hold` must expire, in whole milliseconds.
-fn lasts(hold: &BookPosting, now_ns: u64) -> Option<Duration> {
-    let expires_ns = hold.expires_ns?;
+/// Returns the time after which the hold of `posting` must expire, in whole milliseconds.
+fn lasts(posting: &BookPosting, now_ns: u64) -> Option<Duration> {
+    let expires_ns = posting.expires_ns?;
     let time = Duration::from_millis(expires_ns.saturating_sub(now_ns).div_ceil(1_000_000));
-    Some(time.max(if hold.last_step.is_some() {
+    Some(time.max(if posting.awaits_steps {
         TIME_FOR_STEPS
     } else {
         AT_ONCE

@@ -1,11 +1,11 @@
 //! A transaction of the books, as the stages of an import pass it on.
 
 use quorate_interchange::books::{DisputeState, Metadata};
-use quorate_machine::Position;
 use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, named_transfer, posting};
 use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::notes::{Intent, Label};
+use quorate_machine::{Adjustment, Position};
 use serde::{Deserialize, Serialize};
 
 /// The places of the two sides in each pair.
@@ -20,6 +20,8 @@ pub struct BookTransaction {
     pub number: u64,
     /// There is at least one.
     pub postings: Vec<BookPosting>,
+    /// The id of a hold that must have expired before this transaction is sent.
+    pub waits_for: Option<String>,
 }
 
 impl BookTransaction {
@@ -85,8 +87,10 @@ pub struct BookPosting {
     pub numbers: [AccountNumber; 2],
     /// The place of the ledger in the chart.
     pub ledger: usize,
-    /// Until the rehearsal, 0 stands for all that is left of the posting `of`.
+    /// Until the rehearsal, 0 stands for all that is left of the posting `of`, except in an adjustment.
     pub amount: u128,
+    /// What the amount of an adjustment means.
+    pub adjustment: Option<Adjustment>,
     pub code: u32,
     pub of: Option<PostingRef>,
     pub date: Day,
@@ -97,21 +101,34 @@ pub struct BookPosting {
     /// The name in the request, from which the node derives that.
     pub own_name: Option<String>,
     pub keep: bool,
+    pub excess: bool,
+    /// The end that an adjustment sets. A hold has the last end that it gets.
     pub expires_ns: Option<u64>,
+    /// Set for a hold or an adjustment whose end must leave time for further steps.
+    pub awaits_steps: bool,
+    /// What the row says that its hold reserved before it and after it.
+    pub held: [Option<u128>; 2],
+    /// Set for a step that has found its hold ended, and for that hold.
+    pub has_late_step: bool,
+    /// Set for a capture whose hold is open in the books, but has ended in the cluster.
+    pub is_overtaken: bool,
     /// The place of the payment of which this is a fee or a split, or a refund of one.
     pub part_of: Option<usize>,
     /// Set if the node adds this posting for the last one of the request: a part, or the fee of a bank.
     pub is_added: bool,
     pub with_parts: Option<WithParts>,
-    /// The last capture, void or refund that refers to it.
+    /// The last step that refers to it, and is not known to be late.
     pub last_step: Option<Position>,
     pub stated: Stated,
     pub in_cluster: Option<InCluster>,
 }
 
+/// An end that lets a hold expire as soon as it is posted.
+pub const LAPSED: Option<u64> = Some(0);
+
 impl BookPosting {
     pub fn moves(&self) -> bool {
-        !matches!(self.kind, Kind::Hold | Kind::Void)
+        !matches!(self.kind, Kind::Hold | Kind::Adjust | Kind::Void)
     }
 
     /// Returns what the request says about a dispute. A forced refund must say something.
@@ -124,8 +141,8 @@ impl BookPosting {
 
     /// Returns true for a hold that must be over at the time `now_ns`, whatever the later rows leave of it.
     pub fn is_due(&self, now_ns: u64) -> bool {
-        self.expires_ns.is_some_and(|time_ns| time_ns <= now_ns)
-            || self.stated.status == Some(Status::Expired)
+        let is_past = self.expires_ns.is_some_and(|time_ns| time_ns <= now_ns);
+        self.kind == Kind::Hold && (is_past || self.stated.status == Some(Status::Expired))
     }
 }
 

@@ -7,7 +7,7 @@ use quorate_machine::day::Day;
 use quorate_machine::id::{POSTINGS_MAX, is_posting, posting};
 use quorate_machine::kinds::{Kind, Status};
 use quorate_machine::notes::{Intent, Label, Role};
-use quorate_machine::{Fault, Position};
+use quorate_machine::{Adjustment, Fault, Position};
 
 use super::chart::{Chart, ChartLedger, keep_as_metadata};
 use super::folder::{self, Folder, LEDGERS, TRANSFERS};
@@ -143,6 +143,7 @@ impl Resolver<'_> {
             id: first.id.clone(),
             number: self.transfers.ids.len() + 1,
             postings: Vec::with_capacity(rows.len()),
+            waits_for: None,
         };
         let is_alone = rows.len() == 1;
         for row in rows {
@@ -187,7 +188,10 @@ impl Resolver<'_> {
             return Err("in a transaction with several rows, a fee needs a row of its own, with the role fee".into());
         }
         if !payment.moves() {
-            return Err("a hold or a void has no fee: put it into the row of the capture".into());
+            return Err(
+                "a hold, an adjustment or a void has no fee: put it into the row of the capture"
+                    .into(),
+            );
         }
         let mut part = PostingRow {
             line: payment.line,
@@ -241,7 +245,7 @@ impl Resolver<'_> {
         let referred = row
             .of
             .as_deref()
-            .map(|of| self.refer_to(of, transaction.position(place)));
+            .map(|of| self.refer_to(of, &row, transaction.position(place)));
         let (of, earlier) = referred.transpose()?.unzip();
         check_intent(&row, kind, earlier.as_ref())?;
         let accounts = accounts_of(&row, kind, earlier.as_ref())?;
@@ -264,9 +268,18 @@ impl Resolver<'_> {
                 "amount and decimal_amount differ: a list of transfers needs --minor-units".into(),
             );
         }
-        if amount == Some(0) {
+        let (amount, adjustment) = if kind == Kind::Adjust {
+            let (amount, how) = adjustment_of(&row, amount, minor("change", &row.change)?)?;
+            (amount, Some(how))
+        } else if amount == Some(0) {
             return Err("the amount is 0: remove the row".into());
-        }
+        } else {
+            (amount.unwrap_or_default(), None)
+        };
+        let held = [
+            minor("held_before", &row.held_before)?,
+            minor("held_after", &row.held_after)?,
+        ];
         let stated = Stated {
             status: row.status,
             dispute: row.dispute,
@@ -287,7 +300,8 @@ impl Resolver<'_> {
             accounts,
             numbers: [debit.number, credit.number],
             ledger: debit.ledger,
-            amount: amount.unwrap_or_default(),
+            amount,
+            adjustment,
             code: row
                 .code
                 .or(earlier.as_ref().map(|earlier| earlier.code))
@@ -305,7 +319,12 @@ impl Resolver<'_> {
             },
             own_name: row.name,
             keep: row.keep,
+            excess: row.excess,
             expires_ns: row.expires_ns,
+            awaits_steps: false,
+            held,
+            has_late_step: earlier.as_ref().is_some_and(|hold| hold.has_late_step),
+            is_overtaken: false,
             part_of: part_of.transpose()?,
             is_added: false,
             with_parts: None,
@@ -320,12 +339,17 @@ impl Resolver<'_> {
         Ok(())
     }
 
-    /// Returns the posting `id`, and notes that the step at `at` refers to it.
-    fn refer_to(&mut self, id: &str, at: Position) -> Result<(PostingRef, BookPosting), RowError> {
+    /// Returns the posting `id`, and notes that the `step` at `at` refers to it.
+    fn refer_to(
+        &mut self,
+        id: &str,
+        step: &PostingRow,
+        at: Position,
+    ) -> Result<(PostingRef, BookPosting), RowError> {
         let (transaction, number) = id.split_once('/').unwrap_or((id, "1"));
         let found = self.transfers.by_id.update(transaction, |transaction| {
             let place = number.parse::<usize>().ok()?.checked_sub(1)?;
-            transaction.postings.get_mut(place)?.last_step = Some(at);
+            note_step(transaction.postings.get_mut(place)?, step, at);
             Some((
                 transaction.reference(place),
                 transaction.postings[place].clone(),
@@ -386,6 +410,41 @@ impl Resolver<'_> {
             }
         }
         Ok((date, metadata))
+    }
+}
+
+/// Notes in the `earlier` posting what the `step` at `at` means for its end.
+fn note_step(earlier: &mut BookPosting, step: &PostingRow, at: Position) {
+    if earlier.kind == Kind::Hold {
+        // In time, such a capture would have ended the hold, which then could not expire.
+        let follows_expiry =
+            earlier.stated.status == Some(Status::Expired) && step.excess && !step.keep;
+        earlier.has_late_step |=
+            follows_expiry || step.held_before.as_ref().is_some_and(Amount::is_zero);
+        if earlier.has_late_step {
+            return;
+        }
+        earlier.expires_ns = step.expires_ns.or(earlier.expires_ns);
+    }
+    earlier.last_step = Some(at);
+}
+
+/// Returns the amount of an adjustment, and its meaning. `amount` and `change` are those of `row` in minor units.
+fn adjustment_of(
+    row: &PostingRow,
+    amount: Option<u128>,
+    change: Option<u128>,
+) -> Result<(u128, Adjustment), &'static str> {
+    match (amount, change) {
+        // Exports and lists have the size of the change as the amount.
+        (Some(amount), Some(size)) if amount != size => {
+            Err("an adjustment has either a change, or the new amount of its hold")
+        }
+        (_, Some(size @ 1..)) if row.is_negative => Ok((size, Adjustment::Lower)),
+        (_, Some(size)) => Ok((size, Adjustment::Raise)),
+        (Some(amount), None) => Ok((amount, Adjustment::To)),
+        (None, None) if row.expires_ns.is_some() => Ok((0, Adjustment::Raise)),
+        (None, None) => Err("an adjustment needs change, amount or expires_at"),
     }
 }
 
@@ -451,11 +510,11 @@ fn check_intent(
 fn check_columns(row: &PostingRow, kind: Kind) -> Result<(), String> {
     let is_step = !matches!(kind, Kind::Transfer | Kind::Hold);
     let fits_status = row.status.is_none_or(|status| match kind {
-        Kind::Hold => !matches!(status, Status::Posted | Status::Refused),
+        Kind::Hold => !matches!(status, Status::Posted | Status::Adjusted | Status::Refused),
+        Kind::Adjust => matches!(status, Status::Posted | Status::Adjusted),
         Kind::Void => matches!(status, Status::Posted | Status::Voided),
         Kind::Capture => matches!(status, Status::Posted | Status::Captured),
         Kind::Transfer | Kind::Refund => status == Status::Posted,
-        Kind::Adjust => false,
     });
     if !fits_status {
         return Err(
@@ -463,16 +522,26 @@ fn check_columns(row: &PostingRow, kind: Kind) -> Result<(), String> {
         );
     }
     if is_step && row.of.is_none() {
-        return Err("no of, which a capture, a void or a refund needs".to_owned());
+        return Err("no of, which an adjustment, a capture, a void or a refund needs".to_owned());
     }
     if !is_step && row.of.is_some() {
-        return Err("of needs the kind capture, void or refund".to_owned());
+        return Err("of needs the kind adjust, capture, void or refund".to_owned());
     }
     if row.keep && kind != Kind::Capture {
         return Err("keep needs the kind capture".to_owned());
     }
-    if row.expires_ns.is_some() && kind != Kind::Hold {
-        return Err("expires_at needs the kind hold".to_owned());
+    if row.excess && (kind != Kind::Capture || row.amount.is_none()) {
+        return Err("excess needs the kind capture, and an amount".to_owned());
+    }
+    if row.change.is_some() && kind != Kind::Adjust {
+        return Err("change needs the kind adjust".to_owned());
+    }
+    let states_held = row.held_before.is_some() || row.held_after.is_some();
+    if states_held && !matches!(kind, Kind::Adjust | Kind::Capture) {
+        return Err("held_before and held_after need the kind adjust or capture".to_owned());
+    }
+    if row.expires_ns.is_some() && !matches!(kind, Kind::Hold | Kind::Adjust) {
+        return Err("expires_at needs the kind hold or adjust".to_owned());
     }
     if row.is_reversal == Some(true) && kind != Kind::Refund {
         return Err("reversal needs the kind refund".to_owned());
