@@ -159,6 +159,58 @@ fn the_money_of_an_expired_hold_is_free_for_the_next_rows() {
 }
 
 #[test]
+fn a_hold_that_expires_after_a_capture_is_ended_by_a_further_step() {
+    run(async {
+        let cluster = Cluster::new().await;
+        let rows = "id,date,kind,of,debit_account,credit_account,amount,status,keep,excess
+plain,2025-03-01,hold,,ann,shop,9.00,expired,,
+part-1,2025-03-01,capture,plain,,,1.00,,t,
+card,2025-03-01,hold,,ann,shop,9.00,expired,,
+part-2,2025-03-01,capture,card,,,1.00,,t,
+late,2025-03-09,capture,card,,,2.00,,,t
+";
+        let accounts = "id,ledger,balance,debits_pending\nann,usd,-4.00,0.00\nshop,usd,4.00,\n";
+        for _ in 0..2 {
+            cluster.import(0, &folder(accounts, rows), "").await;
+            for (hold, status, kind) in [("plain", "voided", "void"), ("card", "expired", "adjust")]
+            {
+                assert_eq!(
+                    cluster.get(&format!("transfers/{hold}")).await["status"],
+                    status
+                );
+                assert_eq!(
+                    cluster.get(&format!("transfers/{hold}.expired")).await["kind"],
+                    kind
+                );
+            }
+        }
+        cluster.nodes.end().await;
+    });
+}
+
+#[test]
+fn a_hold_that_is_due_but_still_in_the_sums_does_not_stop_the_import() {
+    run(async {
+        let cluster = Cluster::new().await;
+        cluster.import(0, &books("100.00", "0.00", &[]), "").await;
+        let mut rows = Vec::new();
+        // As after a kill: the hold is posted, and no later log entry has ended it yet. A tick can come first, but not each time.
+        for number in 0..5 {
+            rows.push(format!("h{number},hold,,ann,shop,1.00,,PAST"));
+            let books = books(
+                "100.00",
+                "0.00",
+                &Vec::from_iter(rows.iter().map(String::as_str)),
+            );
+            let hold = json!({ "id": format!("h{number}"), "kind": "hold", "debit_account": "ann", "credit_account": "shop", "amount": "1.00", "expires_in": "1ms" });
+            assert_eq!(cluster.ask("POST", "transfers", &hold).await.0, 201);
+            cluster.import(0, &books, "--dry-run").await;
+        }
+        cluster.nodes.end().await;
+    });
+}
+
+#[test]
 fn a_hold_that_expires_between_two_imports_is_captured_with_excess() {
     run(async {
         let cluster = Cluster::new().await;

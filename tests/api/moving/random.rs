@@ -487,11 +487,17 @@ async fn assert_same(source: &Cluster, target: &Cluster) {
             .remove(&id)
             .unwrap_or_else(|| panic!("{id} is missing"));
         let void = format!("{}.expired", id.replace('/', "."));
-        if posting["status"] == "expired" && copies.remove(&void).is_some() {
-            assert_eq!(copy["status"], "voided");
+        if !originals.contains_key(&void) && copies.remove(&void).is_some() {
+            let steps = || originals.values().filter(|step| step["of_id"] == id);
+            assert!(steps().any(|step| step["kind"] == "capture"), "{id}");
+            let stays_expired =
+                steps().any(|step| step["kind"] == "adjust" || step["excess"] == true);
+            assert_eq!(
+                copy["status"],
+                if stays_expired { "expired" } else { "voided" }
+            );
+            assert_eq!(posting["status"], "expired");
             copy["status"] = json!("expired");
-            let is_capture = |step: &Value| step["kind"] == "capture" && step["of_id"] == id;
-            assert!(originals.values().any(is_capture), "{id}");
         } else if posting["kind"] == "hold" {
             assert_eq!(timeline(source, &id).await, timeline(target, &id).await);
         }

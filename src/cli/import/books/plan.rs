@@ -5,7 +5,7 @@ use quorate_interchange::books::{DisputeState, Metadata};
 use quorate_interchange::journal::DATE;
 use quorate_interchange::{Problem, Unreadable};
 use quorate_machine::kinds::{Dispute, Kind, Status};
-use quorate_machine::{Position, decimal, id};
+use quorate_machine::{Adjustment, Position, decimal, id};
 use quorate_storage::clock::now_ns;
 use serde::{Deserialize, Serialize};
 
@@ -154,7 +154,7 @@ impl Planner<'_> {
                 end => end,
             };
         }
-        let mut voids = Vec::new();
+        let mut lasting = Vec::new();
         for (place, of, hold) in due {
             let last = &mut transaction.postings[place];
             if has_ended(&hold) {
@@ -165,8 +165,7 @@ impl Planner<'_> {
                 last.expires_ns = LAPSED;
                 self.lapses.add(&of, &hold)?;
             } else {
-                // No end could let a capture come first, and then follow it at once.
-                voids.push(void_of(&hold, of));
+                lasting.push((of, hold));
             }
         }
         if is_counted {
@@ -175,7 +174,8 @@ impl Planner<'_> {
             self.check_dates(&transaction);
             self.queue(transaction)?;
         }
-        voids.into_iter().try_for_each(|void| self.add_void(void))
+        let mut lasting = lasting.into_iter();
+        lasting.try_for_each(|(of, hold)| self.add_ending(&of, &hold))
     }
 
     /// Looks for steps of a new `transaction` whose `holds` are open in the books, but have ended in the cluster. Returns true if it
@@ -257,16 +257,24 @@ impl Planner<'_> {
         }
     }
 
-    fn add_void(&mut self, mut void: BookTransaction) -> Result {
-        if !id::is_valid(&void.id) || self.transfers.by_id.get(&void.id)?.is_some() {
+    /// Adds a step that ends the expired `hold`, because its last row cannot. An adjustment keeps its status, but not every cluster has those.
+    fn add_ending(&mut self, of: &PostingRef, hold: &BookPosting) -> Result {
+        let mut ending = void_of(hold, of.clone());
+        if !id::is_valid(&ending.id) || self.transfers.by_id.get(&ending.id)?.is_some() {
             let why = format!(
-                "the void that ends this expired hold cannot have the id {}: add a row for it",
-                void.id
+                "the step that ends this expired hold cannot have the id {}: add a row for its void",
+                ending.id
             );
-            self.refused.add(Problem::new(void.postings[0].line, why));
+            self.refused.add(Problem::new(hold.line, why));
         }
-        self.play(&mut void, false)?;
-        Ok(self.queue(void)?)
+        if hold.has_adjustment_or_excess {
+            let step = &mut ending.postings[0];
+            (step.kind, step.adjustment) = (Kind::Adjust, Some(Adjustment::Raise));
+            step.expires_ns = LAPSED;
+            self.lapses.add(of, hold)?;
+        }
+        self.play(&mut ending, false)?;
+        Ok(self.queue(ending)?)
     }
 
     fn queue(&mut self, mut transaction: BookTransaction) -> Stored {
@@ -452,6 +460,7 @@ fn void_of(hold: &BookPosting, of: PostingRef) -> BookTransaction {
             metadata: [(DATE.to_owned(), hold.date.to_string())].into(),
             label: Default::default(),
             own_name: None,
+            has_late_step: false,
             expires_ns: None,
             last_step: None,
             in_cluster: None,

@@ -110,6 +110,8 @@ pub struct BookPosting {
     pub held: [Option<u128>; 2],
     /// Set for a step that has found its hold ended, and for that hold.
     pub has_late_step: bool,
+    /// Set for a hold with such a step. Only then is the cluster known to need a version with adjustments.
+    pub has_adjustment_or_excess: bool,
     /// Set for a capture whose hold is open in the books, but has ended in the cluster.
     pub is_overtaken: bool,
     /// The place of the payment of which this is a fee or a split, or a refund of one.

@@ -324,6 +324,7 @@ impl Resolver<'_> {
             awaits_steps: false,
             held,
             has_late_step: earlier.as_ref().is_some_and(|hold| hold.has_late_step),
+            has_adjustment_or_excess: false,
             is_overtaken: false,
             part_of: part_of.transpose()?,
             is_added: false,
@@ -416,6 +417,7 @@ impl Resolver<'_> {
 /// Notes in the `earlier` posting what the `step` at `at` means for its end.
 fn note_step(earlier: &mut BookPosting, step: &PostingRow, at: Position) {
     if earlier.kind == Kind::Hold {
+        earlier.has_adjustment_or_excess |= step.excess || step.kind == Some(Kind::Adjust);
         // In time, such a capture would have ended the hold, which then could not expire.
         let follows_expiry =
             earlier.stated.status == Some(Status::Expired) && step.excess && !step.keep;
