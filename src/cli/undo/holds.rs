@@ -3,6 +3,8 @@
 //! An adjustment is taken back by the opposite of the difference that it has made, because differences commute with the good steps
 //! since. A hold that has ended cannot open again, so no undo may lower one to zero while it lacks money that wrong steps have taken.
 
+use std::collections::HashSet;
+
 use quorate_client::api::transfers::TransferBody;
 use quorate_machine::calendar::parse_time;
 use quorate_machine::kinds::{Kind, Status};
@@ -20,12 +22,20 @@ pub struct Timeline<'a> {
     hold: &'a TransferBody,
     /// The oldest first.
     steps: Vec<&'a TransferBody>,
+    /// The names of the steps that this command has posted.
+    undo_names: HashSet<&'a str>,
+    /// The last good adjustment that has set the amount, and is not undone.
+    last_amount: Option<&'a TransferBody>,
 }
 
 /// Returns how far `step` has raised its hold, and how far it has lowered it. At most one is above zero.
 fn difference(step: &TransferBody) -> (u128, u128) {
     let (before, after) = step.held_before.zip(step.held_after).unwrap_or_default();
     (after.saturating_sub(before), before.saturating_sub(after))
+}
+
+fn place(step: &TransferBody) -> (u64, u32) {
+    (step.created_index, step.seq)
 }
 
 fn sets_amount(step: &TransferBody) -> bool {
@@ -55,10 +65,20 @@ impl<'a> Timeline<'a> {
         let steps = Vec::from_iter(steps.of(hold).filter(|step| step.refusal.is_none()));
         let is_whole =
             |step: &&TransferBody| step.kind() != Kind::Adjust || step.held_after.is_some();
-        steps.iter().all(is_whole).then_some(Timeline {
+        if !steps.iter().all(is_whole) {
+            return None;
+        }
+        let undos = steps.iter().filter(|step| undone_author(step).is_some());
+        let undo_names = HashSet::from_iter(undos.filter_map(|undo| undo.name.as_deref()));
+        let last_amount = steps.iter().copied().rfind(|step| {
+            sets_amount(step) && !incident.contains(step) && !undo_names.contains(&*undo_name(step))
+        });
+        Some(Timeline {
             incident,
             hold,
             steps,
+            undo_names,
+            last_amount,
         })
     }
 
@@ -144,7 +164,8 @@ impl<'a> Timeline<'a> {
         let (hold, Some(end)) = (&self.hold.id, &wrong.expires_at) else {
             return;
         };
-        if self.after(wrong).any(|step| step.expires_at.is_some()) {
+        let mut later = self.steps.iter().filter(|step| place(step) > place(wrong));
+        if later.any(|step| step.expires_at.is_some()) {
             return;
         }
         let detail = match Status::named(&self.hold.status) {
@@ -187,22 +208,13 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn after(&self, step: &TransferBody) -> impl Iterator<Item = &'a TransferBody> {
-        let all = self.steps.iter().copied();
-        all.skip_while(|other| other.id != step.id).skip(1)
-    }
-
     /// Returns whether a command has taken back `step`.
     fn is_undone(&self, step: &TransferBody) -> bool {
-        let name = undo_name(step);
-        self.after(step)
-            .any(|undo| undone_author(undo).is_some() && undo.name.as_ref() == Some(&name))
+        self.undo_names.contains(&*undo_name(step))
     }
 
     /// Returns a good adjustment after `wrong` that has set the amount, so that nothing is left of earlier differences.
     fn replacement(&self, wrong: &TransferBody) -> Option<&'a TransferBody> {
-        self.after(wrong).find(|step| {
-            sets_amount(step) && !self.incident.contains(step) && !self.is_undone(step)
-        })
+        self.last_amount.filter(|step| place(step) > place(wrong))
     }
 }
