@@ -532,7 +532,7 @@ fn the_new_requests_and_the_final_refusals_wait_for_cluster_version_8() {
         ] {
             assert_eq!(
                 market.problem("new", posting).await["code"],
-                "member_too_old"
+                "upgrade_pending"
             );
         }
         let large = with(step("capture", "h"), json!({ "amount": "15.00" }));

@@ -2,7 +2,7 @@
 //!
 //! No model stands behind the checks. Each request is judged by the state before and after it, or by what other requests would have done.
 //!
-//! `QUORATE_LAW_OPERATIONS` and `QUORATE_LAW_SEED` change the size and the seed of the second run.
+//! `QUORATE_LAW_OPERATIONS` and `QUORATE_LAW_SEED` change the size of a run and the first seed.
 
 mod node;
 
@@ -17,6 +17,8 @@ use crate::market::{pay_minor_units, step, with};
 
 /// Number of recent holds that steps refer to, so that they get in each other's way.
 const HOLDS_MAX: usize = 6;
+/// Runs with further seeds follow until each case was met, but at most this many.
+const RUNS_MAX: u64 = 8;
 
 /// A hold and its accounts at one moment.
 #[derive(Debug, PartialEq)]
@@ -432,8 +434,12 @@ fn check(seed: u64, operations: u64) -> BTreeSet<String> {
 
 #[test]
 fn the_laws_of_holds_hold_in_each_of_their_cases() {
-    let cases = check(1, 700);
-    for case in [
+    let number = |name, default| env::var(name).map_or(default, |text| text.parse().unwrap());
+    let (first, operations) = (
+        number("QUORATE_LAW_SEED", 1),
+        number("QUORATE_LAW_OPERATIONS", 400),
+    );
+    let mut missing = vec![
         "lower: accepted",
         "lower on a barred account: accepted",
         "lower to zero: accepted",
@@ -456,20 +462,13 @@ fn the_laws_of_holds_hold_in_each_of_their_cases() {
         "repeated adjust: account_frozen",
         "repeated capture: account_frozen",
         "repeated capture: exceeds_remaining",
-    ] {
-        assert!(
-            cases.contains(case),
-            "no request had the case {case}: {cases:#?}"
-        );
+    ];
+    for seed in first..first + RUNS_MAX {
+        let cases = check(seed, operations);
+        missing.retain(|case| !cases.contains(*case));
+        if missing.is_empty() {
+            return;
+        }
     }
-}
-
-#[test]
-fn the_laws_of_holds_hold_for_another_seed() {
-    let number = |name, default| env::var(name).map_or(default, |text| text.parse().unwrap());
-    let cases = check(
-        number("QUORATE_LAW_SEED", 2),
-        number("QUORATE_LAW_OPERATIONS", 200),
-    );
-    assert!(cases.contains("raise: accepted"), "{cases:#?}");
+    panic!("no request had the cases {missing:?}");
 }

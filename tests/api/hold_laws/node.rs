@@ -297,7 +297,11 @@ impl Node {
 
     pub(super) fn change_an_account(&mut self, random: &mut Random) {
         let account = *random.pick(&["wallet", "card", "loan"]);
-        self.make_room(account, random.below(1000));
+        // Only a third of the holds are for the loan, so its room lasts longer.
+        self.make_room(
+            account,
+            random.below(if account == "loan" { 500 } else { 1000 }),
+        );
         self.bar(account, random.percent(20), random.percent(12));
     }
 
