@@ -8,7 +8,7 @@
 //! The answer to a repeated request has the same status, body and `Quorate-Index` as the first answer, and the header
 //! `Idempotency-Replayed: true`. The node creates this answer from the stored reply. Only the fields `request_id` and `raft` of
 //! an error response differ, because they describe the new request and the node that answers it. The answers to a `PATCH`, and to a
-//! transfer that existed before, show the present state.
+//! transfer that existed before, show the present state. So do personal values, which do not count when two requests are compared.
 //!
 //! The state machine stores its replies to successful and to refused writes. If a request fails before it is proposed, no reply
 //! is stored, and the client can send the request again with the same key. [`quorate_machine::idempotency`] describes how long
@@ -27,13 +27,16 @@ use quorate_client::api::text::Text;
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::id::{KEY_LEN_MAX, is_key};
 use quorate_machine::idempotency::{RETENTION_NS, fingerprint};
-use quorate_machine::{Command, KeyedCommand, Refusal, Reply, TransferResult};
+use quorate_machine::{
+    Command, KeyedCommand, PersonalCommand, Refusal, Reply, TransferResult, hiding,
+};
 use quorate_raft::Written;
 use quorate_storage::state::ReplyRow;
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 use utoipa::openapi::Object;
+use uuid::Uuid;
 
 use crate::access::{Access, Need, Scope};
 use crate::app::{Served, Shared};
@@ -102,8 +105,16 @@ impl WriteTerms<'_> {
     }
 
     /// Wraps `command` with the idempotency key, so that it is executed only once. Returns `command` unchanged if the request has
-    /// no key.
-    pub fn once<'a>(&'a self, command: Command<'a>) -> Command<'a> {
+    /// no key and no personal values.
+    pub fn once<'a>(&'a self, mut command: Command<'a>) -> Command<'a> {
+        if hiding::is_needed(&command) {
+            let plain = self.key.map(|_| fingerprint(self.route, &command));
+            command = Command::Personal(PersonalCommand {
+                seed: Uuid::new_v4().into_bytes(),
+                plain_fingerprint: plain.unwrap_or_default(),
+                command: Box::new(command),
+            });
+        }
         match self.key {
             None => command,
             Some(key) => Command::Keyed(KeyedCommand {

@@ -2,15 +2,15 @@
 
 use crate::authors::{AuthorList, AuthorsRecord};
 use crate::commands::Command;
-use crate::commands::Reviser;
-use crate::commands::Touched;
+use crate::commands::personal::ask_for_purge;
+use crate::commands::{LogPoint, Reviser, Touched};
 use crate::fault::Fault;
 use crate::new_transfer::NewTransfer;
 use crate::record::Record;
 use crate::record::keys::ModIndex;
 use crate::reply::{Refusal, Reply};
 use crate::store::Store;
-use crate::{entry, expiry, idempotency, since};
+use crate::{entry, expiry, hiding, idempotency, since};
 
 /// The result of applying a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,11 +60,7 @@ impl<'a> DecodedEntry<'a> {
     #[inline]
     pub fn transfers(&self, mut each: impl FnMut(&NewTransfer<'a>)) {
         for (_, command) in &self.commands {
-            let command = if let Command::Keyed(keyed) = command {
-                &*keyed.command
-            } else {
-                command
-            };
+            let command = command.unwrapped();
             if let Command::Transfers(batch) = command {
                 batch.iter().for_each(&mut each);
             } else if let Command::Postings(postings) = command {
@@ -103,20 +99,31 @@ pub fn apply<S: Store>(
     let mut authors = AuthorList::default();
     // The first cluster version at which the authors of this entry belong to the books.
     let mut lasting_from = None;
+    let point = LogPoint { index, time_ns };
     for ((author, command), position) in decoded.commands.iter().zip(0..) {
         let at = ModIndex {
             index,
             command: position,
         };
         let first_record = store.record_count();
+        let mut execute = |store: &mut S, command: &Command<'_>| {
+            let Command::Personal(personal) = command else {
+                return command.execute(store, at, time_ns, &mut touched, &mut reviser);
+            };
+            hiding::execute(store, personal, point, |store, hidden| {
+                hidden.execute(store, at, time_ns, &mut touched, &mut reviser)
+            })
+        };
         let reply = if let Command::Keyed(keyed) = command {
             match idempotency::known(store, keyed)? {
-                Some(reply) => reply,
+                Some(reply) => {
+                    if let Command::Personal(_) = *keyed.command {
+                        ask_for_purge(store, point)?;
+                    }
+                    reply
+                }
                 None => {
-                    let reply =
-                        keyed
-                            .command
-                            .execute(store, at, time_ns, &mut touched, &mut reviser)?;
+                    let reply = execute(store, &keyed.command)?;
                     // The leader proposes a deferred command again, with the same key.
                     if reply != Reply::Refused(Refusal::Deferred) {
                         idempotency::remember(store, keyed, time_ns, &reply)?;
@@ -125,7 +132,7 @@ pub fn apply<S: Store>(
                 }
             }
         } else {
-            command.execute(store, at, time_ns, &mut touched, &mut reviser)?
+            execute(store, command)?
         };
         if let Some(author) = author {
             authors.add(first_record..store.record_count(), author);

@@ -32,7 +32,7 @@ use crate::record::Record;
 use crate::record::replies::{ForgottenRecord, ReplyRecord};
 use crate::reply::{Refusal, Replayed, Reply};
 use crate::store::{OldReply, Store};
-use crate::{entry, old_data};
+use crate::{entry, hiding, old_data};
 
 /// Minimum lifetime of a key, in nanoseconds of log time (24 hours).
 pub const RETENTION_NS: u64 = 24 * 60 * 60 * 1_000_000_000;
@@ -46,6 +46,10 @@ pub const FORGET_MIN: u32 = 1024;
 /// command, including its condition. Callers must compute it before account ids are replaced by account numbers.
 /// Otherwise the fingerprint would depend on the accounts that the leader knows.
 pub fn fingerprint(route: &str, command: &Command<'_>) -> [u8; FINGERPRINT_LEN] {
+    // A fingerprint outlasts an erasure, so it must not confirm a guess.
+    if let Command::Personal(personal) = command {
+        return hiding::without_values(&personal.command, |blank| fingerprint(route, blank));
+    }
     let mut bytes = Vec::new();
     let len = u32::try_from(route.len()).expect("routes are short");
     bytes.extend_from_slice(&len.to_le_bytes());
@@ -110,7 +114,8 @@ pub(super) fn known<S: Store>(
         let full = store.reply_count() >= KEYS_MAX;
         return Ok(full.then_some(Reply::Refused(Refusal::IdempotencyKeysFull)));
     };
-    if found.fingerprint != keyed.fingerprint {
+    let was_plain = matches!(&*keyed.command, Command::Personal(own) if own.plain_fingerprint == found.fingerprint);
+    if found.fingerprint != keyed.fingerprint && !was_plain {
         return Ok(Some(Reply::Refused(Refusal::IdempotencyKeyReused {
             index: found.at.index,
             time_ns: found.time_ns,

@@ -101,5 +101,7 @@ pub const NAMED_SIDES: u8 = 8;
 pub const ADDED_LIMITS: u8 = 8;
 /// A refund returns the same fraction of each part as of its payment. A capture leaves out no ledger, and takes no fixed part twice.
 pub const WHOLE_STEPS: u8 = 8;
+/// The values of [personal](crate::personal) metadata are kept out of the records, and can be erased.
+pub const PERSONAL_VALUES: u8 = 8;
 /// The positions and cursors of a restored cluster begin with their [epoch](crate::position::Epoch). No entry depends on this.
 pub const NAMED_EPOCHS: u8 = 8;

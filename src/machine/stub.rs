@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
 use crate::id::AccountNumber;
+use crate::personal;
 use crate::position::Position;
 use crate::record::accounts::Balance;
 use crate::record::hold_state::Hold;
@@ -74,9 +75,12 @@ impl TransferStub {
         Ok(TransferStub { id, ..stub })
     }
 
-    /// Returns the first 16 bytes of the BLAKE3 hash of `metadata`, or `None` if there is no metadata.
+    /// Returns the first 16 bytes of the BLAKE3 hash of `metadata`, or `None` if there is no metadata. Personal values do not count.
     pub fn hash(metadata: &str) -> Option<[u8; 16]> {
-        let hash = (!metadata.is_empty()).then(|| blake3::hash(metadata.as_bytes()))?;
+        if metadata.is_empty() {
+            return None;
+        }
+        let hash = blake3::hash(personal::compared(metadata).as_bytes());
         hash.as_bytes().first_chunk().copied()
     }
 

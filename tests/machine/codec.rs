@@ -211,6 +211,11 @@ fn commands<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Command<'a>> {
             time_zone: &ids[1],
         },
         Command::Dispute(dispute(numbers)),
+        once(Command::Personal(quorate_machine::PersonalCommand {
+            seed: numbers.amount[0].to_le_bytes(),
+            plain_fingerprint: [numbers.small[0]; 32],
+            command: Box::new(batch.clone()),
+        })),
         batch.clone(),
         once(batch),
         once(Command::KvDelete(KvDelete {

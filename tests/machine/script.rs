@@ -379,7 +379,9 @@ fn write_reply(out: &mut String, command: &Command<'_>, reply: &Reply) {
         Command::Retention(_) | Command::Truncation { .. } => "journal",
         Command::Keys(_) | Command::KeysFrom(_) | Command::SkipRevisions { .. } => "keys",
         Command::Backups(_) => "backups",
-        Command::Keyed(once) => return write_reply(out, &once.command, reply),
+        Command::Keyed(_) | Command::Personal(_) => {
+            return write_reply(out, command.unwrapped(), reply);
+        }
     };
     match reply {
         Reply::Refused(rejection) => {

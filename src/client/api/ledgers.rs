@@ -204,6 +204,9 @@ pub struct AccountState {
     pub account: Account,
     /// The present metadata, also in answers about the past.
     pub metadata: BTreeMap<String, String>,
+    /// The names in `metadata` whose values `null` erases. Absent if there are none, and in the feed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub erasable: Vec<String>,
     /// Whether the account is closed now. It then takes part in no new transfers.
     pub closed: bool,
     /// The frozen sides. Absent if there are none, and in answers about the past.

@@ -58,6 +58,9 @@ pub struct TransferBody {
     /// Null if the transfer has metadata, and it is only in the file that `archived` names.
     #[schema(required = true)]
     pub metadata: Option<BTreeMap<String, String>>,
+    /// The names in `metadata` whose values `null` erases. Absent if there are none, and in the feed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub erasable: Vec<String>,
     /// Null if the transfer is `archived`.
     #[schema(required = true)]
     pub balances_after: Option<BalancesAfter>,

@@ -189,6 +189,7 @@ impl Caller {
             | Command::Truncation { .. }
             | Command::SkipRevisions { .. }
             | Command::Backups(_) => Ok(()),
+            Command::Personal(personal) => self.check_command(&personal.command),
             Command::Keyed(once) => self.check_command(&once.command),
         }
     }

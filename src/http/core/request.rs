@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use quorate_interchange::metadata_json;
 use quorate_machine::metadata::SEARCHED_LEN_MAX;
+use quorate_machine::personal;
 use quorate_machine::zone::Zone;
 use quorate_machine::{METADATA_KEY_LEN_MAX, ModIndex, id, units};
 use quorate_net::tls::names::Owner;
@@ -500,6 +501,11 @@ impl<'a> Params<'a> {
             };
             if !(1..=METADATA_KEY_LEN_MAX).contains(&name.len()) {
                 let detail = format!("a metadata name has 1 to {METADATA_KEY_LEN_MAX} bytes");
+                self.wrong(&parameter, detail);
+            }
+            if personal::is_name(name) {
+                let detail = "personal metadata cannot be searched, because an index would keep its values: search by a pair \
+                              such as a customer number";
                 self.wrong(&parameter, detail);
             }
             if value.len() > SEARCHED_LEN_MAX {

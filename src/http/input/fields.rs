@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use quorate_client::api::schema;
+use quorate_machine::personal;
 use quorate_machine::{
     METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
 };
@@ -606,8 +607,19 @@ impl<'v, 'a> Fields<'v, 'a> {
             }
         }
         let text = serde_json::to_string(&sorted).expect("a map of strings is JSON");
+        let growth = |(key, value): (&Cow<'_, str>, &Option<Cow<'_, str>>)| {
+            value.as_ref().map_or(0, |own| personal::growth(key, own))
+        };
         if text.len() > METADATA_LEN_MAX {
             let detail = format!("{name:?} is longer than {METADATA_LEN_MAX} bytes as JSON");
+            self.wrong(name, detail);
+        } else if text.len() + METADATA_PAIRS_MAX * personal::HASH_LEN > METADATA_LEN_MAX
+            && text.len() + sorted.iter().map(growth).sum::<usize>() > METADATA_LEN_MAX
+        {
+            let detail = format!(
+                "{name:?} is longer than {METADATA_LEN_MAX} bytes as JSON, because each personal value counts as at least {} bytes",
+                personal::HASH_LEN
+            );
             self.wrong(name, detail);
         }
         Cow::Owned(text)

@@ -19,7 +19,7 @@ use crate::core::{
     ClientRequest, Code, Cost, METADATA, Params, READ_PARAMS, Range, Response, Result, Rules,
     list_params,
 };
-use crate::ledger::ledgers::{ACCOUNTS, account_body, check_ledger};
+use crate::ledger::ledgers::{ACCOUNTS, account_body, check_ledger, shown_account};
 use crate::ledger::past::{CUTOFF, Cutoff, PastState};
 use crate::ledger::spreadsheet::{self, CSV, JSON_OR_CSV, LAYOUT};
 use crate::openapi::Operation;
@@ -240,7 +240,7 @@ async fn show_account(app: &Shared, call: &ClientRequest) -> Result {
     call.check_access(Scope::Ledger, Access::Read, &id)?;
     if cutoff.moment.is_none() {
         let permit = app.permit(call, terms).await?;
-        let read = |view: &View| view.read(None, |reading| reading.account(&id));
+        let read = |view: &View| view.read(None, |reading| shown_account(reading, &id));
         let (account, shown) = permit.point(read)?;
         return Response::found(
             account.map(account_body),

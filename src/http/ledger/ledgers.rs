@@ -10,10 +10,12 @@ use quorate_machine::calendar::rfc3339;
 use quorate_machine::zone::Zone;
 use quorate_machine::{
     ASSET_LEN_MAX, Balance, Command, Fault, Limits, NewAccount, NewLedger, NormalSide, Refusal,
-    Reply, SCALE_MAX, reply,
+    Reply, SCALE_MAX, personal, reply,
 };
 use quorate_raft::Written;
-use quorate_storage::state::{AccountRow, AccountWithCredit, At, LedgerRow, Reading, View};
+use quorate_storage::state::{
+    AccountRow, AccountWithCredit, At, LedgerRow, ReadFault, Reading, View,
+};
 use serde_json::json;
 
 use crate::access::{Access, Need, READ_ALL_LEDGERS, Scope, WRITE_LEDGER};
@@ -316,6 +318,7 @@ pub fn account_body(
     AccountState {
         account,
         metadata: metadata_pairs(&row.metadata),
+        erasable: row.erasable,
         closed: row.is_closed,
         frozen: freeze.map(Into::into),
         debits_pending: Some(row.pending.debits),
@@ -374,7 +377,8 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
                     limits,
                     balance: Balance::default(),
                     pending: Balance::default(),
-                    metadata: metadata.to_string(),
+                    metadata: personal::with_values_of(&metadata, &account.value.row.metadata)
+                        .into_owned(),
                     is_closed: false,
                     ..account.value.row
                 };
@@ -414,6 +418,18 @@ async fn create_account(app: &Shared, call: &ClientRequest) -> Result {
     }
 }
 
+/// Returns the account `id` with its personal values.
+pub fn shown_account(
+    reading: &Reading<'_>,
+    id: &str,
+) -> Result<Option<AccountWithCredit>, ReadFault> {
+    let mut account = reading.account(id)?;
+    if let Some(account) = &mut account {
+        reading.fill_account(&mut account.row)?;
+    }
+    Ok(account)
+}
+
 /// Returns the account `id` for the response to a write that has found it.
 pub async fn account_after(
     app: &Shared,
@@ -425,7 +441,7 @@ pub async fn account_after(
         .state
         .reader()
         .ledger_after(written, Cost::Point, move |reading| {
-            Ok(reading.account(&id)?)
+            Ok(shown_account(reading, &id)?)
         })
         .await?;
     let value = value.ok_or_else(|| ApiError::lost("account"))?;

@@ -171,8 +171,9 @@ fn transfers(
     reading: &Reading<'_>,
     scan: &mut TransferScan,
     account: &AccountRow,
-    rows: Vec<TransferRow>,
+    mut rows: Vec<TransferRow>,
 ) -> Result<Vec<StatementLine>, ReadFault> {
+    reading.fill_transfers(&mut rows)?;
     let dated = scan.dates(reading, &rows)?.into_iter().zip(rows);
     Ok(dated
         .map(|(date, row)| transfer(account, row, date))

@@ -189,6 +189,9 @@ fn read_page(
             };
             rows.retain(|row| is_seen(caller, row));
             steps.retain(|row| is_seen(caller, row));
+            // A value can need far more room than its hash.
+            reading.fill_transfers(&mut rows)?;
+            reading.fill_transfers(&mut steps)?;
             page.transactions.push(Element {
                 id,
                 postings: rows.len(),

@@ -227,7 +227,8 @@ async fn posted(
     let cost = Cost::of_objects(positions.len());
     let reader = app.state.reader();
     let read = reader.ledger_after(written, cost, move |reading| {
-        let rows = reading.transfers_at(&positions)?;
+        let mut rows = reading.transfers_at(&positions)?;
+        reading.fill_transfers(&mut rows)?;
         Ok((reading.notes(&rows)?, rows))
     });
     let At {

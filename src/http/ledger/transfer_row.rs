@@ -23,6 +23,8 @@ pub struct Details {
     reader: Caller,
     /// Events leave the refunds out, because each has an event of its own.
     has_refunds: bool,
+    /// Events have only the hashes of personal values, because their copies cannot be erased.
+    has_values: bool,
     /// The time zone of the dates. `None` stands for that of each ledger.
     zone: Option<Zone>,
 }
@@ -32,6 +34,7 @@ impl Details {
     pub const OF_EVENTS: Details = Details {
         reader: Caller::unchecked(),
         has_refunds: false,
+        has_values: false,
         zone: None,
     };
 
@@ -39,6 +42,7 @@ impl Details {
         Details {
             reader: reader.clone(),
             has_refunds: true,
+            has_values: true,
             zone: None,
         }
     }
@@ -65,9 +69,12 @@ impl Details {
     pub fn dated_bodies(
         &self,
         reading: &Reading<'_>,
-        rows: Vec<TransferRow>,
+        mut rows: Vec<TransferRow>,
         dates: Vec<Option<Day>>,
     ) -> Result<Vec<TransferBody>, ReadFault> {
+        if self.has_values {
+            reading.fill_transfers(&mut rows)?;
+        }
         let refunded = if self.has_refunds {
             reading.refunded(&rows)?
         } else {
@@ -196,6 +203,7 @@ pub fn transfer_body(row: TransferRow, note: Note) -> TransferBody {
         code: row.code,
         linked: row.linked,
         metadata: (!row.lacks_metadata).then(|| metadata_pairs(&row.metadata)),
+        erasable: row.erasable,
         balances_after: row.archived.is_none().then(|| BalancesAfter {
             debit: Some(row.debit_after.into()),
             credit: Some(row.credit_after.into()),

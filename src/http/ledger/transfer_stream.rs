@@ -78,7 +78,8 @@ impl Layout {
         Layout::of_parts(CSV, header, move |reading, scan, mut rows| {
             let mut text = CsvText::default();
             let dates = scan.dates(reading, &rows)?;
-            // The cell has the stored text, which need not be parsed.
+            reading.fill_transfers(&mut rows)?;
+            // The cell has the text of the row, which need not be parsed.
             let metadata = Vec::from_iter(rows.iter_mut().map(|row| mem::take(&mut row.metadata)));
             let bodies = details.dated_bodies(reading, rows, dates)?;
             for (body, metadata) in bodies.iter().zip(metadata) {
@@ -160,7 +161,11 @@ impl List {
     pub async fn survey(mut self) -> Result<TransferColumns> {
         let (mut columns, mut count) = (TransferColumns::default(), 0);
         while self.has_more && count < SURVEYED_ROWS {
-            let rows = self.next(|_, _, rows| Ok(rows)).await?;
+            let filled = self.next(|reading, _, mut rows| {
+                reading.fill_transfers(&mut rows)?;
+                Ok(rows)
+            });
+            let rows = filled.await?;
             count += rows.len();
             rows.iter()
                 .for_each(|row| columns.metadata.add(&row.metadata));

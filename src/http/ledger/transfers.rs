@@ -121,7 +121,8 @@ async fn post(
     let cost = if is_plain { Cost::Point } else { Cost::Short };
     let reader = app.state.reader();
     let read = reader.ledger_after(&written, cost, move |reading| {
-        let row = reading.transfer_at(at, &id)?;
+        let mut row = reading.transfer_at(at, &id)?;
+        reading.fill_transfers(slice::from_mut(&mut row))?;
         let note = if is_plain {
             Note::default()
         } else {

@@ -17,16 +17,22 @@
 //! first. A change therefore never turns the reply *exists* into a refusal. For a transfer, this is
 //! the metadata in its record. Of an account, the state keeps only a hash of it. A removed pair is not
 //! erased: its record moves to a period file, and stays in the backups.
+//!
+//! # Personal pairs
+//! `null` and a new value erase the value of a [personal](crate::personal) pair. The erased pair stays in the stored metadata, unless
+//! a change needs its room. An erasure therefore never fails for the size of the metadata.
 
-use std::collections::BTreeMap;
 use std::iter::once;
 
 use super::change_index::{self, IndexedChange, Subject};
 use super::lookup::account;
+use super::personal::{ask_for_purge, values, values_key};
+use super::transfers::LogPoint;
 use super::{closes, cluster_version, credit, limits};
 use crate::bytes::{DecodeError, Reader};
 use crate::fault::Fault;
 use crate::id::{self, AccountNumber};
+use crate::personal::{self, Pairs, Seed, Value, Values};
 use crate::record::Record;
 use crate::record::accounts::{CLOSED, CreditLimitRecord, HAS_METADATA, mark_key};
 use crate::record::changes::{
@@ -106,21 +112,8 @@ impl ChangeOf<'_> {
     }
 }
 
-/// Metadata with the value of each name. A change contains `None` for a pair to remove.
-type Pairs = BTreeMap<String, Option<String>>;
-
-/// Decodes metadata. Only the HTTP API writes it, so it always has the right form.
-fn read(metadata: &str) -> Result<Pairs, Fault> {
-    match metadata {
-        "" => Ok(Pairs::new()),
-        text => {
-            serde_json::from_str(text).map_err(|error| Fault::new(format!("metadata: {error}")))
-        }
-    }
-}
-
 /// Returns true if the account was created with this metadata.
-pub(super) fn is_original<S: Store>(
+pub(crate) fn is_original<S: Store>(
     store: &mut S,
     account: AccountNumber,
     metadata: &str,
@@ -236,13 +229,18 @@ impl<'a> Change<'a> {
         })
     }
 
-    /// Executes the change in the log entry at `index`.
-    pub(super) fn execute<S: Store>(&self, store: &mut S, index: u64) -> Result<Reply, Fault> {
+    /// Executes the change in `entry`. With a `seed`, its personal values are kept out of the records.
+    pub(crate) fn execute<S: Store>(
+        &self,
+        store: &mut S,
+        entry: LogPoint,
+        seed: Option<&Seed>,
+    ) -> Result<Reply, Fault> {
         let (id, wanted) = match self.of {
             ChangeOf::CreditLimit { id, .. } => (id, None),
             ChangeOf::Limits { id, limits, .. } => (id, Some(limits)),
             ChangeOf::Account { .. } | ChangeOf::Transfer { .. } => {
-                return self.change_targets(store);
+                return self.change_targets(store, entry, seed);
             }
         };
         let Some(number) = store.find_account(id)? else {
@@ -259,12 +257,12 @@ impl<'a> Change<'a> {
             return Ok(Reply::Refused(Refusal::WrongKind));
         };
         // The metadata can still be refused, so the limits come last.
-        let reply = self.change_targets(store)?;
+        let reply = self.change_targets(store, entry, seed)?;
         if reply != Reply::Changed {
             return Ok(reply);
         }
         if after != before {
-            limits::add(store, number, after, index)?;
+            limits::add(store, number, after, entry.index)?;
         }
         if let Some(credit_limit) = credit_limit.filter(|new| Some(*new) != old) {
             let record = Record::CreditLimit(CreditLimitRecord {
@@ -279,7 +277,12 @@ impl<'a> Change<'a> {
     }
 
     /// Changes the metadata, and closes or opens an account.
-    fn change_targets<S: Store>(&self, store: &mut S) -> Result<Reply, Fault> {
+    fn change_targets<S: Store>(
+        &self,
+        store: &mut S,
+        entry: LogPoint,
+        seed: Option<&Seed>,
+    ) -> Result<Reply, Fault> {
         let found = match (self.of, self.transaction()) {
             (
                 ChangeOf::Account { id, closed }
@@ -300,27 +303,28 @@ impl<'a> Change<'a> {
             Err(refusal) => return Ok(Reply::Refused(refusal)),
         };
         let too_large = Ok(Reply::Refused(Refusal::MetadataTooLarge));
-        let change = read(self.metadata)?;
+        let mut change = personal::parse(self.metadata)?;
+        let given = seed.map(|seed| Values::take_from(&mut change, seed, ""));
+        let given = given.unwrap_or_default();
+        let mut has_erased = false;
         let mut total: usize = targets.iter().map(|target| target.old.len()).sum();
         // Changes of single postings can exceed the limit. It must stay possible to remove a pair from all of them.
         let total_max = total.max(TRANSACTION_METADATA_MAX);
         let mut changed = Vec::new();
         // Most postings have the same metadata, so the result is calculated once for all of them.
         for alike in targets.chunk_by(|a, b| a.old == b.old) {
-            let before = read(&alike[0].old)?;
-            let mut after = before.clone();
-            after.extend(change.clone());
-            after.retain(|_, value| value.is_some());
+            let before = personal::parse(&alike[0].old)?;
+            // Equal hashes stand for equal values.
+            let held = values(store, alike[0].of, &alike[0].old)?;
+            let (mut after, mut kept) = (before.clone(), held.clone());
+            kept.change(&mut after, &change, &given);
             if before == after && !alike[0].closes_or_opens {
                 continue;
             }
-            let new = match after.is_empty() {
-                true => String::new(),
-                false => serde_json::to_string(&after).expect("a map of strings is JSON"),
-            };
-            if after.len() > METADATA_PAIRS_MAX || new.len() > METADATA_LEN_MAX {
+            let Some(new) = text_within_limits(after, &kept) else {
                 return too_large;
-            }
+            };
+            has_erased |= kept.has_lost(&held);
             for target in alike {
                 if let Changed::Transfer { at, debit } = target.of
                     && let Some(refusal) =
@@ -332,13 +336,13 @@ impl<'a> Change<'a> {
                     .saturating_sub(target.old.len())
                     .saturating_add(new.len());
             }
-            changed.push((alike, new));
+            changed.push((alike, new, (kept != held).then_some(kept)));
         }
         if total > total_max {
             return too_large;
         }
         let is_indexed = cluster_version::of(store)? >= since::CHANGE_INDEX;
-        for (alike, new) in &changed {
+        for (alike, new, new_values) in &changed {
             for &Object {
                 of,
                 ref old,
@@ -357,10 +361,29 @@ impl<'a> Change<'a> {
                     ) != closes_or_opens;
                     change_index::add(store, &record, IndexedChange { at, was_closed })?;
                 }
+                if let Some(values) = new_values {
+                    store.set_row((values_key(of), values.row()))?;
+                }
             }
+        }
+        if has_erased {
+            ask_for_purge(store, entry)?;
         }
         Ok(Reply::Changed)
     }
+}
+
+/// Returns the text of `pairs`, unless it exceeds a limit as it is stored or with its `values`. Erased pairs give way if necessary.
+fn text_within_limits(mut pairs: Pairs, values: &Values) -> Option<String> {
+    let fitting = |pairs: &Pairs| {
+        let text = personal::text(pairs);
+        let len = text.len().max(values.fill(&text).len());
+        (pairs.len() <= METADATA_PAIRS_MAX && len <= METADATA_LEN_MAX).then_some(text)
+    };
+    fitting(&pairs).or_else(|| {
+        pairs.retain(|_, value| !matches!(value, Some(Value::Erased(_))));
+        fitting(&pairs)
+    })
 }
 
 /// Decodes the id of a transaction, followed by [`ALL_POSTINGS`].

@@ -27,6 +27,7 @@
 //! | step of a close | 18, then the [`CloseCommand`], encoded with `postcard` |
 //! | create a ledger with a time zone | 19, length of the zone's name u8, name, then as after kind 3 |
 //! | command about disputes | 20, then the [`DisputeCommand`], encoded with `postcard` |
+//! | any command with personal values | 21, seed (16), fingerprint (32), then the bytes of the command |
 //! | change with a credit limit | as a change of an account, with 8 added to the object, and the credit limit u128 after the id |
 //! | change with limits | as a change of an account, with 16 added to the object, and the limits u8 after the id, before a credit limit |
 //!
@@ -56,6 +57,7 @@ mod ledgers;
 mod limits;
 mod lookup;
 mod owners;
+pub(crate) mod personal;
 pub mod postings;
 mod repetition;
 mod retention;
@@ -70,6 +72,7 @@ mod work;
 
 pub use accounts::NewAccount;
 pub use backups::{BackupCommand, BackupKeyId, BackupPolicy};
+pub(crate) use changes::is_original;
 pub use changes::{ALL_POSTINGS, Change, ChangeOf, TRANSACTION_METADATA_MAX};
 pub use clocks::GAP_MAX_NS;
 pub use copies::{COPIED_LEN_MAX, COPY_BUDGET};
@@ -82,7 +85,7 @@ pub use owners::{LEASE_COUNT_ROWS, LEASES_MAX, OtherLeases, Owner, Sender};
 pub(crate) use revisions::Reviser;
 pub use revisions::{COUNTER_KEY, Counter, parse_revision, revision_key, revision_of_time};
 pub use selection::{Selection, SortBy, SortOrder};
-pub(crate) use transfers::Touched;
+pub(crate) use transfers::{LogPoint, Touched};
 pub use txn::{
     Attach, Compare, KeyCommand, KeyRequest, OPS_MAX, Op, Relation, TXN_BYTES_MAX, TXN_KEYS_MAX,
     Target,
@@ -96,12 +99,12 @@ use self::disputes::DisputeCommand;
 use self::keys::is_long_key;
 use self::postings::Posting;
 use self::retention::truncate;
-use self::transfers::LogPoint;
 use crate::bytes::{DecodeError, Reader, from_postcard, push, to_postcard};
 use crate::fault::Fault;
 use crate::id::{self, FINGERPRINT_LEN};
 use crate::mutants::{self, Mutant};
 use crate::new_transfer::NewTransfer;
+use crate::personal::Seed;
 use crate::record::Record;
 use crate::record::keys::ModIndex;
 use crate::record::replies::key_len;
@@ -170,6 +173,42 @@ pub enum Command<'a> {
     },
     /// End disputes as lost, or list chargebacks from before their cluster version.
     Dispute(DisputeCommand),
+    /// Execute a command, and keep its personal values out of the records.
+    Personal(PersonalCommand<'a>),
+}
+
+/// A command with personal values: see [`crate::hiding`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PersonalCommand<'a> {
+    /// Random bytes, new for each request.
+    pub seed: Seed,
+    /// If the request has an idempotency key, the fingerprint that it would have without this wrapper, or else zeros. A reply from before
+    /// [`since::PERSONAL_VALUES`] is stored with that one.
+    pub plain_fingerprint: [u8; FINGERPRINT_LEN],
+    /// The command. It creates or changes accounts or transfers.
+    pub command: Box<Command<'a>>,
+}
+
+impl<'a> PersonalCommand<'a> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.seed);
+        out.extend_from_slice(&self.plain_fingerprint);
+        self.command.encode(out);
+    }
+
+    fn decode(reader: &mut Reader<'a>) -> Result<PersonalCommand<'a>, DecodeError> {
+        let (seed, plain_fingerprint) = (*reader.array("seed")?, *reader.array("fingerprint")?);
+        match reader.u8("kind")? {
+            kind @ (ACCOUNT | ACCOUNT_WITH_CREDIT | TRANSFERS | POSTINGS | CHANGE) => {
+                Ok(PersonalCommand {
+                    seed,
+                    plain_fingerprint,
+                    command: Box::new(Command::decode_plain(kind, reader)?),
+                })
+            }
+            kind => Err(DecodeError::new(format!("kind {kind} has no metadata"))),
+        }
+    }
 }
 
 /// A command with an idempotency key, which is executed at most once.
@@ -225,6 +264,7 @@ const FREEZE: u8 = 17;
 const CLOSE: u8 = 18;
 const LEDGER_IN_ZONE: u8 = 19;
 const DISPUTE: u8 = 20;
+const PERSONAL: u8 = 21;
 
 impl<'a> Command<'a> {
     /// Appends the kind and the fields of the command to `out`. Panics if a field is not valid.
@@ -262,6 +302,7 @@ impl<'a> Command<'a> {
                 ledger.encode(out);
             }
             Command::Dispute(command) => push(DISPUTE, out).extend(to_postcard(command)),
+            Command::Personal(personal) => personal.encode(push(PERSONAL, out)),
             Command::Keyed(keyed) => keyed.encode(push(KEYED, out)),
         }
     }
@@ -304,6 +345,7 @@ impl<'a> Command<'a> {
                 }
             }
             DISPUTE => Command::Dispute(from_postcard(reader.remainder(), "dispute")?),
+            PERSONAL => Command::Personal(PersonalCommand::decode(reader)?),
             RETENTION => Command::Retention(Retention::decode(reader)?),
             TRUNCATION => Command::Truncation {
                 last: reader.u64("last closed index")?,
@@ -315,7 +357,7 @@ impl<'a> Command<'a> {
     }
 
     /// Executes the command, which is at position `at` of the log, at log time `time_ns`, and returns the reply. If the command has an
-    /// idempotency key, the caller executes the command within it.
+    /// idempotency key or personal values, the caller executes the command within it.
     pub(super) fn execute<S: Store>(
         &self,
         store: &mut S,
@@ -373,22 +415,37 @@ impl<'a> Command<'a> {
                 ledger.create_in_zone(store, time_zone, at.index)
             }
             Command::Dispute(command) => command.execute(store),
-            Command::Change(change) => change.execute(store, at.index),
+            Command::Change(change) => change.execute(store, entry, None),
             Command::Retention(retention) => {
                 store.append(&Record::Retention(*retention))?;
                 Ok(Reply::Changed)
             }
             Command::Truncation { last } => truncate(store, reviser, *last),
-            Command::Keyed(_) => Err(Fault::new(
-                "an entry cannot have an idempotency key within another one",
+            Command::Keyed(_) | Command::Personal(_) => Err(Fault::new(
+                "an entry cannot have a wrapped command within another one of its kind",
             )),
         }
+    }
+
+    /// Returns the command within [`Command::Keyed`] and [`Command::Personal`], or else the command itself.
+    #[inline]
+    pub fn unwrapped(&self) -> &Command<'a> {
+        if let Command::Keyed(KeyedCommand { command, .. })
+        | Command::Personal(PersonalCommand { command, .. }) = self
+        {
+            return command.unwrapped();
+        }
+        self
     }
 
     /// Returns the cluster version that this command needs: see [`entry::CLUSTER_VERSION`].
     pub fn cluster_version(&self) -> u8 {
         match self {
             Command::Keyed(keyed) => keyed.command.cluster_version(),
+            Command::Personal(personal) => {
+                let inner = personal.command.cluster_version();
+                inner.max(since::PERSONAL_VALUES)
+            }
             Command::KeysFrom(request) => request.command.cluster_version().max(since::KEYS_FROM),
             Command::SkipRevisions { .. } => since::SKIP_REVISIONS,
             Command::Backups(_) => since::BACKUP_POLICY,
@@ -458,6 +515,7 @@ impl<'a> Command<'a> {
             | Command::Change(_)
             | Command::Freeze(_)
             | Command::Close(_)
+            | Command::Personal(_)
             | Command::Dispute(_) => true,
             Command::Keyed(keyed) => keyed.command.is_of_ledger(),
             Command::KvPut(_)
@@ -493,6 +551,7 @@ impl<'a> Command<'a> {
             | Command::Close(_)
             | Command::CreateLedgerInZone { .. }
             | Command::Dispute(_)
+            | Command::Personal(_)
             | Command::Change(_) => false,
         }
     }
@@ -509,6 +568,11 @@ impl<'a> Command<'a> {
     ) -> Result<Option<Command<'a>>, E> {
         if let Command::Transfers(batch) = self {
             return Ok(Some(Command::Transfers(number(batch)?)));
+        }
+        if let Command::Personal(own) = self {
+            let command = own.command.with_account_numbers(number)?.map(Box::new);
+            let wrap = |command| Command::Personal(PersonalCommand { command, ..*own });
+            return Ok(command.map(wrap));
         }
         let Command::Keyed(keyed) = self else {
             return Ok(None);

@@ -92,7 +92,7 @@ impl Touched {
 
 /// The log entry that is being applied.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct LogPoint {
+pub(crate) struct LogPoint {
     pub index: u64,
     pub time_ns: u64,
 }

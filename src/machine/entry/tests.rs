@@ -219,7 +219,7 @@ fn texts_that_break_their_grammar_are_refused() {
     }
     for (wanted, command) in [
         ("unknown kind 0", &b"\0"[..]),
-        ("unknown kind 21", b"\x15"),
+        ("unknown kind 22", b"\x16"),
         ("unknown change 4", b"\x0f\x04"),
         ("unknown kind 14", b"\x0e\x01a\x0e"),
         (

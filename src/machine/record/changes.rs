@@ -34,6 +34,7 @@ use crate::fault::Fault;
 use crate::id::{self, AccountNumber};
 use crate::metadata::pairs;
 use crate::mutants::{self, Mutant};
+use crate::personal;
 use crate::position::Position;
 use crate::row_write::RowChange;
 
@@ -108,7 +109,8 @@ pub fn original_metadata_key(account: AccountNumber) -> Vec<u8> {
 
 /// Returns the value of the row at [`original_metadata_key`].
 pub(crate) fn original_metadata_row(metadata: &str) -> Vec<u8> {
-    blake3::hash(metadata.as_bytes()).as_bytes().to_vec()
+    let compared = personal::compared(metadata);
+    blake3::hash(compared.as_bytes()).as_bytes().to_vec()
 }
 
 const TRANSFER: u8 = 1;

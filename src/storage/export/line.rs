@@ -10,6 +10,7 @@ use quorate_machine::reply::Existence;
 use quorate_machine::{
     AccountRef, COPY_BUDGET, ChangeOf, Command, Expect, Fault, Freeze, KeyRecord, KvPutRecord,
     Memory, NO_MAXIMUM, Record, Refusal, Reply, Step, Store, TransferResult, TransferStub,
+    personal,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -109,11 +110,29 @@ fn commands(entry: &LogEntry, time_ns: u64) -> Result<Vec<(Command<'_>, Line)>, 
     each.collect()
 }
 
-/// Returns the idempotency key of a command, and the command without it.
+/// Returns the idempotency key of a command, and the command without its wrappers.
 fn unwrap<'a, 'c>(command: &'c Command<'a>) -> (Option<&'a str>, &'c Command<'a>) {
     match command {
-        Command::Keyed(once) => (Some(once.key), &once.command),
-        plain => (None, plain),
+        Command::Keyed(once) => (Some(once.key), command.unwrapped()),
+        other => (None, other.unwrapped()),
+    }
+}
+
+/// Takes the personal values out of the `lines` of `command`. The log has them until a purge, also after their erasure.
+fn hide_values(command: &Command<'_>, lines: &mut [Line]) {
+    match command {
+        Command::Keyed(once) => hide_values(&once.command, lines),
+        Command::Personal(_) => {
+            let all = lines
+                .iter_mut()
+                .filter_map(|line| line.value.get_mut("metadata")?.as_object_mut());
+            for (name, value) in all.flatten() {
+                if personal::is_name(name) && !value.is_null() {
+                    *value = json!("hidden");
+                }
+            }
+        }
+        _ => {}
     }
 }
 
@@ -219,14 +238,16 @@ pub(crate) fn pair(
             )?;
             continue;
         }
-        let asked = match postings::of(plain) {
+        let asked: Result<Vec<Line>, Fault> = match postings::of(plain) {
             Some(batch) => postings::chains(&batch)
                 .flat_map(|chain| posted.postings(chain))
                 .map(|new| lines.asked(&new, blank))
                 .collect(),
             None => Ok(vec![described(plain, blank)]),
         };
-        for mut line in asked? {
+        let mut asked = asked?;
+        hide_values(command, &mut asked);
+        for mut line in asked {
             open.extend(key.is_none().then_some(lines.lines.len()));
             line.op = key.map(str::to_owned).or(line.op);
             lines.lines.push(line);
@@ -287,8 +308,8 @@ impl<'a> EntryLines<'a> {
 
     /// Adds the lines of a command. Some outcomes are left out if the command has no idempotency key: see
     /// [`Line::result`] and [`Line::code`].
-    fn add(&mut self, command: &Command<'_>, reply: &Reply, blank: &Line) -> Result<(), Fault> {
-        let (key, command) = unwrap(command);
+    fn add(&mut self, wrapped: &Command<'_>, reply: &Reply, blank: &Line) -> Result<(), Fault> {
+        let (key, command) = unwrap(wrapped);
         let (reply, is_replayed) = match reply {
             Reply::Replayed(before) => (&*before.reply, true),
             first => (first, false),
@@ -314,6 +335,7 @@ impl<'a> EntryLines<'a> {
             line.op = key.map(str::to_owned).or(line.op.take());
             line.dup |= is_replayed;
         }
+        hide_values(wrapped, &mut self.lines[from..]);
         Ok(())
     }
 

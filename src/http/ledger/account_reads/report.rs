@@ -71,8 +71,11 @@ impl Report {
         Ok(move |after: Option<String>, count| {
             let page = reading.accounts(&self.query, after.clone(), count)?;
             let Some(balances) = &mut balances else {
-                let rows = reading.with_sums(page.rows)?.into_iter().map(account_body);
-                return Ok((rows.collect(), page.more));
+                let mut rows = reading.with_sums(page.rows)?;
+                for account in &mut rows {
+                    reading.fill_account(&mut account.row)?;
+                }
+                return Ok((rows.into_iter().map(account_body).collect(), page.more));
             };
             // The pending sums of the distant past are not known.
             let body = |row: AccountRow| AccountState {
@@ -82,7 +85,11 @@ impl Report {
                 is_final: self.is_final(reading),
                 ..account_body(row.into())
             };
-            let AccountPage { rows, more } = balances.of_page(reading, &self.query, after, page)?;
+            let AccountPage { mut rows, more } =
+                balances.of_page(reading, &self.query, after, page)?;
+            for row in &mut rows {
+                reading.fill_account(row)?;
+            }
             Ok((rows.into_iter().map(body).collect(), more))
         })
     }

@@ -153,7 +153,8 @@ impl Sheet {
         sheet.more = more;
         let is_final = sheet.report.is_final(reading);
         let mut text = CsvText::default();
-        for row in rows {
+        for mut row in rows {
+            reading.fill_account(&mut row)?;
             let freeze = freezes.get(&row.id).copied();
             sheet.push(&mut text, row, freeze, is_final);
         }

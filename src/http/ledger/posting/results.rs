@@ -1,7 +1,7 @@
 //! Brings the postings of a command and their results together, for the response.
 
 use quorate_client::api::transfers::SkippedPosting;
-use quorate_machine::{Left, TransferResult};
+use quorate_machine::{Left, TransferResult, personal};
 use quorate_storage::state::TransferRow;
 
 use super::prepared::{Prepared, renumber};
@@ -46,11 +46,12 @@ pub fn drop_skipped(
 }
 
 /// Prepares `rows` for the response to the request that created them from `postings`. Holds and metadata may have changed since, but a request
-/// that is repeated with its idempotency key must get the first response.
+/// that is repeated with its idempotency key must get the first response. Only its personal values are those of `rows`, because they may
+/// have been erased.
 pub fn show_as_made(rows: &mut [TransferRow], postings: &[Prepared<'_>]) {
     for (row, posting) in rows.iter_mut().zip(postings) {
-        (row.metadata, row.lacks_metadata) =
-            (posting.resolved.requested.metadata.to_owned(), false);
+        let made = personal::with_values_of(posting.resolved.requested.metadata, &row.metadata);
+        (row.metadata, row.lacks_metadata) = (made.into_owned(), false);
         if let Some(left) = row.step.as_mut().and_then(|step| step.left.as_mut()) {
             *left = Left::of(None, row.amount);
         }

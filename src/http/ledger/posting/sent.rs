@@ -85,7 +85,7 @@ enum Container {
 }
 
 /// The fields of a printed transfer that describe only its place in the books where it was first posted.
-const OF_ITS_BOOKS: [&str; 9] = [
+const OF_ITS_BOOKS: [&str; 10] = [
     "created_index",
     "seq",
     "index",
@@ -95,6 +95,7 @@ const OF_ITS_BOOKS: [&str; 9] = [
     "refunded",
     "refundable",
     "payout",
+    "erasable",
 ];
 
 impl<'a> Sent<'a> {

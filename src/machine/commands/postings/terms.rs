@@ -9,6 +9,7 @@ use super::shares::Share;
 use crate::bytes::{DecodeError, Reader, from_postcard, push_postcard};
 use crate::commands::batch::{assert_ids, decode_batch, encode_with_valid_ids};
 use crate::new_transfer::NewTransfer;
+use crate::personal;
 use crate::record::notes::{Intent, Label};
 
 /// The relation of a posting to those before it.
@@ -87,10 +88,17 @@ pub(super) fn hash(chain: &[Posting<'_>]) -> [u8; 16] {
     // This is room for a payment with a few parts.
     let mut bytes = Vec::with_capacity(1024);
     let is_win = |posting: &Posting<'_>| posting.terms.label.intent == Some(Intent::Win);
-    if chain.iter().any(is_win) {
+    let is_personal = |posting: &Posting<'_>| personal::may_have_hashes(posting.transfer.metadata);
+    let has_win = chain.iter().any(is_win);
+    if has_win || chain.iter().any(is_personal) {
+        let metadata = chain.iter().map(|posting| posting.transfer.metadata);
+        let metadata = Vec::from_iter(metadata.map(personal::compared));
         let mut chain = chain.to_vec();
-        for Posting { terms, .. } in &mut chain {
-            terms.label = terms.label.without_condition();
+        for (Posting { transfer, terms }, compared) in chain.iter_mut().zip(&metadata) {
+            transfer.metadata = compared;
+            if has_win {
+                terms.label = terms.label.without_condition();
+            }
         }
         encode_valid(&chain, &mut bytes);
     } else {

@@ -46,6 +46,8 @@ pub struct AccountRow {
     pub pending: Balance,
     /// Metadata as a canonical JSON object. Empty if there is none.
     pub metadata: String,
+    /// Names of the personal values in `metadata`. Until `Reading::fill_account`, it has only their hashes, and this is empty.
+    pub erasable: Vec<String>,
     /// Set if the account is closed.
     pub is_closed: bool,
     /// Journal position of the record that created the account.
@@ -96,6 +98,8 @@ pub struct TransferRow {
     pub linked: bool,
     /// Present metadata as a canonical JSON object. Empty if there is none.
     pub metadata: String,
+    /// Names of the personal values in `metadata`. Until `Reading::fill_transfers`, it has only their hashes, and this is empty.
+    pub erasable: Vec<String>,
     /// Set if the metadata was changed after the transfer was posted.
     pub is_changed: bool,
     /// Log index of the state in which the fields that can change were read. It is 0 if the transfer has only its first values.

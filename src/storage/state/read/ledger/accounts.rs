@@ -178,6 +178,7 @@ impl Reading<'_> {
             balance: Balance::default(),
             pending: Balance::default(),
             metadata: parse_metadata(mark(state, HAS_METADATA, number)?)?.unwrap_or_default(),
+            erasable: Vec::new(),
             is_closed: mark(state, CLOSED, number)?.is_some(),
             created: fixed.created,
             created_ns: fixed.created_ns,

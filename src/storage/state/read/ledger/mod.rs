@@ -7,5 +7,6 @@ pub mod holds;
 pub mod ledgers;
 pub mod past_balances;
 mod past_metadata;
+mod personal;
 pub mod steps;
 mod transfers;

@@ -122,6 +122,7 @@ impl Reading<'_> {
                 code: record.code,
                 linked: record.linked,
                 metadata: record.metadata.to_owned(),
+                erasable: Vec::new(),
                 is_changed,
                 index: 0,
                 refusal: record.refusal,
