@@ -271,6 +271,8 @@ const OF_RESPONSE: [&str; 2] = ["index", "result"];
 /// depend on the rows. The others are sorted by name.
 fn csv_cells(value: &Value) -> Cells {
     let mut cells = flat(value);
+    // This list has no fixed length, so it would change the columns.
+    cells.retain(|(name, _)| !name.starts_with("erasable."));
     let mut take = |name: &str| {
         let place = cells.iter().position(|(known, _)| known == name);
         (name.to_owned(), place.map(|place| cells.remove(place).1))

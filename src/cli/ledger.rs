@@ -2,6 +2,7 @@
 
 mod close;
 mod create;
+mod erase;
 mod filters;
 mod layout;
 mod pay;
@@ -34,6 +35,7 @@ use super::statement::Statement;
 use super::unit::{account_unit, ledger_unit};
 use close::Close;
 use create::create;
+use erase::Erase;
 use sum::Sum;
 pub use transaction::Transaction;
 pub use transfer::Transfer;
@@ -224,6 +226,7 @@ pub enum Account {
         #[arg(value_parser = checked_id)]
         id: String,
     },
+    Erase(Erase),
     /// Create the accounts in a file.
     Batch(CreateAll),
     #[command(flatten)]
@@ -365,6 +368,7 @@ impl Account {
             Account::Freeze { id, side } => freeze(global, &id, Some(side)).await,
             Account::Unfreeze { id } => freeze(global, &id, None).await,
             Account::History { id, options } => options.print(global, "accounts", &id).await,
+            Account::Erase(erase) => erase.run(global).await,
             Account::Batch(all) => all.run(global).await,
             Account::List {
                 ledger,

@@ -102,6 +102,7 @@ impl Row for Account {
         "created_index",
         "debits_pending",
         "credits_pending",
+        "erasable",
         "index",
         "result",
     ];

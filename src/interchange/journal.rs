@@ -14,6 +14,7 @@ pub mod signs;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use quorate_machine::id::{self, ID_LEN_MAX};
+use quorate_machine::personal;
 use serde::{Deserialize, Serialize};
 
 use self::balance::BalanceCheck;
@@ -155,6 +156,14 @@ impl<'a> Converter<'a> {
             return Err(Problem::new(first.line, detail));
         }
         let mut metadata = first.head.fields();
+        // The id is a hash of the tags without a salt, and a comment can be stored whole.
+        if let Some(name) = metadata.keys().find(|name| personal::is_name(name)) {
+            let detail = format!(
+                "the value of the tag {name} could never be erased, because the id follows from it: remove the tag, and set it \
+                 after the import with `quorate transfer set`"
+            );
+            return Err(Problem::new(first.line, detail));
+        }
         let hash = posting::id_of(&metadata, &changes(&chain));
         let has_long_comment = !first.head.keep_prose(&mut metadata);
         rename_other_dates(&mut metadata);

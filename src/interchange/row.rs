@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_machine::{
     METADATA_KEY_LEN_MAX, METADATA_LEN_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_LEN_MAX, id,
+    personal,
 };
 
 use super::amount::Amount;
@@ -371,10 +372,13 @@ pub fn shown(text: &str) -> String {
 /// # Errors
 /// If it has too many entries or bytes.
 pub fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), String> {
+    let growth = metadata
+        .iter()
+        .map(|(name, value)| personal::growth(name, value));
     for (have, max, what) in [
         (metadata.len(), METADATA_PAIRS_MAX, "metadata entries"),
         (
-            metadata_len(metadata),
+            metadata_len(metadata) + growth.sum::<usize>(),
             METADATA_LEN_MAX,
             "bytes of metadata",
         ),

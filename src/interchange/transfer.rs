@@ -53,6 +53,7 @@ impl Row for Transfer {
         "refunded",
         "refundable",
         "payout",
+        "erasable",
         "dispute",
         "author",
         "keep",

@@ -24,6 +24,7 @@ mod dates;
 mod described;
 mod disputes;
 mod downloads;
+mod erasure;
 mod etcd;
 mod etcd_monitoring;
 mod events;

@@ -6,12 +6,13 @@ use quorate_machine::idempotency::fingerprint;
 use quorate_machine::notes::Label;
 use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::{
-    AccountRef, Command, Expect, KeyedCommand, KvPut, NewTransfer, Position, Reply, Step,
-    TransferResult,
+    AccountRef, Command, Expect, KeyedCommand, KvPut, Limits, NewAccount, NewTransfer, Position,
+    Reply, Step, TransferResult,
 };
 use quorate_test_support::wait::PATIENCE;
 use serde_json::{Value, json};
 
+use crate::cli::{expect, file};
 use crate::market::{Market, pay, step, with};
 use crate::nodes::{Nodes, run};
 
@@ -245,6 +246,77 @@ fn during_an_upgrade_a_kept_fee_returns_once_the_payer_is_done_but_not_for_staff
         assert_eq!(market.post("back", &rest).await, ["back 1000 fee fee"]);
         market.restart().await;
         assert_eq!(market.send("back", &rest).await, "exists");
+        market.nodes.end().await;
+    });
+}
+
+#[test]
+fn personal_pairs_of_version_7_stay_readable_and_are_never_called_erased() {
+    run(async {
+        let mut market = Market::open_at(7).await;
+        // This value even looks like a hash.
+        let pairs = json!({ "personal.mail": format!("sha256:{}", "0".repeat(64)) });
+        let metadata = &pairs.to_string();
+        let account = Command::CreateAccount(NewAccount {
+            id: "eve",
+            ledger: "usd",
+            code: 0,
+            limits: Limits::default(),
+            metadata,
+        });
+        let [eve, bob] = ["eve", "bob"].map(AccountRef::Id);
+        let payment = Command::Transfers(vec![NewTransfer {
+            id: "old",
+            debit: eve,
+            credit: bob,
+            amount: 100,
+            code: 0,
+            linked: false,
+            metadata,
+            step: Step::Transfer,
+        }]);
+        let keyed = Command::Keyed(KeyedCommand {
+            key: "k",
+            fingerprint: fingerprint("POST /v1/accounts", &account),
+            command: Box::new(account),
+        });
+        for command in [keyed, payment] {
+            let raft = market.nodes.nodes[0].as_ref().unwrap().raft();
+            raft.write(&command, Instant::now() + PATIENCE)
+                .await
+                .unwrap();
+        }
+        market.restart().await;
+        market.must("POST", "cluster/upgrade", json!({})).await;
+
+        let account = json!({ "id": "eve", "ledger": "usd", "metadata": pairs });
+        let (key, body) = (("idempotency-key", "k"), account.to_string());
+        let again = market.ask_with(key, "POST", "accounts", &body).await;
+        assert_eq!(again.header("idempotency-replayed"), "true", "{again:?}");
+        let payment = json!({ "id": "old", "metadata": pairs });
+        let payment = with(pay("eve", "bob", "1.00"), payment);
+        for (path, body) in [("accounts", account), ("transfers", payment)] {
+            let again = market.must("POST", path, body).await;
+            assert_eq!(again["result"], "exists");
+            assert_eq!((&again["metadata"], again.get("erasable")), (&pairs, None));
+        }
+
+        let more = json!({ "metadata": { "personal.name": "Eve" } });
+        market.must("PATCH", "transfers/old", more).await;
+        let url = format!("http://{}", market.nodes.addresses[0]);
+        let (_dir, token) = file("token", &market.token);
+        let erase = format!("account erase eve --token-file {token} -o json");
+        assert_eq!(
+            expect(&url, 10, &erase).await.json(),
+            json!({ "erased_of_account": 0, "erased_of_transfers": 1, "not_erasable": 2 })
+        );
+        assert_eq!(market.get("transfers/old").await["metadata"], pairs);
+
+        let removal = json!({ "metadata": { "personal.mail": null } });
+        market.must("PATCH", "accounts/eve", removal).await;
+        let removed = &market.get("accounts/eve/history").await["data"][1]["changes"][0];
+        assert_eq!(removed["before"]["metadata"], pairs);
+        assert_eq!(removed["after"]["metadata"], json!({}));
         market.nodes.end().await;
     });
 }

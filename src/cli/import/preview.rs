@@ -9,6 +9,7 @@ use quorate_client::transactions::TransferState;
 use quorate_interchange::journal::DATE;
 use quorate_interchange::{Transfer, metadata_json};
 use quorate_machine::id::{self, AccountNumber};
+use quorate_machine::personal;
 use quorate_machine::{
     AccountRef, Balance, Command, Fault, NewTransfer, Refusal, Step, Store as _, TransferRecord,
     TransferResult, refusal,
@@ -98,6 +99,13 @@ pub async fn run(
     }
 }
 
+/// Returns `metadata` without its personal pairs. The cluster does not compare their values, and does not show the erased ones.
+fn compared(metadata: &BTreeMap<String, String>) -> String {
+    let mut pairs = metadata.clone();
+    pairs.retain(|name, _| !personal::is_name(name));
+    metadata_json(&pairs)
+}
+
 struct Preview {
     rehearsal: Rehearsal,
     /// The sums of the accounts in the cluster, in the order of their ids.
@@ -112,7 +120,7 @@ struct Preview {
 impl Preview {
     /// Gives the copy the transfers that the cluster has, whether they were posted or refused.
     fn know(&mut self, known: BTreeMap<String, TransferState>) -> Stored {
-        let metadata = Vec::from_iter(known.values().map(|known| metadata_json(&known.metadata)));
+        let metadata = Vec::from_iter(known.values().map(|known| compared(&known.metadata)));
         let mut records = Vec::new();
         for (known, metadata) in known.values().zip(&metadata) {
             // An account that the file lacks must differ from all that it has.
@@ -153,7 +161,7 @@ impl Preview {
     }
 
     fn post(&mut self, chain: &[Transfer]) -> Stored {
-        let metadata = Vec::from_iter(chain.iter().map(|row| metadata_json(&row.metadata)));
+        let metadata = Vec::from_iter(chain.iter().map(|row| compared(&row.metadata)));
         let transfers = chain
             .iter()
             .zip(&metadata)

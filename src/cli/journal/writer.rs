@@ -10,6 +10,7 @@ use quorate_interchange::journal::{
     signs, tags,
 };
 use quorate_machine::decimal;
+use quorate_machine::personal;
 
 use super::names::{self, Names};
 use crate::cli::import::name_of;
@@ -142,6 +143,11 @@ impl Writer {
         changes: &BTreeMap<&str, i128>,
     ) -> Result<String> {
         let mut metadata = metadata.clone();
+        // Beancount would rename such a pair, and an import could then never erase it.
+        if metadata.keys().any(|name| personal::is_name(name)) {
+            self.remark("have metadata named personal.*, which is left out", id);
+            metadata.retain(|name, _| !personal::is_name(name));
+        }
         let date = metadata.remove(DATE).unwrap_or_default();
         let mut description = line(&metadata.remove(DESCRIPTION).unwrap_or_default());
         let is_imported = id.starts_with(PREFIX);

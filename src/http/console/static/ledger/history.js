@@ -26,6 +26,12 @@ function textOf(name, value, scale) {
   return value;
 }
 
+/** A history has only the hashes of personal values. Their first digits show whether two of them differ. */
+function valueOf(name, pairs) {
+  const [, state, digits] = (name.startsWith('personal.') && /^(sha256|erased):([0-9a-f]{8})[0-9a-f]{56}$/.exec(pairs.get(name))) || [];
+  return state ? quiet(`${state}:${digits}…`) : pairs.get(name);
+}
+
 /** Returns the label and both texts of each value that `change` has set. */
 function differences({ before, after, scale }, unknown) {
   const names = (before ? Object.keys(LABELS) : OF_NEW).filter((name) => name in after);
@@ -36,7 +42,7 @@ function differences({ before, after, scale }, unknown) {
   }));
   const [old, now] = [before, after].map((values) => new Map(Object.entries(values?.metadata ?? {})));
   const pairs = [...new Set([...old.keys(), ...now.keys()])].filter((name) => old.get(name) !== now.get(name))
-    .map((name) => ({ label: html`<span class="pair">${name}</span>`, old: old.get(name), now: now.get(name) }));
+    .map((name) => ({ label: html`<span class="pair">${name}</span>`, old: valueOf(name, old), now: valueOf(name, now) }));
   return [...fields, ...pairs];
 }
 

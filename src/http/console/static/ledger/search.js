@@ -87,7 +87,9 @@ async function findByValue(text) {
   const sample = (kind) => get('/v1/transfers', { kind, sort: '-created_at', limit: SAMPLED })
     .catch((failure) => (failure.isTransient ? Promise.reject(failure) : { data: [] }));
   const samples = await Promise.all(['hold', 'transfer'].map(sample));
-  const pairs = samples.flatMap(({ data }) => data).flatMap((row) => Object.entries(row.metadata ?? {}));
+  const pairs = samples.flatMap(({ data }) => data).flatMap((row) => Object.entries(row.metadata ?? {}))
+    // A node refuses to search for these.
+    .filter(([name]) => !name.startsWith('personal.'));
   const matching = pairs.filter(([, value]) => value === text);
   const names = distinct([...matching.map(([name]) => name), ...USUAL_NAMES, ...pairs.map(([name]) => name)]).slice(0, NAMES_MAX);
   const pages = await Promise.all(names.map((name) => optional(getPayments({ [`metadata.${name}`]: text, sort: '-created_at' }))));
