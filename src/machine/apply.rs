@@ -2,7 +2,7 @@
 
 use crate::authors::{AuthorList, AuthorsRecord};
 use crate::commands::Command;
-use crate::commands::personal::ask_for_purge;
+use crate::commands::personal::ask_for_wipe;
 use crate::commands::{LogPoint, Reviser, Touched};
 use crate::fault::Fault;
 use crate::new_transfer::NewTransfer;
@@ -118,7 +118,7 @@ pub fn apply<S: Store>(
             match idempotency::known(store, keyed)? {
                 Some(reply) => {
                     if let Command::Personal(_) = *keyed.command {
-                        ask_for_purge(store, point)?;
+                        ask_for_wipe(store, point)?;
                     }
                     reply
                 }

@@ -31,7 +31,8 @@ impl Erasure {
     }
 }
 
-/// Returns what `command` erases by `null` or by a new value, if it is accepted and the object has those pairs.
+/// Returns what `command` erases by `null`, if the object has those pairs. A new value does not count: it may have been refused, or have
+/// been the same, and a repetition would then erase a value that is still wanted.
 pub fn erased_by(command: &Command<'_>) -> Option<Erasure> {
     let Command::Change(Change { of, metadata }) = command.unwrapped() else {
         return None;
@@ -42,8 +43,9 @@ pub fn erased_by(command: &Command<'_>) -> Option<Erasure> {
         | ChangeOf::CreditLimit { id, .. }
         | ChangeOf::Limits { id, .. } => (ErasureOf::Account, id),
     };
-    let names = personal::parse(metadata).ok()?.into_keys();
-    let names = Vec::from_iter(names.filter(|name| personal::is_name(name)));
+    let mut pairs = personal::parse(metadata).ok()?;
+    pairs.retain(|name, value| personal::is_name(name) && value.is_none());
+    let names = Vec::from_iter(pairs.into_keys());
     let id = id.to_owned();
     (!names.is_empty()).then_some(Erasure { of, id, names })
 }

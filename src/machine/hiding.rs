@@ -13,7 +13,7 @@ mod tests;
 
 use std::borrow::Cow;
 
-use crate::commands::personal::ask_for_purge;
+use crate::commands::personal::ask_for_wipe;
 use crate::commands::{Change, Command, LogPoint, NewAccount, PersonalCommand};
 use crate::fault::Fault;
 use crate::id;
@@ -172,7 +172,7 @@ pub(crate) fn execute<S: Store>(
         (reply, is_stored)
     };
     if !is_stored {
-        ask_for_purge(store, entry)?;
+        ask_for_wipe(store, entry)?;
     }
     Ok(reply)
 }

@@ -198,7 +198,7 @@ impl Memory {
     /// Returns true if `record` is consistent with the state before it.
     fn fits(&self, record: &Record<'_>) -> bool {
         match record {
-            Record::Row(..) => true,
+            Record::Row(..) | Record::ErasableRow(..) => true,
             Record::Key(change) => self.fits_key(*change),
             Record::LedgerCreated(new) => {
                 new.number == self.ledger_count() + 1 && !self.ledger_numbers.contains_key(new.id)
@@ -306,6 +306,7 @@ impl Memory {
         match *record {
             Record::StoodStill { .. }
             | Record::Row(..)
+            | Record::ErasableRow(..)
             | Record::Ended(_)
             | Record::Changed(_)
             | Record::CreditLimit(_)

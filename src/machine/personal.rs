@@ -19,7 +19,7 @@
 //! |---|---|
 //! | `v`, `a`, account u64 | its [`Values`], unless it has none |
 //! | `v`, `t`, position of a transfer | the same |
-//! | `d` | the [`PurgeDue`] |
+//! | `d` | the [`WipeDue`] |
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -51,14 +51,14 @@ pub type Seed = [u8; 16];
 
 /// The newest log entry after which values that no row has any longer are still in files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PurgeDue {
+pub struct WipeDue {
     /// Log index of the entry. It has erased or replaced a value, or has brought one that was not stored.
     pub index: u64,
     /// Its log time, in nanoseconds since 1970.
     pub time_ns: u64,
 }
 
-impl PurgeDue {
+impl WipeDue {
     /// Key of the auxiliary row.
     pub const ROW: &[u8] = b"d";
 }

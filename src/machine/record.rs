@@ -17,7 +17,7 @@
 //! | 12 key written in a revision | first revision u64, revision u64, lease u64, replaced write 12, then as kind 1 |
 //! | 13 key removed in a revision | revision u64, replaced write 12, key |
 //! | 14 copy of an old value | as kind 12 |
-//! | 15 auxiliary row set | key length u16, key, value |
+//! | 15 auxiliary row set | key length u16, key, value; of a row with personal values only its BLAKE3 hash |
 //! | 16 auxiliary row removed | key |
 //! | 18 retention | age u64, entries u64, bytes u64 |
 //! | 19 truncation | last truncated log index u64 |
@@ -75,6 +75,9 @@ pub enum Record<'a> {
     Key(KeyRecord<'a>),
     /// An auxiliary row got this key and value, or was removed.
     Row(&'a [u8], Option<&'a [u8]>),
+    /// An auxiliary row got a value that must be erasable. The journal can stay for ever, so this is encoded as a [`Record::Row`] with
+    /// the [hash](erasable_hash) of the value, and no decoding gives it.
+    ErasableRow(&'a [u8], &'a [u8]),
     /// A ledger was created.
     LedgerCreated(LedgerRecord<'a>),
     /// An account was created.
@@ -156,6 +159,9 @@ impl<'a> Record<'a> {
             }
             Record::LedgerRow(key, None) => push(LEDGER_ROW_REMOVED, out).extend_from_slice(key),
             Record::Row(key, Some(value)) => encode_row(key, value, push(ROW_SET, out)),
+            Record::ErasableRow(key, value) => {
+                encode_row(key, &erasable_hash(value), push(ROW_SET, out))
+            }
             Record::Row(key, None) => push(ROW_REMOVED, out).extend_from_slice(key),
             Record::LedgerCreated(ledger) => ledger.encode(push(LEDGER, out)),
             Record::AccountCreated(account) => account.encode(push(ACCOUNT, out)),
@@ -270,6 +276,7 @@ impl<'a> Record<'a> {
             | Record::ReplyStored(_)
             | Record::ReplyForgotten(_) => Vec::new(),
             Record::Row(key, value) => vec![RowWrite::copied(key, *value)],
+            Record::ErasableRow(key, value) => vec![RowWrite::copied(key, Some(value))],
             Record::LedgerRow(key, value) => vec![RowWrite {
                 before: notes::row_before(key, at),
                 ..RowWrite::copied(key, *value)
@@ -359,6 +366,11 @@ fn encode_key(record: KeyRecord<'_>, out: &mut Vec<u8>) {
         }
         KeyRecord::Was(old) => old.encode_revised(push(WAS, out)),
     }
+}
+
+/// Returns what the journal has instead of the `value` of an erasable row. The value has a salt, so the hash confirms no guess.
+pub fn erasable_hash(value: &[u8]) -> [u8; 32] {
+    blake3::hash(value).into()
 }
 
 fn encode_row(key: &[u8], value: &[u8], out: &mut Vec<u8>) {

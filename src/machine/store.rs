@@ -20,6 +20,7 @@ use bytes::Bytes;
 use crate::id::{AccountNumber, LedgerNumber};
 use crate::key_range::KeyRange;
 use crate::new_transfer::NewTransfer;
+use crate::personal::VALUE_ROWS;
 use crate::position::Position;
 use crate::record::Record;
 use crate::record::accounts::{Balance, mark_row_key};
@@ -196,7 +197,11 @@ pub trait Store {
     fn append(&mut self, record: &Record<'_>) -> Result<Position, Fault>;
     /// Journals a record that only sets or removes this auxiliary row.
     fn set_row(&mut self, (key, value): RowChange) -> Result<(), Fault> {
-        self.append(&Record::Row(&key, value.as_deref())).map(drop)
+        let record = match value.as_deref() {
+            Some(value) if key.starts_with(VALUE_ROWS) => Record::ErasableRow(&key, value),
+            value => Record::Row(&key, value),
+        };
+        self.append(&record).map(drop)
     }
     /// Journals a record that only sets this auxiliary row, as a part of the books.
     fn set_ledger_row(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fault> {

@@ -7,7 +7,7 @@
 //!
 //! Once a part of the journal is archived, the state before the first entry is gone. The export
 //! then begins after the floor at the earliest, and has only the outcomes that the records of each
-//! entry show ([`line::pair`]).
+//! entry show ([`line::pair`]). The same holds once a purged entry has set personal values, which the journal lacks.
 //!
 //! [`export`] reads the data directory of a stopped node. A running node only returns its log and its journal, in pages (see
 //! [`page`]). The client that receives the pages uses [`ExportPages`] to apply the entries, so the node needs no memory for this.
@@ -27,7 +27,8 @@ use std::collections::{BTreeMap, btree_map};
 use std::io;
 use std::path::Path;
 
-use quorate_machine::{Fault, Memory};
+use quorate_machine::personal::VALUE_ROWS;
+use quorate_machine::{Fault, Memory, Record, since};
 use serde::{Deserialize, Serialize};
 
 use super::log::{Entries, Log, LogState};
@@ -86,7 +87,7 @@ fn begin(first: u64, end: u64, applied: Option<LogId>) -> u64 {
 /// The state of an export that is in progress.
 #[derive(Clone, Debug)]
 struct Export {
-    /// False if the export began after a floor, so that the state cannot be derived.
+    /// False if the state cannot be derived, because the export began after a floor, or after personal values.
     derives_state: bool,
     /// Index of the first entry that is exported.
     first: u64,
@@ -148,6 +149,16 @@ impl Export {
             self.digest = journaled.digest;
         }
         if index < self.first {
+            let has_values = |record: &Record<'_>| matches!(record, Record::Row(key, _) if key.starts_with(VALUE_ROWS));
+            if self.derives_state
+                && journaled
+                    .records()
+                    .map_err(in_entry)?
+                    .iter()
+                    .any(has_values)
+            {
+                self.derives_state = false;
+            }
             if self.derives_state {
                 replica.follow(journaled).map_err(in_entry)?;
             }
@@ -235,7 +246,7 @@ struct Page {
     entries: Vec<LogEntry>,
 }
 
-/// The bytes after a page, if a part of the journal is archived.
+/// The bytes after a page, if the client may be unable to derive the state.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct ArchivedPart {
     /// The last archived entry.
@@ -313,7 +324,9 @@ pub(crate) fn page_of(
         floor: floor.into(),
         accounts: BTreeMap::new(),
     };
-    for entry in entries.iter().filter(|_| floor.index > 0) {
+    let may_lack_state =
+        floor.index > 0 || (first > 0 && state.cluster_version() >= since::PERSONAL_VALUES);
+    for entry in entries.iter().filter(|_| may_lack_state) {
         for number in line::accounts(entry)? {
             if let btree_map::Entry::Vacant(new) = archived.accounts.entry(number) {
                 new.insert(state.account_id(number)?);
@@ -328,9 +341,10 @@ pub(crate) fn page_of(
         rows,
         entries,
     };
-    let bytes = match floor.index {
-        0 => postcard::to_stdvec(&page),
-        _ => postcard::to_stdvec(&(page, archived)),
+    let bytes = if may_lack_state {
+        postcard::to_stdvec(&(page, archived))
+    } else {
+        postcard::to_stdvec(&page)
     };
     Ok(bytes.expect("plain data into memory"))
 }

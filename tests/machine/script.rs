@@ -538,6 +538,7 @@ fn show_record(record: &Record<'_>) -> String {
         | Record::Truncation { .. }
         | Record::Key(KeyRecord::Was(_))
         | Record::Row(..)
+        | Record::ErasableRow(..)
         | Record::LedgerRow(..)
         | Record::LedgerAuthors(_)
         | Record::Authors(_) => {

@@ -26,7 +26,7 @@ use std::iter::once;
 
 use super::change_index::{self, IndexedChange, Subject};
 use super::lookup::account;
-use super::personal::{ask_for_purge, values, values_key};
+use super::personal::{ask_for_wipe, values, values_key};
 use super::transfers::LogPoint;
 use super::{closes, cluster_version, credit, limits};
 use crate::bytes::{DecodeError, Reader};
@@ -367,7 +367,7 @@ impl<'a> Change<'a> {
             }
         }
         if has_erased {
-            ask_for_purge(store, entry)?;
+            ask_for_wipe(store, entry)?;
         }
         Ok(Reply::Changed)
     }

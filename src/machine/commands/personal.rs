@@ -3,7 +3,7 @@
 use super::transfers::LogPoint;
 use crate::bytes::to_postcard;
 use crate::fault::Fault;
-use crate::personal::{self, PurgeDue, Values};
+use crate::personal::{self, Values, WipeDue};
 use crate::record::changes::Changed;
 use crate::store::Store;
 
@@ -27,9 +27,9 @@ pub(super) fn values<S: Store>(
     Values::parse(store.row(&values_key(of))?.as_deref())
 }
 
-/// Notes that `entry` leaves a value behind in the log or in the journal.
-pub(crate) fn ask_for_purge<S: Store>(store: &mut S, entry: LogPoint) -> Result<(), Fault> {
+/// Notes that `entry` leaves a value behind in the log or in the tables.
+pub(crate) fn ask_for_wipe<S: Store>(store: &mut S, entry: LogPoint) -> Result<(), Fault> {
     let LogPoint { index, time_ns } = entry;
-    let due = to_postcard(&PurgeDue { index, time_ns });
-    store.set_row((PurgeDue::ROW.to_vec(), Some(due)))
+    let due = to_postcard(&WipeDue { index, time_ns });
+    store.set_row((WipeDue::ROW.to_vec(), Some(due)))
 }

@@ -2,10 +2,10 @@ use super::*;
 use crate::commands::{ChangeOf, KeyedCommand};
 use crate::erasure::{Erasure, ErasureOf, erased_by};
 use crate::idempotency::fingerprint;
-use crate::personal::{PurgeDue, VALUE_ROWS};
+use crate::personal::{VALUE_ROWS, WipeDue};
 use crate::store::parse_row;
 use crate::testing::{account, ledger, transfer};
-use crate::{AccountRef, Limits, Memory, Record, entry};
+use crate::{AccountRef, Limits, Memory, entry};
 
 const EVE: &str = r#"{"personal.name":"Eve"}"#;
 const ERASURE: &str = r#"{"personal.name":null}"#;
@@ -46,7 +46,7 @@ fn opened() -> Memory {
 }
 
 #[test]
-fn a_purge_is_due_whenever_a_value_is_left_behind() {
+fn a_wipe_is_due_whenever_a_value_is_left_behind() {
     let mut memory = opened();
     let steps = [
         (pay("t", "b", EVE), false, 1),
@@ -64,15 +64,13 @@ fn a_purge_is_due_whenever_a_value_is_left_behind() {
     for ((command, is_due, rows), index) in steps.into_iter().zip(3..) {
         let bytes = entry::assemble(&[command], 0);
         memory.apply(index, &bytes).unwrap();
-        let due = memory.row(PurgeDue::ROW).unwrap();
-        let due = due.map(|row| parse_row::<PurgeDue>(&row).unwrap().index);
+        let due = memory.row(WipeDue::ROW).unwrap();
+        let due = due.map(|row| parse_row::<WipeDue>(&row).unwrap().index);
         assert_eq!(due == Some(index), is_due, "{index}");
         assert_eq!(memory.rows(VALUE_ROWS, b"w", 9).unwrap().len(), rows);
     }
     for (at, bytes) in memory.journal() {
-        let has_value = String::from_utf8_lossy(bytes).contains("Eve");
-        let is_row = matches!(Record::decode(bytes).unwrap(), Record::Row(..));
-        assert!(is_row || !has_value, "{at}");
+        assert!(!String::from_utf8_lossy(bytes).contains("Eve"), "{at}");
     }
 }
 
@@ -93,9 +91,10 @@ fn the_erasure_in_a_command_can_be_repeated() {
         names: vec!["personal.name".to_owned()],
     };
     assert_eq!(erasure.metadata(), ERASURE);
-    for command in [set("a", ERASURE), keyed(wrapped(set("a", EVE)))] {
+    for command in [set("a", ERASURE), keyed(wrapped(set("a", ERASURE)))] {
         assert_eq!(erased_by(&command).as_ref(), Some(&erasure));
     }
     assert_eq!(erased_by(&set("a", r#"{"name":null}"#)), None);
+    assert_eq!(erased_by(&wrapped(set("a", EVE))), None);
     assert_eq!(erased_by(&pay("t", "b", EVE)), None);
 }

@@ -43,6 +43,8 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use quorate_machine::personal::VALUE_ROWS;
+use quorate_machine::record::erasable_hash;
 use quorate_machine::{
     Account, AccountRecord, Fault, LedgerRecord, OldReply, Position, Record, TransferRecord,
     TransferStub, metadata,
@@ -723,9 +725,19 @@ impl<'a> Rebuilt<'a> {
     /// Checks the idempotency keys, the auxiliary rows, and the holds that are in pages instead.
     fn compare_auxiliary_rows(&mut self) -> Result<(), Fault> {
         let (db, seed, loaded) = (self.db, self.live.seed, self.loaded);
-        self.compare_rows(Table::KeyedCommand, |each| match loaded {
-            Some(loaded) => each_keyed_row(db, &loaded.live, each),
-            None => each_row(db, Table::KeyedCommand, each),
+        let erasable = auxiliary_row_key(VALUE_ROWS);
+        self.compare_rows(Table::KeyedCommand, |each| {
+            let mut as_journaled = |key: &[u8], value: &[u8]| {
+                if key.starts_with(&erasable) {
+                    each(key, &erasable_hash(value));
+                } else {
+                    each(key, value);
+                }
+            };
+            match loaded {
+                Some(loaded) => each_keyed_row(db, &loaded.live, as_journaled),
+                None => each_row(db, Table::KeyedCommand, &mut as_journaled),
+            }
         })?;
         let (found, wanted) = (OpenHolds::stored(db, seed)?, OpenHolds::of_pages(db, seed)?);
         self.report
