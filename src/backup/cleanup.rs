@@ -22,12 +22,7 @@ const FULLS_MIN: usize = 2;
 pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Result {
     let (target, catalog) = (repository.target, Catalog::read(repository)?);
     let first = first_needed(repository, &catalog.fulls, oldest_ns)?;
-    let folders = target.folders(&repository.name(STATE))?;
-    let mut begun: BTreeSet<Point> = folders
-        .iter()
-        .filter_map(|name| Point::parse(name))
-        .collect();
-    begun.extend(catalog.finished.iter().chain(&catalog.fulls));
+    let begun = begun_fulls(repository, &catalog)?;
     for full in begun.into_iter().filter(|full| full.index <= led_at) {
         let is_replaced = first.is_some_and(|first| full < first);
         if is_replaced || (!catalog.fulls.contains(&full) && is_unfinished(repository, full)?) {
@@ -38,7 +33,8 @@ pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Res
         }
     }
     let begin = first.map_or(0, |full| full.index);
-    let segments = catalog.segments.keys().filter(|name| name.last < begin);
+    // On a quiet cluster, the segment that ends with the full backup would otherwise keep its erased values for ever.
+    let segments = catalog.segments.keys().filter(|name| name.last <= begin);
     let gaps = catalog.gaps.iter().filter(|gap| gap.end.index < begin);
     let paths = segments
         .map(|name| name.path())
@@ -49,9 +45,34 @@ pub fn clean_up(repository: &Repository<'_>, oldest_ns: u64, led_at: u64) -> Res
     }
     let folders = ["", DONE, FULL, GAPS, LOG].map(str::to_owned).into_iter();
     for folder in folders.chain(period_keys(repository)?.into_iter().map(periods_folder)) {
-        target.delete_leftovers(&repository.name(&folder))?;
+        target.delete_leftovers(
+            &repository.name(&folder),
+            first.map_or(0, |full| full.time_ns),
+        )?;
     }
     Ok(())
+}
+
+/// Returns the log index up to which erased values have left all objects. The log is uploaded up to the index `uploaded`, so later
+/// segments begin after it. A full backup has no value that was erased up to its own index.
+pub fn clean_index(repository: &Repository<'_>, uploaded: u64) -> Result<u64> {
+    let catalog = Catalog::read(repository)?;
+    let fulls = begun_fulls(repository, &catalog)?
+        .into_iter()
+        .map(|full| full.index);
+    let segments = catalog.segments.keys().map(|name| name.after);
+    Ok(fulls.chain(segments).fold(uploaded, u64::min))
+}
+
+/// Returns the full backups of which any object exists.
+fn begun_fulls(repository: &Repository<'_>, catalog: &Catalog) -> Result<BTreeSet<Point>> {
+    let folders = repository.target.folders(&repository.name(STATE))?;
+    let mut begun: BTreeSet<Point> = folders
+        .iter()
+        .filter_map(|name| Point::parse(name))
+        .collect();
+    begun.extend(catalog.finished.iter().chain(&catalog.fulls));
+    Ok(begun)
 }
 
 /// Removes the period files of which the complete full backup `first` has a copy with a newer key.

@@ -1,14 +1,10 @@
 //! Finds out what became of the tokens after the moment of a restore.
 
-use std::ops::ControlFlow;
-
-use quorate_machine::Fault;
 use quorate_machine::access_row::AccessRow;
-use quorate_storage::Kind;
 
-use crate::catalog::{Catalog, continuation, fulls};
+use crate::catalog::fulls;
 use crate::error::{Error, Result};
-use crate::read_ahead::read_segments;
+use crate::later_log::follow_later_log;
 use crate::repository::Repository;
 
 /// Returns the access list at the end of the backups. `restored` is the list after the entry at `index`.
@@ -20,37 +16,8 @@ pub fn last_access(
     index: u64,
     restored: &AccessRow,
 ) -> Result<AccessRow> {
-    let catalog = Catalog::read_from(repository, index)?;
-    // Without the head, the end of the log is unknown.
-    if let Some(error) = catalog.fork.clone().or(catalog.head.clone().err()) {
-        return Err(error);
-    }
-    let (mut row, mut reached) = (restored.clone(), index);
-    let names = continuation(&catalog.segments, index).into_iter();
-    let segments = names.map(|name| (name, catalog.segments[&name]));
-    read_segments(repository, segments, |_, read| {
-        let entries = match read {
-            // A leader uploads the entries again if it finds its last segment damaged.
-            Err(error) if error.is_loss() => Vec::new(),
-            read => read?.entries,
-        };
-        for entry in entries {
-            // Segments can overlap.
-            if entry.id.index != reached + 1 {
-                continue;
-            }
-            reached = entry.id.index;
-            if entry.kind == Kind::Commands {
-                row.follow(reached, &entry.body).map_err(Fault::new)?;
-            }
-        }
-        Ok(ControlFlow::Continue(()))
-    })?;
-    if reached < catalog.last_index() {
-        return Err(Error::NotCovered(format!(
-            "the log in the backups is interrupted after log index {reached}"
-        )));
-    }
+    let mut row = restored.clone();
+    follow_later_log(repository, index, |index, body| row.follow(index, body))?;
     Ok(row)
 }
 

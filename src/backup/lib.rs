@@ -20,7 +20,8 @@
 //! | `catalog`, `clocks` | the moments that these objects can restore |
 //! | `log_upload`, `full_upload`, `cleanup`, `scrub`, `standby` | the steps that change a target |
 //! | `dating`, `service` | the time of an upload; the threads of a node that take these steps |
-//! | `restore`, `later_tokens`, `check`, `key_use` | building a state; the revocations after it; reading all objects; finding their keys |
+//! | `later_log`, `later_tokens`, `later_erasures` | the log after the moment of a restore; its revocations; its erasures |
+//! | `restore`, `check`, `key_use` | building a state; reading all objects; finding their keys |
 
 mod catalog;
 mod check;
@@ -33,6 +34,8 @@ mod files;
 mod full_upload;
 mod key_use;
 mod keys;
+mod later_erasures;
+mod later_log;
 mod later_tokens;
 mod location;
 mod log_upload;
@@ -55,6 +58,7 @@ pub use encryption::Encryption;
 pub use error::Error;
 pub use key_use::{KeyUse, key_use};
 pub use keys::Keys;
+pub use later_erasures::LaterErasures;
 pub use later_tokens::{check_no_successor, last_access};
 pub use location::Location;
 pub use objects::Point;

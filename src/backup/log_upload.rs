@@ -123,6 +123,10 @@ impl Uploaded {
         };
         if let Some(before) = self.head {
             (head.restorable, head.full) = (before.restorable, before.full);
+            // A wipe may have purged the last entry since its upload.
+            if is_idle {
+                head.entry_hash = head.entry_hash.or(before.entry_hash);
+            }
             if gap.is_none() {
                 head.start = before.start;
                 if before.restorable == Some(before.end) {

@@ -19,7 +19,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use crate::catalog::fork;
-use crate::cleanup::clean_up;
+use crate::cleanup::{clean_index, clean_up};
 use crate::dating::Dating;
 use crate::error::{Error, Result};
 use crate::full_upload::{Coverage, upload_full};
@@ -83,6 +83,13 @@ impl Default for BackupOptions {
 }
 
 impl BackupOptions {
+    /// Returns the time after which an erased value should have left the target. It waits for the next full backup, and the segment
+    /// with it can reach beyond that one. Then the following backup must become old, or the last but one, and wait for a clean-up.
+    /// One more interval is for the uploads.
+    fn wipe_max(&self) -> Duration {
+        self.keep.max(self.full_every) + self.full_every * 4
+    }
+
     /// Returns the ids of the clusters that have backups in the target. It blocks the thread.
     ///
     /// # Errors
@@ -118,6 +125,7 @@ impl Service {
         source.enable(BackupStatus {
             target: location.to_string(),
             backlog_bytes_max: options.backlog_bytes_max,
+            wipe_max: options.wipe_max(),
             ..BackupStatus::default()
         });
         let worker = Arc::new(Worker {
@@ -295,6 +303,7 @@ impl Worker {
             let restorable = head.and_then(|head| head.restorable);
             // The next leader needs the last uploaded entry to compare the histories.
             status.uploaded_index = head.map_or(0, |head| head.end.index.saturating_sub(1));
+            status.head_index = head.map_or(0, |head| head.end.index);
             status.restorable_index = restorable.map(|point| point.index);
             status.restorable_ns = restorable.map(|point| point.time_ns);
             status.full_ns = head.and_then(|head| Some(head.full?.time_ns));
@@ -349,6 +358,7 @@ impl Worker {
                 self.source.update(|status| {
                     status.full_failure = None;
                     status.unsaved_periods.clear();
+                    status.clean_index = None;
                 });
                 *self.due_from.lock() = began;
                 self.stand_by(folder, &mut standby)
@@ -484,6 +494,11 @@ impl Worker {
     /// Takes one step of the thread for full backups.
     fn maintain(&self, repository: &Repository<'_>, scrub: &mut Scrub) -> Result {
         let log = |range, bytes_max| self.source.entries(range, bytes_max);
+        let listed = if self.lacks_clean_index() {
+            self.find_clean_index(repository)
+        } else {
+            Ok(())
+        };
         let scrubbed = scrub.step(repository, &log, &|| self.may_upload(repository));
         // A new full backup is needed all the more if the old one cannot be read.
         let renewed = self.renew(repository);
@@ -492,7 +507,10 @@ impl Worker {
             thread::sleep(POLL);
             return Ok(());
         }
-        renewed.and(scrubbed).and(self.look_for_lacks(repository))
+        renewed
+            .and(scrubbed)
+            .and(listed)
+            .and(self.look_for_lacks(repository))
     }
 
     fn is_in_charge(&self) -> bool {
@@ -538,6 +556,7 @@ impl Worker {
             Some(Leading { coverage, .. }) => {
                 coverage.is_none_or(|coverage| self.needs_full(coverage))
                     || last.elapsed() >= SURVEY_EVERY
+                    || self.lacks_clean_index()
             }
             None => false,
         };
@@ -612,7 +631,22 @@ impl Worker {
             repository,
             now_ns.saturating_sub(nanos(self.options.keep)),
             led_at,
-        )
+        )?;
+        self.find_clean_index(repository)
+    }
+
+    fn lacks_clean_index(&self) -> bool {
+        self.source.has_erased() && !self.source.knows_clean_index()
+    }
+
+    /// Shows in the status how far erased values have left the target. It lists all objects, so a cluster without erasures skips it.
+    fn find_clean_index(&self, repository: &Repository<'_>) -> Result {
+        if let Some(head) = self.own_head().filter(|_| self.source.has_erased()) {
+            let index = clean_index(repository, head.end.index)?;
+            self.source
+                .update(|status| status.clean_index = Some(index));
+        }
+        Ok(())
     }
 }
 

@@ -195,7 +195,8 @@ impl Target {
         self.ask(|| self.store.delete_folder(folder))
     }
 
-    pub(crate) fn delete_leftovers(&self, folder: &str) -> Result {
-        self.ask(|| self.store.delete_leftovers(folder))
+    /// See [`Store::delete_leftovers`].
+    pub(crate) fn delete_leftovers(&self, folder: &str, oldest_ns: u64) -> Result {
+        self.ask(|| self.store.delete_leftovers(folder, oldest_ns))
     }
 }

@@ -131,6 +131,13 @@ groups:
         annotations:
           summary: "The journal of {{ $labels.instance }} has {{ $value }} bytes of old changes that should have left it."
           action: "Look for `cannot close` in the log of the node. After an upgrade, run `quorate upgrade finish`."
+      - alert: QuorateWipeLate
+        expr: quorate_wipe_late == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Erased personal values should have left the nodes and the backups of {{ $labels.instance }} by now."
+          action: "Run `quorate wipe status`, which names the place."
       - alert: QuorateMemoryHigh
         expr: process_resident_memory_bytes > quorate_memory_budget_bytes or process_resident_memory_bytes > 0.9 * quorate_memory_limit_bytes
         for: 2m

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use quorate_backup::Error;
+use quorate_backup::{Error, LaterErasures};
 use quorate_client::cluster::NewMember;
 use quorate_client::save::backup_ask;
 use quorate_raft::{restored_access, unpack_backup};
@@ -26,12 +26,13 @@ use super::cluster::MemberParser;
 use super::format::show;
 use super::global::asking;
 use super::output::{Exit, Failure, Result, at};
+use super::restored_erasures::repeat_erasures;
 use super::restored_tokens::TokenChoice;
 use super::{Global, arguments};
 use crate::config::Config;
 use crate::config::sources::FILE_ENV;
 use crate::node::{check_others_can_join, finish_restore, member_to_restore};
-use continuous::{RestoreOptions, is_target};
+use continuous::{RestoreOptions, Undoing, is_target};
 use keys::{KeyFile, Trust};
 use report::{BackupReport, RestoreReport, give_verdict};
 
@@ -196,7 +197,8 @@ the next epoch, and this node is its only member. Add other nodes with empty dir
 begin anew. The cluster has all data of the backup, including idempotency keys, and continues its
 log indexes. Stop the nodes of the old cluster, because clients could still write to them.
 Tokens that were revoked or rotated later stay so, as far as the log in a target shows it. A file
-cannot show it, and needs --tokens if it has any.
+cannot show it, and needs --tokens if it has any. In the same way, later erasures of personal values
+are repeated. The command prints the time from which you must repeat them yourself.
 DIR must be absent or empty. If the command is interrupted, no node starts with the directory: run
 the command again. It waits up to --timeout (default: 10m) for a target that fails.")]
 pub struct Restore {
@@ -209,6 +211,9 @@ pub struct Restore {
     trust: Trust,
     #[command(flatten)]
     tokens: TokenChoice,
+    /// Bring back the personal values that were erased after the restored moment, instead of erasing them again.
+    #[arg(long)]
+    revive_erased: bool,
     /// The file with the settings of the node, instead of --data-dir and --member.
     #[arg(long, env = FILE_ENV, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -328,7 +333,10 @@ impl Restore {
                 file,
                 options,
                 trust.encryption()?,
-                tokens,
+                Undoing {
+                    tokens,
+                    revives_erased: self.revive_erased,
+                },
                 data_dir,
                 member,
             );
@@ -341,11 +349,14 @@ impl Restore {
         let tokens = tokens.decide(&restored_access(&restoring)?, || {
             Err("a file does not show what happened after it was saved".to_owned())
         })?;
-        let (from, applied) = (&manifest.cluster, &manifest.applied);
+        let (applied, erasures) =
+            repeat_erasures(&restoring, &manifest.applied, member.id, || {
+                LaterErasures::unknown_after(manifest.applied.time_ns)
+            })?;
         let finishing = finish_restore(
             restoring,
-            from,
-            applied,
+            &manifest.cluster,
+            &applied,
             manifest.epoch,
             member,
             tokens.list(),
@@ -357,6 +368,7 @@ impl Restore {
             epoch,
             backup: BackupReport::new(&manifest, &summary),
             tokens: tokens.hand_over(data_dir)?,
+            erasures,
         };
         report.announce(global, data_dir, &manifest.cluster, manifest.index(), "");
         Ok(())

@@ -31,6 +31,7 @@ mod output;
 mod past;
 mod priority;
 mod program;
+mod restored_erasures;
 mod restored_tokens;
 mod retention;
 mod serve;
@@ -39,6 +40,7 @@ mod status;
 mod trial_balance;
 mod undo;
 mod unit;
+mod wipe;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -117,6 +119,8 @@ enum Command {
     History(retention::History),
     #[command(subcommand)]
     Period(retention::Period),
+    #[command(subcommand)]
+    Wipe(wipe::Wipe),
     /// Print alerting rules for Prometheus.
     #[command(after_help = "Example:
   quorate alerts >/etc/prometheus/rules/quorate.yml")]
@@ -274,6 +278,7 @@ fn run_command(command: Command, global: &Global) -> Result {
         Command::Log(log) => log.run(global),
         Command::History(history) => asking(history.run(global)),
         Command::Period(period) => asking(period.run(global)),
+        Command::Wipe(wipe) => asking(wipe.run(global)),
         Command::Dashboard => {
             print(DASHBOARD);
             Ok(())

@@ -238,6 +238,8 @@ settings! {
         "Folders to which you have moved period files, which hold old transfers"
     STORAGE: cut_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.truncation_every;
         "Minimum time between two removals of old changes because of their age; `quorate history set` chooses that age"
+    STORAGE: wipe_every, Time(SEC, 30 * 24 * 3600 * SEC), raft.wipe_every;
+        "Minimum time between two wipes, which remove erased personal values from the files of this node"
 
     STORAGE: disk_low_bytes, Bytes(0, 1024 * GIB), raft.space.low_bytes;
         "Free disk space below which a leader hands over to a voter with more, or else accepts only deletes; at most 15 per cent of the disk, 0B for never"

@@ -2,6 +2,7 @@
 
 use crate::admin::{
     backup, backup_policy, clock, cluster, faults, identity, pages, replication, retention, tokens,
+    wipes,
 };
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
@@ -43,6 +44,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(backup::routes())
         .merge(backup_policy::routes())
         .merge(retention::routes())
+        .merge(wipes::routes())
         .merge(pages::routes())
         .merge(console::routes())
 }

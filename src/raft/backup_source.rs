@@ -138,6 +138,19 @@ impl BackupSource {
         self.runtime.block_on(writing).map_err(stopped)?.map(drop)
     }
 
+    /// Returns whether the cluster has ever erased a value.
+    pub fn has_erased(&self) -> bool {
+        self.raft.node.health.condition.lock().wipes.erased > 0
+    }
+
+    /// Returns whether this node knows how far erased values have left the target.
+    pub fn knows_clean_index(&self) -> bool {
+        let status = self.raft.node.backup_status.lock();
+        status
+            .as_ref()
+            .is_some_and(|status| status.clean_index.is_some())
+    }
+
     /// Returns the last applied entry with its digest.
     pub fn applied(&self) -> Applied {
         self.raft.node.state.applied()

@@ -292,6 +292,11 @@ impl<S: StateStore + Clone, A> RaftHandle<S, A> {
         is_voter.then(BackupStatus::without_target)
     }
 
+    /// On the leader, returns for each member the log index up to which erased values have left its files, unless it is silent.
+    pub fn clean_indexes(&self) -> BTreeMap<u64, Option<u64>> {
+        overview::clean_indexes(&self.node.context, &self.core_metrics())
+    }
+
     /// Returns this node's view of itself and of the cluster.
     pub fn status(&self) -> Status {
         self.status_by(&self.core_metrics())

@@ -66,6 +66,7 @@ pub use wire::{
 pub use backup::{Backup, BackupError};
 pub use backup_source::{BackupSnapshot, BackupSource};
 pub use handle::{Consensus, RaftHandle, WithState, WithoutState};
+pub use recovery::erasures::RestoredValues;
 pub use recovery::recover::{Remains, finish_restore, restored_access, unpack_backup};
 pub use start::start;
 

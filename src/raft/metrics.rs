@@ -14,7 +14,7 @@ use quorate_storage::state::State;
 
 use crate::core::log_output::LogOutput;
 use crate::core::{
-    Agreement, Cause, Consistency, DiskLevel, Health, Problem, Progress, Role, Status,
+    Agreement, Cause, Consistency, DiskLevel, Health, Problem, Progress, Role, Status, Warning,
 };
 use crate::handle::RaftHandle;
 use crate::health::fitness;
@@ -298,6 +298,13 @@ fn of_health(page: &mut Metrics, health: &Health, status: &Status) {
         "quorate_spare_voters",
         "On the leader: how many more voters can fail before writes stop.",
         leads.then(|| health.spare_voters.unwrap_or(0)),
+    );
+    let is_late =
+        |warning: &Warning| matches!(warning, Warning::LateWipe(_) | Warning::LateBackupWipe(_));
+    page.value(
+        "quorate_wipe_late",
+        "On the leader: 1 if erased values should have left a member or the backups by now, else 0.",
+        leads.then(|| health.warnings.iter().any(is_late)),
     );
     let zones = health.profiles.values();
     let zones: BTreeSet<&String> = zones.filter_map(|of| of.zone.as_ref()).collect();

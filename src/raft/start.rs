@@ -46,6 +46,8 @@ use crate::maintenance::retention::ArchiveTask;
 use crate::maintenance::scrub::{ScrubCounters, Scrubber};
 use crate::maintenance::shifts::Shifts;
 use crate::maintenance::watchdog;
+use crate::maintenance::wipe::Wiper;
+use crate::maintenance::wipe_watch::WipeWatch;
 use crate::members::Members;
 use crate::members::distance;
 use crate::members::early_election::EarlyElection;
@@ -127,8 +129,8 @@ pub async fn start(
     Ok((handle, Peer::new(context)))
 }
 
-/// Starts the tasks that enforce the retention of the journal, flush the index early, look for background errors and read the
-/// backup policy. Only a state on the disk needs them.
+/// Starts the tasks that enforce the retention of the journal, flush the index early, look for background errors, read the
+/// backup policy and wipe erased values. Only a state on the disk needs them.
 fn tend_database(handle: &RaftHandle, options: Options) {
     let node = &handle.node;
     let archiving = ArchiveTask {
@@ -151,6 +153,20 @@ fn tend_database(handle: &RaftHandle, options: Options) {
     node.faults.supervise("probing", probing);
     let following = backup_policy::follow(node.state.clone(), node.expects_backups.clone());
     node.faults.supervise("backup policy", following);
+    let wiper = Wiper {
+        context: node.context.clone(),
+        state: node.state.clone(),
+        shifts: node.shifts.clone(),
+        faults: node.faults.clone(),
+    };
+    node.faults.supervise("wiping", wiper.run());
+    let watch = WipeWatch {
+        context: node.context.clone(),
+        raft: node.raft.clone(),
+        state: node.state.clone(),
+        backup_status: node.backup_status.clone(),
+    };
+    node.faults.supervise("wipe watching", watch.run());
 }
 
 /// Keeps the addresses behind the host names of the other members known. An election needs new connections between the followers,

@@ -86,6 +86,14 @@ fn holders_of_missing(path: &Path) -> Vec<PathBuf> {
     holders
 }
 
+/// Returns the paths of all entries of the directory `dir`.
+///
+/// # Errors
+/// If the directory cannot be read.
+pub fn paths(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    fs::read_dir(dir)?.map(|entry| Ok(entry?.path())).collect()
+}
+
 /// Returns the directory that contains `path`.
 pub fn holder(path: &Path) -> &Path {
     match path.parent() {

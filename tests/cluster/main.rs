@@ -20,6 +20,7 @@ mod script;
 mod starting;
 mod states;
 mod tokens;
+mod wipes;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

@@ -226,7 +226,7 @@ class Cases:
     def pages_and_cluster(self):
         """The cost of these routes depends only on the length of the request."""
         pages = "/ /console /docs /errors /livez /metrics /openapi.json /readyz /version /v1/backup /v1/cluster /v1/cluster/consistency"
-        pages += " /v1/cluster/replication /v1/history /v1/periods /v1/tokens /v1/whoami /v3/version /v3/health /v3/url"
+        pages += " /v1/cluster/replication /v1/history /v1/periods /v1/tokens /v1/whoami /v1/wipes /v3/version /v3/health /v3/url"
         pages += " /v3/metrics /v3/livez /v3/readyz"
         for path in pages.split():
             self.permitted(f"GET {path}", "plain", lambda: None)

@@ -189,7 +189,7 @@ impl Store for Bucket {
     }
 
     /// A lifecycle rule of the bucket does this.
-    fn delete_leftovers(&self, _: &str) -> Attempt {
+    fn delete_leftovers(&self, _: &str, _: u64) -> Attempt {
         Ok(())
     }
 }

@@ -10,7 +10,7 @@ use std::io::{self, ErrorKind, Read as _};
 use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use quorate_storage::directory::{self, found, holder};
@@ -198,10 +198,11 @@ impl Store for Directory {
         self.at(folder, directory::remove)
     }
 
-    fn delete_leftovers(&self, folder: &str) -> Attempt {
+    fn delete_leftovers(&self, folder: &str, oldest_ns: u64) -> Attempt {
+        let oldest = UNIX_EPOCH + Duration::from_nanos(oldest_ns);
+        let limit = oldest.max(SystemTime::now() - LEFTOVER_AGE);
         for (name, file) in self.entries(folder, |name| name.contains(TEMPORARY))? {
-            let age = file.modified().ok().and_then(|time| time.elapsed().ok());
-            if age > Some(LEFTOVER_AGE) {
+            if file.modified().is_ok_and(|time| time < limit) {
                 self.delete(&[format!("{folder}/{name}")])?;
             }
         }

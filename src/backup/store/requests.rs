@@ -51,8 +51,9 @@ pub trait Store: Send + Sync {
     /// Deletes a folder without subfolders.
     fn delete_folder(&self, folder: &str) -> Attempt;
 
-    /// Deletes what killed uploads have left in `folder`.
-    fn delete_leftovers(&self, folder: &str) -> Attempt;
+    /// Deletes what killed uploads have left in `folder`. Nothing from before `oldest_ns`, where the backups begin, is spared as a running
+    /// upload, because it can have erased values.
+    fn delete_leftovers(&self, folder: &str, oldest_ns: u64) -> Attempt;
 }
 
 /// An object that has not appeared yet. Its parts are discarded if this value is dropped.

@@ -128,8 +128,8 @@ impl Store for Faulty {
         self.lasting_change(|| self.directory.delete_folder(folder))
     }
 
-    fn delete_leftovers(&self, folder: &str) -> Attempt {
-        self.lasting_change(|| self.directory.delete_leftovers(folder))
+    fn delete_leftovers(&self, folder: &str, oldest_ns: u64) -> Attempt {
+        self.lasting_change(|| self.directory.delete_leftovers(folder, oldest_ns))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Nothing is removed without a proof that no restore needs it.
 
 use super::*;
-use crate::cleanup::clean_up;
+use crate::cleanup::{clean_index, clean_up};
 use crate::full_upload::is_unfinished;
 
 /// Returns a node and its full backups, which are at the indexes 1, 3, 5 and 7.
@@ -68,4 +68,47 @@ fn a_failed_upload_spares_a_finished_backup_at_the_same_point() {
     let deposed = || Err(Error::Local("deposed".to_owned()));
     upload_full(&node.repository(), fulls[3], &dir, &manifest, &deposed).unwrap_err();
     assert_eq!(files(&node.folder()), before);
+}
+
+#[test]
+fn the_target_is_clean_only_up_to_its_oldest_object_of_any_kind() {
+    let mut node = Node::new().begun();
+    node.write_to(3);
+    let straddled = node.upload_full().unwrap();
+    node.write_to(4);
+    node.upload_log().unwrap();
+    let last = node.upload_full().unwrap();
+    node.write_to(5);
+    node.upload_full().unwrap();
+    let clean = |oldest: Point| {
+        clean_up(&node.repository(), oldest.time_ns, 5).unwrap();
+        clean_index(&node.repository(), 5).unwrap()
+    };
+    // A segment has the entries 2 to 4.
+    assert_eq!(clean(straddled), 1);
+    assert_eq!(clean(last), 4);
+    assert_eq!(clean_index(&node.repository(), 3), Ok(3));
+    let interrupted = Point {
+        index: 2,
+        time_ns: 7,
+    };
+    fs::create_dir(node.folder().join(interrupted.state_folder())).unwrap();
+    assert_eq!(clean_index(&node.repository(), 5), Ok(2));
+}
+
+#[test]
+fn a_killed_upload_leaves_with_the_backups_of_its_time() {
+    let (node, _) = backed_up();
+    let leftover = node.folder().join("log/.tmp#1");
+    fs::write(&leftover, "").unwrap();
+    let delete = |oldest_ns| {
+        let folder = node.repository().name("log");
+        node.target.delete_leftovers(&folder, oldest_ns).unwrap();
+        !leftover.exists()
+    };
+    let (now_ns, minute_ns) = (quorate_storage::now_ns(), 60_000_000_000);
+    assert_eq!(
+        [now_ns - minute_ns, now_ns + minute_ns].map(delete),
+        [false, true]
+    );
 }

@@ -154,7 +154,7 @@ fn a_clean_up_keeps_what_the_oldest_moment_needs() {
     assert_eq!(Coverage::find(&node.repository(), 9), Ok(Coverage::Nothing));
     clean_up(&node.repository(), u64::MAX, 9).unwrap();
     assert_eq!(spans(&node), [[5, 9]]);
-    assert_eq!(files(&node.folder().join("log")).len(), 3);
+    assert_eq!(files(&node.folder().join("log")).len(), 2);
 }
 
 #[test]
@@ -277,4 +277,14 @@ fn a_failed_full_backup_frees_its_space() {
     let full = Point::of(&manifest.applied, None);
     upload_full(&node.repository(), full, &dir, &manifest, &|| Ok(())).unwrap_err();
     assert!(files(&node.folder()).is_empty());
+}
+
+#[test]
+fn the_head_keeps_the_hash_of_an_entry_that_a_wipe_has_purged() {
+    let mut node = Node::new().begun();
+    let hash = node.repository().head().unwrap().entry_hash;
+    node.log.clear();
+    node.upload_log().unwrap();
+    assert!(hash.is_some());
+    assert_eq!(node.repository().head().unwrap().entry_hash, hash);
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use quorate_backup::{
-    Catalog, Encryption, Error, Location, Moment, Rebuilt, Repository, Request, Span, Survey,
-    Target, check_no_successor, check_objects, last_access, rebuild,
+    Catalog, Encryption, Error, LaterErasures, Location, Moment, Rebuilt, Repository, Request,
+    Span, Survey, Target, check_no_successor, check_objects, last_access, rebuild,
 };
 use quorate_client::cluster::NewMember;
 use quorate_machine::access_row::AccessRow;
@@ -26,6 +26,7 @@ use crate::cli::arguments::temporary_dir;
 use crate::cli::format::{Column, optional};
 use crate::cli::global::asking;
 use crate::cli::output::{Failure, Progress, Result, at, note};
+use crate::cli::restored_erasures::repeat_erasures;
 use crate::cli::restored_tokens::TokenChoice;
 use crate::config::Config;
 use crate::node::finish_restore;
@@ -214,13 +215,20 @@ impl<'a> StateReport<'a> {
     }
 }
 
+/// The operator's choices about the revocations and erasures that a restore would undo.
+#[derive(Clone, Copy)]
+pub struct Undoing<'a> {
+    pub tokens: &'a TokenChoice,
+    pub revives_erased: bool,
+}
+
 /// Makes `dir` the data directory of `member`, with a state from the target `source`.
 pub fn restore(
     global: &Global,
     source: &Path,
     options: &RestoreOptions,
     encryption: Encryption,
-    tokens: &TokenChoice,
+    undoing: Undoing<'_>,
     dir: &Path,
     member: &NewMember,
 ) -> Result {
@@ -237,12 +245,18 @@ pub fn restore(
         note(&format!("warning: {why}"));
     }
     let restored = restored_access(&restoring)?;
-    let tokens = tokens.decide(&restored, || {
+    let tokens = undoing.tokens.decide(&restored, || {
         let last = options.last_access(&repository, rebuilt.point.index, &restored);
         last.map_err(|why| why.to_string())
     })?;
-    let (from, applied) = (&repository.cluster, &rebuilt.applied);
-    let finishing = finish_restore(restoring, from, applied, 0, member, tokens.list());
+    let (applied, erasures) = repeat_erasures(&restoring, &rebuilt.applied, member.id, || {
+        if undoing.revives_erased {
+            return LaterErasures::unknown_after(rebuilt.point.time_ns);
+        }
+        LaterErasures::read(&repository, rebuilt.point)
+    })?;
+    let from = &repository.cluster;
+    let finishing = finish_restore(restoring, from, &applied, 0, member, tokens.list());
     let (cluster_id, epoch) = asking(async { Ok(finishing.await?) })?;
     let backup = StateReport::new(&repository.cluster, &rebuilt);
     let proof = format!(
@@ -258,6 +272,7 @@ pub fn restore(
         epoch,
         backup,
         tokens: tokens.hand_over(dir)?,
+        erasures,
     };
     report.announce(
         global,

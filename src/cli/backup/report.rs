@@ -11,6 +11,7 @@ use crate::cli::Global;
 use crate::cli::audit::{OfflineChange, audited};
 use crate::cli::format::{Column, Csv, Format, cells_of, show, tabulate, tell};
 use crate::cli::output::{Failure, Result, note, print};
+use crate::cli::restored_erasures::ErasureReport;
 use crate::cli::restored_tokens::TokenReport;
 
 /// The output of `quorate restore`.
@@ -22,6 +23,8 @@ pub struct RestoreReport<'a, B> {
     pub backup: B,
     #[serde(flatten)]
     pub tokens: TokenReport,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erasures: Option<ErasureReport>,
 }
 
 impl<B: Serialize> RestoreReport<'_, B> {
@@ -50,8 +53,12 @@ impl<B: Serialize> RestoreReport<'_, B> {
         audited(dir, node, change);
         let text = format!(
             "node {node} is the only member of the new cluster {cluster_id}, epoch {epoch}, with \
-             the data of cluster {backup_of} as of log index {index}\n{details}{}",
-            self.tokens.text()
+             the data of cluster {backup_of} as of log index {index}\n{details}{}{}",
+            self.tokens.text(),
+            self.erasures
+                .as_ref()
+                .map(ErasureReport::text)
+                .unwrap_or_default()
         );
         tell(global.output, &text, &json!(self));
         if global.output == Format::Table {

@@ -30,6 +30,7 @@ pub mod status;
 pub mod sums;
 pub mod tokens;
 pub mod transfers;
+pub mod wipes;
 
 #[doc(hidden)]
 pub use quorate_machine::text;

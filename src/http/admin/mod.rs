@@ -11,3 +11,4 @@ pub mod pages;
 pub mod replication;
 pub mod retention;
 pub mod tokens;
+pub mod wipes;

@@ -23,6 +23,8 @@ pub struct BackupStatus {
     pub target: String,
     /// Log index up to which the target needs no more entries.
     pub uploaded_index: u64,
+    /// Log index of the last entry in the target. The node keeps this entry too, unless a wipe needs its removal.
+    pub head_index: u64,
     /// The node keeps the later entries unless they exceed this size.
     pub backlog_bytes_max: u64,
     /// Log index of the newest state that can be restored.
@@ -47,6 +49,10 @@ pub struct BackupStatus {
     pub gaps: u64,
     /// On the leader: the period files that neither the target nor this node has.
     pub unsaved_periods: Vec<String>,
+    /// On the leader of a cluster with erasures: no object has a value that was erased up to this log index.
+    pub clean_index: Option<u64>,
+    /// The time after which an erased value should have left the target.
+    pub wipe_max: Duration,
 }
 
 impl BackupStatus {

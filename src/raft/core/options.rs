@@ -62,6 +62,8 @@ pub struct Options {
     pub tick: Duration,
     /// Minimum time for which entries that are too old for the journal are collected before the leader truncates it.
     pub truncation_every: Duration,
+    /// Minimum time between two wipes, which remove erased values from the files of this node.
+    pub wipe_every: Duration,
     /// Folders to which the operator has moved period files, separated by commas.
     pub history_dirs: Option<String>,
     /// Highest cluster version that this node announces to the cluster, and to which it raises the cluster as the leader.
@@ -149,6 +151,7 @@ impl Default for Options {
             clock_tolerance: Duration::from_secs(5),
             tick: Duration::from_millis(250),
             truncation_every: Duration::from_secs(3600),
+            wipe_every: Duration::from_secs(24 * 3600),
             history_dirs: None,
             cluster_version: entry::CLUSTER_VERSION,
             cluster_version_min: entry::CLUSTER_VERSION_MIN,

@@ -21,6 +21,10 @@ pub enum Warning {
     LongRoundTrip(LongRoundTrip),
     /// The settings of the node with this id can need more memory than it may use.
     LowMemory(u64, MemoryLimit),
+    /// The node with this id has not confirmed in time that erased values have left its files.
+    LateWipe(u64),
+    /// Erased values have not left the backup target of the leader with this id in time.
+    LateBackupWipe(u64),
 }
 
 /// The memory that a node may use, beside the most that its settings need.
@@ -92,7 +96,9 @@ impl Warning {
         match self {
             Warning::WrongClock(clock) => clock.node,
             Warning::LongRoundTrip(trip) => trip.node,
-            Warning::LowMemory(node, _) => node,
+            Warning::LowMemory(node, _)
+            | Warning::LateWipe(node)
+            | Warning::LateBackupWipe(node) => node,
         }
     }
 
@@ -102,6 +108,7 @@ impl Warning {
             Warning::WrongClock(_) => "wrong_clock",
             Warning::LongRoundTrip(_) => "long_round_trip",
             Warning::LowMemory(..) => "low_memory",
+            Warning::LateWipe(_) | Warning::LateBackupWipe(_) => "late_wipe",
         }
     }
 }
@@ -111,6 +118,12 @@ impl fmt::Display for Warning {
         write!(f, "node {} ", self.node())?;
         match self {
             Warning::LowMemory(_, limit) => limit.fmt(f),
+            Warning::LateWipe(_) => {
+                f.write_str("should have wiped erased values by now: see `quorate wipe status` and its log")
+            }
+            Warning::LateBackupWipe(_) => f.write_str(
+                "should have removed the backups with erased values by now: see `quorate wipe status` and its log",
+            ),
             Warning::WrongClock(clock) => {
                 let distance = roughly(clock.ahead_ms.unsigned_abs());
                 let direction = if clock.ahead_ms > 0 {

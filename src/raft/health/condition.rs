@@ -15,6 +15,7 @@ use quorate_storage::{Vote, now};
 use crate::core::{Cause, Options, Profile, times};
 use crate::health::gauges::{Peak, Timeline};
 use crate::health::round_trips::RoundTrips;
+use crate::health::wipes::WipeFacts;
 use crate::wire::{Candidacy, LeaderReport, MemberReport};
 
 /// Clones share the facts.
@@ -42,6 +43,7 @@ pub struct Symptoms {
     /// For each node whose client listener this node fails to reach: the time from the first failure to the latest.
     pub client_failures: BTreeMap<u64, Range<Instant>>,
     pub round_trips: RoundTrips,
+    pub wipes: WipeFacts,
 
     /// Until then, this node leaves the leadership to others, because it has failed as the leader.
     pub rests_until: Option<Instant>,

@@ -16,6 +16,7 @@ pub mod promise;
 pub mod round_trips;
 pub mod vacancy;
 pub mod vote_gate;
+pub mod wipes;
 
 pub use boot_history::BootHistory;
 pub use clocks::{Clocks, LogClock, Now};

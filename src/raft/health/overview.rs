@@ -124,6 +124,21 @@ pub fn wrong_clocks(context: &PeerContext) -> Vec<WrongClock> {
     wrong
 }
 
+/// Returns for each member the log index up to which erased values have left its files. It is `None` unless the member has just told
+/// this leader.
+pub fn clean_indexes(context: &PeerContext, seen: &RaftMetrics) -> BTreeMap<u64, Option<u64>> {
+    let facts = context.health.condition.lock();
+    let clean_index = |id| {
+        if id == seen.id {
+            return Some(facts.wipes.clean_index(&context.snapshots));
+        }
+        let report = facts.report_of(id, &context.options)?;
+        Some(report.clean_index.map_or(0, u64::from))
+    };
+    let members = seen.membership_config.nodes();
+    members.map(|(&id, _)| (id, clean_index(id))).collect()
+}
+
 /// Returns the longest round trip from this node to a voter, if it is lastingly too long.
 fn long_round_trip(context: &PeerContext, seen: &RaftMetrics) -> Option<LongRoundTrip> {
     let facts = context.health.condition.lock();
@@ -198,6 +213,7 @@ fn add_members(health: &mut Health, context: &PeerContext, seen: &RaftMetrics) {
     }
     let clocks = wrong_clocks(context).into_iter();
     health.warnings.extend(clocks.map(Warning::WrongClock));
+    health.warnings.extend(&condition.lock().wipes.late);
     let configs = seen.membership_config.get_joint_config();
     health.spare_voters = spare_voters(configs, &health.healthy);
     health.critical_zones = critical_zones(&health.profiles, configs, &health.healthy);

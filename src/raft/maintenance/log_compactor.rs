@@ -12,6 +12,7 @@
 //!
 //! All three are given up on a nearly full disk. A member never takes more of the disk than stays free for writes, so it loses its
 //! part well before that. Openraft postpones a purge while it sends those entries to a member, so the leader then ends that stream.
+//! A [wipe](super::wipe) gives up only the tail, and waits for the others.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -206,8 +207,18 @@ impl LogCompactor {
     /// afford to keep them.
     fn backups_need_after(&self) -> Option<u64> {
         let status = self.backup_status.lock().clone()?;
-        let backlog = self.context.log.bytes_from(status.uploaded_index + 1);
-        (backlog <= status.backlog_bytes_max && !self.is_short()).then_some(status.uploaded_index)
+        let mut after = status.uploaded_index;
+        // On a quiet cluster, the last uploaded entry would otherwise keep its whole segment for ever.
+        if self.wipe_needs().is_some() {
+            after = after.max(status.head_index);
+        }
+        let backlog = self.context.log.bytes_from(after + 1);
+        (backlog <= status.backlog_bytes_max && !self.is_short()).then_some(after)
+    }
+
+    /// Returns the log index up to which a wipe needs the log purged.
+    fn wipe_needs(&self) -> Option<u64> {
+        self.context.health.condition.lock().wipes.purge_upto
     }
 
     /// Deletes the files of abandoned transfers. `is_stuck` is set while they cannot be deleted, so that this is logged only once.
@@ -262,7 +273,11 @@ impl LogCompactor {
         };
         // There may be a newer snapshot on the disk, but the core purges only up to the one that it knows.
         let known = seen.snapshot.map(convert::log_id);
-        let upto = upto(known, log.purgeable(keep), needs_after);
+        let upto = upto(
+            known,
+            log.purgeable(keep).max(self.wipe_needs()),
+            needs_after,
+        );
         let upto = upto.filter(|upto| Some(*upto) > purged)?;
         for (id, after) in needs {
             if after < upto && seen.state == ServerState::Leader {
@@ -292,7 +307,9 @@ impl LogCompactor {
         }
         let mut needs = health.log_needs.get(purged, now());
         // Any member may soon receive the snapshot of the leader, which can be older than that of this node.
-        if let Some(of) = &health.condition.lock().of_leader
+        // A wipe does not wait an hour for the next one because of this precaution.
+        if self.wipe_needs().is_none()
+            && let Some(of) = &health.condition.lock().of_leader
             && let Some(index) = of.report.snapshot_index.filter(|index| *index >= purged)
         {
             needs.insert(of.leader, index);

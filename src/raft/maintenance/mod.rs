@@ -9,3 +9,5 @@ pub mod retention;
 pub mod scrub;
 pub mod shifts;
 pub mod watchdog;
+pub mod wipe;
+pub mod wipe_watch;

@@ -1,5 +1,6 @@
 //! Answers the question whether this node can lead, and exchanges health reports with the leader.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join};
@@ -61,6 +62,7 @@ async fn respond(context: &PeerContext, leader: u64, report: LeaderReport) -> Me
         term,
         support,
         snapshot,
+        clean_index: NonZeroU64::new(facts.wipes.clean_index(&context.snapshots)),
         ..MemberReport::default()
     }
 }

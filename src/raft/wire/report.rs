@@ -6,6 +6,7 @@
 //! [trial](crate::members::trial) are large, in order to find such a network.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -111,6 +112,9 @@ pub struct MemberReport {
     pub trial_padding: Option<String>,
     /// The snapshot that it receives.
     pub snapshot: Option<SnapshotProgress>,
+    /// Its files lack the values that were erased up to this log index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clean_index: Option<NonZeroU64>,
 }
 
 /// A snapshot on its way to a member.

@@ -214,6 +214,20 @@ impl Log {
         first.checked_sub(1)
     }
 
+    /// Returns the number of the segment that is being written.
+    pub fn last_segment(&self) -> u32 {
+        let inner = self.shared().lock();
+        inner
+            .files
+            .last_key_value()
+            .map_or(0, |(number, _)| *number)
+    }
+
+    /// Returns the index of the last entry before the `segment` with this number, unless it is purged.
+    pub fn last_before(&self, segment: u32) -> Option<u64> {
+        self.shared().lock().index.first_in(segment)?.checked_sub(1)
+    }
+
     /// Writes all queued operations and closes the log cleanly, so that it can be opened faster the next time. Later writes fail.
     /// This call waits for the disk. If the log has no thread of its own (see [`Log::with_writer`]), this call only refuses later
     /// writes.
@@ -240,6 +254,23 @@ impl Drop for Handle {
     fn drop(&mut self) {
         self.close();
     }
+}
+
+/// Deletes the copies of torn tails in the log directory `dir`. Returns whether all segments before `segment` are durably deleted, too.
+///
+/// # Errors
+/// If the disk fails.
+pub fn wipe_before(dir: &Path, segment: u32) -> io::Result<bool> {
+    let disk = RealDisk::new(dir);
+    let names = disk.list()?;
+    for name in names.iter().filter(|name| name.starts_with(scan::TORN)) {
+        disk.remove(name)?;
+    }
+    let mut numbers = names.iter().filter_map(|name| scan::segment_number(name));
+    if numbers.any(|number| number < segment) {
+        return Ok(false);
+    }
+    disk.sync_dir().map(|()| true)
 }
 
 /// Returns the number of the first segment that must be kept, so that at least `keep` bytes before `end` remain. `end` is the

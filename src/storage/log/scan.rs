@@ -35,12 +35,15 @@ pub const NEXT: &str = "next";
 /// was not closed cleanly.
 pub const TAIL: &str = "tail";
 
+/// Prefix of the names of files that contain a copy of a torn tail.
+pub const TORN: &str = "torn-";
+
 /// Returns the file name of segment `number`.
 pub fn segment_name(number: u32) -> String {
     format!("{number:010}.log")
 }
 
-fn segment_number(name: &str) -> Option<u32> {
+pub fn segment_number(name: &str) -> Option<u32> {
     let number = name.strip_suffix(".log")?.parse().ok()?;
     (segment_name(number) == name).then_some(number)
 }
@@ -68,10 +71,17 @@ pub fn is_fresh<D: Disk>(disk: &D) -> Result<bool, OpenError> {
 pub struct LogSegment {
     pub number: u32,
     pub file: Arc<dyn File>,
-    /// Highest index of the entries in the segment, including truncated entries. `None` if the segment has no entries.
+    /// No entry in the segment has a higher index, unless it was truncated. `None` if the segment has no such entries.
     pub highest: Option<u64>,
     /// Length of the file, in bytes.
     pub length: u64,
+}
+
+/// Keeps the entries that a truncation has just removed from holding their segments. On a quiet cluster, no purge might ever reach them.
+pub fn forget_truncated<'a>(segments: impl IntoIterator<Item = &'a mut LogSegment>, shape: &Shape) {
+    for segment in segments {
+        segment.highest = segment.highest.min(shape.state.last.map(|last| last.index));
+    }
 }
 
 /// The data before and after the end of the intact stream of records.
@@ -292,7 +302,10 @@ impl Scan {
             Record::Op(op) => {
                 self.shape.apply(op);
                 match op {
-                    Op::Truncate(_) => self.index.truncate(self.shape.end()),
+                    Op::Truncate(_) => {
+                        self.index.truncate(self.shape.end());
+                        forget_truncated(&mut self.segments, &self.shape);
+                    }
                     Op::Purge(_) => self.index.purge(self.shape.first),
                     Op::Append(_) | Op::Vote(_) | Op::Committed(_) => {}
                 }

@@ -87,6 +87,8 @@ struct Queue {
     committed: bool,
     /// True if the disk must be written even if there is no operation.
     is_probe: bool,
+    /// True if a new segment must begin before `ops` are written.
+    begins_segment: bool,
     bytes: u64,
     /// Submission time of the first operation that must be written immediately. This is an operation with a waiting caller, or a
     /// purge.
@@ -102,6 +104,8 @@ pub struct QueuedWork {
     pub waiting: Vec<Done>,
     /// True if the disk must be written even if there is no operation.
     pub is_probe: bool,
+    /// True if a new segment must begin before `ops` are written.
+    pub begins_segment: bool,
     /// Number of the last submitted operation.
     upto: u64,
 }
@@ -255,6 +259,7 @@ impl Shared {
             waiting,
             committed,
             is_probe,
+            begins_segment,
             bytes,
             since,
             ..
@@ -272,6 +277,7 @@ impl Shared {
             ops,
             waiting,
             is_probe,
+            begins_segment,
             upto,
         }
     }

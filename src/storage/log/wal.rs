@@ -15,7 +15,8 @@ use super::record::{
     record_len, tag,
 };
 use super::scan::{
-    FRESH, Index, LogSegment, NEXT, Place, SPARE, Scan, TAIL, is_fresh, scan, segment_name,
+    FRESH, Index, LogSegment, NEXT, Place, SPARE, Scan, TAIL, TORN, forget_truncated, is_fresh,
+    scan, segment_name,
 };
 use super::shape::{LogOptions, LogState, Op, Shape};
 use super::sync_mark;
@@ -88,7 +89,7 @@ impl<D: Disk> Wal<D> {
                 // one is written, because a start takes a group as proof that everything before it was durable.
                 let count = wal.fitting(rest);
                 if count == 0 {
-                    wal.roll(group_len(&rest[..1]))?;
+                    wal.roll(group_len(&rest[..1]), Fill::Written)?;
                     continue;
                 }
                 let (part, later) = rest.split_at(count);
@@ -101,6 +102,18 @@ impl<D: Disk> Wal<D> {
                 first_segment: wal.segments[0].number,
                 shape: wal.shape,
             })
+        })
+    }
+
+    /// Begins a new segment although the present one has room, so that all entries so far can leave the disk.
+    ///
+    /// # Errors
+    /// If the disk fails. Every later call then fails, too.
+    pub fn begin_segment(&mut self) -> io::Result<()> {
+        self.guarded(|wal| {
+            // The spare is rarely ready, and all writes would wait for its zeros.
+            wal.roll(0, Fill::Reserved)?;
+            wal.release_segments()
         })
     }
 
@@ -265,6 +278,9 @@ impl<D: Disk> Wal<D> {
         self.group_bytes = (self.group_bytes * 15 + bytes) / 16;
         for op in ops {
             self.shape.apply(op);
+            if let Op::Truncate(_) = op {
+                forget_truncated(&mut self.segments, &self.shape);
+            }
         }
         // The sync mark must follow the sync: if it were ahead of the log, a harmless power cut would look like a loss. It must
         // precede the acknowledgement, or damage to this group could pass for a torn tail.
@@ -272,7 +288,10 @@ impl<D: Disk> Wal<D> {
         crash::at("log:marked");
         // Segments are released only now that the purge is durable. A start would otherwise miss their entries, and refuse the
         // log.
-        if ops.iter().any(|op| matches!(op, Op::Purge(_))) {
+        if ops
+            .iter()
+            .any(|op| matches!(op, Op::Purge(_) | Op::Truncate(_)))
+        {
             self.release_segments()?;
         }
         Ok(())
@@ -299,14 +318,14 @@ impl<D: Disk> Wal<D> {
         }
     }
 
-    /// Starts a new segment, which has room for a group of `bytes` bytes.
-    fn roll(&mut self, bytes: usize) -> io::Result<()> {
+    /// Starts a new segment, which has room for a group of `bytes` bytes. `fill` applies to the part that is not prepared yet.
+    fn roll(&mut self, bytes: usize, fill: Fill) -> io::Result<()> {
         let needed = BLOCK + bytes as u64;
         let mut spare = match self.next.take(needed) {
             Some(spare) => spare,
-            None => Spare::make(&self.disk, NEXT, self.options.segment_bytes.max(needed))?,
+            None => Spare::begin(&self.disk, NEXT, self.options.segment_bytes.max(needed))?,
         };
-        spare.complete()?;
+        spare.prepare(spare.length, fill)?;
         let Spare {
             file, length, name, ..
         } = spare;
@@ -752,8 +771,6 @@ fn recover<D: Disk>(
     Ok((wal, recovered))
 }
 
-/// Prefix of the names of files that contain a copy of a torn tail.
-const TORN: &str = "torn-";
 /// Number of copies of torn tails to keep.
 const TORN_KEPT: usize = 2;
 

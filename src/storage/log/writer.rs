@@ -124,6 +124,9 @@ impl<D: Disk> LogWriter<D> {
         if batch.is_probe && batch.ops.is_empty() {
             self.wal.renew_mark()?;
         }
+        if batch.begins_segment {
+            self.wal.begin_segment()?;
+        }
         let began = now();
         let written = self.wal.write_group(&batch.ops);
         if !batch.ops.is_empty() {

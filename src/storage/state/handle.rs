@@ -14,7 +14,7 @@ use super::archive::periods::{Folders, Period, PeriodFiles};
 use super::core::{Core, Hook};
 use super::db::dirs::{Alarm, Unusable};
 use super::db::layout::REPLIES_END;
-use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, room, table_check};
+use super::db::{Access, Db, SCAN_CACHE_BYTES, Table, dirs, meta, room, table_check, wipe};
 use super::engine::Engine;
 use super::load::Stamps;
 use super::options::{StateOptions, Tuning};
@@ -332,6 +332,13 @@ impl From<Fault> for Unusable {
 // Checkpoints, which are copies of the whole state in separate directories. This module writes checkpoints, and replaces the
 // state with one of them.
 
+/// What a checkpoint is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Snapshot,
+    Backup,
+}
+
 /// Whether a copy of the state gets the file with the filter of ids.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum WithFilter {
@@ -350,23 +357,23 @@ impl State {
     /// If the checkpoint cannot be written or opened. If its files are damaged, the state is damaged too, because both share the
     /// same table files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Applied, Fault> {
-        self.write_checkpoint(dir, PeriodFiles::Local, WithFilter::Yes)
+        self.write_checkpoint(dir, PeriodFiles::Local, Purpose::Snapshot)
     }
 
     /// Writes a checkpoint as [`State::checkpoint`] does, with the period files that `files` selects. It is meant for a backup,
-    /// and lacks the filter of ids, which can be derived.
+    /// and lacks the filter of ids, which can be derived. Its files have no value that was erased up to its last entry.
     ///
     /// # Errors
     /// The same as for [`State::checkpoint`].
     pub fn checkpoint_with(&self, dir: &Path, files: PeriodFiles) -> Result<Applied, Fault> {
-        self.write_checkpoint(dir, files, WithFilter::No)
+        self.write_checkpoint(dir, files, Purpose::Backup)
     }
 
     fn write_checkpoint(
         &self,
         dir: &Path,
         files: PeriodFiles,
-        filter: WithFilter,
+        purpose: Purpose,
     ) -> Result<Applied, Fault> {
         let core = self.core();
         core.check()?;
@@ -379,15 +386,19 @@ impl State {
         // has.
         let inspected = Db::read_only(dir).and_then(|db| {
             let meta::IdsTally(ids) = meta::get(&db)?.unwrap_or_default();
-            Ok((Stamps::read(&db)?, Period::all(&db)?, ids))
+            let needs_wipe = purpose == Purpose::Backup && wipe::is_due(&db)?;
+            Ok((Stamps::read(&db)?, Period::all(&db)?, ids, needs_wipe))
         });
-        let (stamps, periods, ids) = inspected.map_err(|fault| match fault {
+        let (stamps, periods, ids, needs_wipe) = inspected.map_err(|fault| match fault {
             Fault::Corrupt(what) => core.db.damaged_file(what),
             Fault::Fatal(_) => fault,
         })?;
+        if needs_wipe {
+            wipe::wipe_checkpoint(dir)?;
+        }
         let linked = core.catalog.folders.link(dir, &periods, files);
         linked.map_err(|error| core.db.fault("links to period files", error.to_string()))?;
-        if filter == WithFilter::Yes {
+        if purpose == Purpose::Snapshot {
             FilterFile::copy(&core.path, dir, stamps.origin.seed, ids);
         }
         Ok(stamps.applied())

@@ -30,6 +30,7 @@
 //! | `engine` | the core with its flusher and its archiver; the order of all locks |
 //! | `handle` | [`State`]: opening, checkpoints, and installing a snapshot |
 //! | `read` | [`View`], [`Reading`] and all their reads |
+//! | `wipe` | the removal of erased values from the files of the state |
 //! | `verify` | checks, and access to the journal for tools |
 //! | `scaled` | a shrunken state for benchmarks |
 
@@ -55,12 +56,14 @@ mod stubs;
 #[cfg(test)]
 mod tests;
 mod verify;
+mod wipe;
 mod write;
 
 pub use archive::archiver::NextArchiving;
 pub use archive::archiver::RetentionStatus;
 pub use archive::periods::{Period, PeriodFiles};
 pub use db::dirs::Unusable;
+pub use db::wipe::Wiped;
 pub use handle::State;
 pub use memory::closes::Closes;
 pub use options::StateOptions;
@@ -92,6 +95,7 @@ pub use stats::Stats;
 pub use verify::VerifyReport;
 pub use verify::journal_reader::{LedgerSummary, Summary};
 pub use verify::scratch::Scratch;
+pub use wipe::StateWipe;
 
 pub use crate::{Applied, Pace};
 pub use quorate_machine::rows::{LedgerRow, TrialBalance};

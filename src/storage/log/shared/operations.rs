@@ -52,6 +52,14 @@ impl Log {
         });
     }
 
+    /// Begins a new segment, so that a purge can delete all entries that are on the disk now. `done` is called once it exists.
+    pub fn begin_segment(&self, done: Done) {
+        self.shared().submit(done, |inner| {
+            inner.queue.begins_segment = true;
+            Ok(())
+        });
+    }
+
     /// Saves a vote. `done` is called once the vote and all earlier operations are durable.
     pub fn save_vote(&self, vote: Vote, done: Done) {
         self.shared().submit(done, |inner| {

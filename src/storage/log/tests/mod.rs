@@ -30,6 +30,7 @@ mod races;
 mod real;
 mod scrub;
 mod size;
+mod wipes;
 
 const UUID: &str = "00000000000000000000000000000abc";
 

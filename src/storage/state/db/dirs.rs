@@ -248,17 +248,18 @@ fn parse_current(root: &Path, text: &str) -> Result<PathBuf, Unusable> {
 /// Removes all databases in `root` except the current one. The other databases were replaced, or are left over from interrupted
 /// installations of snapshots.
 fn remove_others(root: &Path, current: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(root)? {
-        let path = entry?.path();
-        let name = path
-            .file_name()
-            .and_then(|name| name.to_str())
-            .unwrap_or_default();
-        if name.starts_with("state-") && path != current {
-            fs::remove_dir_all(&path)?;
-        }
-    }
-    Ok(())
+    let mut others = databases(root)?.into_iter().filter(|path| path != current);
+    others.try_for_each(fs::remove_dir_all)
+}
+
+/// Returns all databases in `root`.
+pub fn databases(root: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = directory::paths(root)?;
+    paths.retain(|path| {
+        let name = path.file_name().and_then(|name| name.to_str());
+        name.is_some_and(|name| name.starts_with("state-"))
+    });
+    Ok(paths)
 }
 
 /// Writes `bytes` to the file `path` and syncs the file and its directory to the disk. Replaces an existing file.

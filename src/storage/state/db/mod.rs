@@ -20,6 +20,7 @@
 //! | `table_check.rs` | the comparison of a table with its checksum |
 //! | `table_checksum.rs` | checksums over all rows of a table |
 //! | `tables.rs` | the tables, and all settings of RocksDB |
+//! | `wipe.rs` | the rewrite of the files that can have erased values |
 
 pub mod anchors;
 pub mod classes;
@@ -36,6 +37,7 @@ pub mod room;
 pub mod table_check;
 pub mod table_checksum;
 mod tables;
+pub mod wipe;
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};

@@ -42,6 +42,7 @@ mod smaller_memory;
 mod sources;
 mod steps;
 mod table_checksum;
+mod wipes;
 mod workload;
 
 /// Returns settings with an index flush every few entries, so that a short workload has several,
