@@ -246,14 +246,12 @@ impl<D: Disk> Wal<D> {
         let mut bytes = encoder.out.len();
         for (n, op) in ops.iter().enumerate() {
             let length = record_len(op);
-            if let Op::Append(entry) = op {
+            if let Op::Append(_) = op {
                 let offset = self.end.offset + bytes as u64;
                 let segment = self.end.segment;
                 places.push(Place::new(Position { segment, offset }, length));
                 encoder.op(op);
                 bodies.push((encoder.out.len(), n));
-                let active = self.segments.back_mut().expect("there is always one");
-                active.highest = active.highest.max(Some(entry.id.index));
             } else {
                 encoder.op(op);
             }
@@ -278,8 +276,14 @@ impl<D: Disk> Wal<D> {
         self.group_bytes = (self.group_bytes * 15 + bytes) / 16;
         for op in ops {
             self.shape.apply(op);
-            if let Op::Truncate(_) = op {
-                forget_truncated(&mut self.segments, &self.shape);
+            // The order matters, because entries can follow a truncation in its own group.
+            match op {
+                Op::Append(entry) => {
+                    let active = self.segments.back_mut().expect("there is always one");
+                    active.highest = active.highest.max(Some(entry.id.index));
+                }
+                Op::Truncate(_) => forget_truncated(&mut self.segments, &self.shape),
+                Op::Vote(_) | Op::Purge(_) | Op::Committed(_) => {}
             }
         }
         // The sync mark must follow the sync: if it were ahead of the log, a harmless power cut would look like a loss. It must

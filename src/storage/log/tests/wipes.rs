@@ -39,3 +39,14 @@ fn a_new_segment_releases_one_whose_entries_were_purged_earlier() {
     wal.begin_segment().unwrap();
     assert_eq!(segments(&wal), [2]);
 }
+
+#[test]
+fn an_entry_after_a_truncation_in_the_same_group_keeps_its_segment() {
+    let mut wal = Wal::open(ModelDisk::new(), UUID, small()).unwrap().0;
+    let cut = Op::Truncate(Some(id(1, 1)));
+    let ops = [append(1, 1, 9), append(1, 2, 9), cut, append(2, 2, 9)];
+    wal.write_group(&ops).unwrap();
+    wal.begin_segment().unwrap();
+    wal.write_group(&[Op::Purge(id(1, 1))]).unwrap();
+    assert_eq!(segments(&wal), [1, 2]);
+}
