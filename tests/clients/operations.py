@@ -56,6 +56,15 @@ class Operations:
                 self.q.create_lease(ttl)
         self.q.lock(self.name, ttl={"seconds": 60}).leave()
 
+    def test_a_personal_value_is_read_until_it_is_erased(self) -> None:
+        pairs = {"personal.name": "Ann Lee"}
+        self.assertEqual(self.q.change_account(self.wallet, metadata=pairs)["metadata"], pairs)
+        self.assertEqual(self.q.transfer(self.tid, self.wallet, self.bank, "1.00", metadata=pairs)["metadata"], pairs)
+        self.assertEqual(self.q.change_account(self.wallet, metadata={"personal.name": None})["metadata"], {})
+        self.assertEqual(self.q.change_transfer(self.tid, metadata={"personal.name": None})["metadata"], {})
+        again = self.q.transfer(self.tid, self.wallet, self.bank, "1.00", metadata=pairs)
+        self.assertEqual(fields([again], "created", "metadata"), [(False, {})])
+
     def test_ledgers_and_accounts_are_listed_changed_and_missed(self):
         ledger = self.q.get_ledger(self.name)
         self.assertEqual(fields([ledger], "asset", "scale", "debits_posted"), [("USD", 2, "100.00")])
