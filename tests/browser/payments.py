@@ -98,6 +98,25 @@ def test_history(browser: Browser) -> None:
     tab.end()
 
 
+def test_erasure(browser: Browser) -> None:
+    """An emptied field erases a personal value, the history has only its hash, and a search leaves its name out."""
+    open_wallet("gone")
+    pay("gone:order", move("gone", "wallet", "shop", "9.00"))
+    ask("PATCH", "/v1/transfers/gone:order", {"metadata": {"personal.name": "Ann Lee", "ticket": "t-4711"}})
+    tab = Tab(browser)
+    page = tab.page
+    tab.open("ledger?ledger=gone&find=t-4711")
+    expect(page.get_by_text("The text was compared with")).to_contain_text("ticket")
+    expect(page.get_by_text("The text was compared with")).not_to_contain_text("personal.name")
+    tab.open("ledger?transfer=gone:order")
+    expect(page.get_by_text("Ann Lee").first).to_be_visible()
+    fill_in(page, "Edit metadata", {"'pair personal.name'": ""})
+    expect(page.get_by_text("Ann Lee")).to_have_count(0)
+    page.get_by_text("Who changed what").click()
+    expect(page.locator("#changed .values").first).to_have_text(re.compile(r"personal.name sha256:(\w{8})… → erased:\1…"))
+    tab.end()
+
+
 def test_time_zone(browser: Browser) -> None:
     """A ledger gets its time zone at its creation, or once later."""
     open_wallet("zone")
