@@ -55,6 +55,7 @@ impl Row for Transfer {
         "refunded",
         "refundable",
         "payout",
+        "erasable",
         "dispute",
         "author",
         "keep",

@@ -107,5 +107,7 @@ pub const ADJUSTMENTS: u8 = 8;
 pub(crate) const FINAL_HOLD_REFUSALS: u8 = 8;
 /// A sweep can have the amount `spendable`, which includes the credit limit.
 pub const SPENDABLE_AMOUNTS: u8 = 8;
+/// The values of [personal](crate::personal) metadata are kept out of the records, and can be erased.
+pub const PERSONAL_VALUES: u8 = 8;
 /// The positions and cursors of a restored cluster begin with their [epoch](crate::position::Epoch). No entry depends on this.
 pub const NAMED_EPOCHS: u8 = 8;
