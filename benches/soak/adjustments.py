@@ -27,7 +27,8 @@ def post(node: SingleNode, steps: list[dict[str, str]], size: int) -> float:
 def measure(node: SingleNode, count: int, size: int) -> list[float]:
     """Returns the costs of a hold, and of two adjustments of it."""
     ids = [str(uuid.uuid4()) for _ in range(count)]
-    holds = [{"id": id, "kind": "hold", "debit_account": f"card:{n % CARDS}", "credit_account": "network", "amount": "50.00"} for n, id in enumerate(ids)]
+    terms = {"kind": "hold", "credit_account": "network", "amount": "50.00"}
+    holds = [{"id": id, "debit_account": f"card:{number % CARDS}"} | terms for number, id in enumerate(ids)]
     changes = [[{"kind": "adjust", "of": id, "change": change} for id in ids] for change in ("20.00", "-10.00")]
     return [post(node, steps, size) for steps in (holds, *changes)]
 
@@ -47,7 +48,8 @@ def main() -> None:
             is_within = max(first, later) <= bound
             has_failed |= not is_within
             verdict = "ok" if is_within else f"FAILED: the bound is {bound}"
-            print(f"{size} in a request: a hold takes {hold * 1e6:.1f} us, its first adjustment {first:.2f} times that, a later one {later:.2f}: {verdict}")
+            costs = f"a hold takes {hold * 1e6:.1f} us, its first adjustment {first:.2f} times that, and a later one {later:.2f}"
+            print(f"{size} in a request: {costs}: {verdict}")
     sys.exit(has_failed)
 
 
