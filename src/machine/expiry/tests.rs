@@ -8,7 +8,10 @@ use crate::commands::clocks::first;
 use crate::entry::assemble;
 use crate::record::timers::TIMER;
 use crate::testing::{account, ledger, transfer};
-use crate::{AccountRef, Command, KeyCommand, Limits, Memory, NewTransfer, Step};
+use crate::{
+    AccountRef, Adjustment, Command, Ending, KeyCommand, Limits, Memory, NewTransfer, Refusal,
+    Reply, Step, TransferResult,
+};
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -94,6 +97,56 @@ fn an_entry_handles_a_limited_number_of_timers() {
     assert_eq!(count(&mut store), 2100 - 1024);
     at(&mut store, 11, &[hold("h1", 0), hold("h2", 0)]);
     assert_eq!(count(&mut store), 2100 - 2 * 1024 - 2);
+}
+
+#[test]
+fn a_hold_whose_timer_is_late_has_ended_for_adjustments_and_excess() {
+    let mut store = two_accounts();
+    let ids = Vec::from_iter((0..1100).map(|number| format!("{number:04}")));
+    at(
+        &mut store,
+        2,
+        &Vec::from_iter(ids.iter().map(|id| hold(id, 5))),
+    );
+    let of = store.find_transfer("1099").unwrap().unwrap();
+    let adjust = |how| Step::Adjust {
+        of,
+        how,
+        lasts_ns: 100,
+    };
+    let (keep, excess) = (false, true);
+    let steps = [
+        ("raise", adjust(Adjustment::Raise)),
+        ("lower", adjust(Adjustment::Lower)),
+        ("late", Step::Capture { of, keep, excess }),
+    ];
+    let batch = steps.map(|(id, step)| NewTransfer {
+        step,
+        ..transfer(id, AccountRef::Id("a"), AccountRef::Id("b"), 1)
+    });
+    let outcome = store.apply(3, &assemble(&[Command::Transfers(batch.to_vec())], 10));
+    let Reply::Transfers(results) = outcome.unwrap().replies.remove(0) else {
+        panic!("the command is a batch");
+    };
+    let how = Ending::Expired;
+    assert_eq!(
+        results[0],
+        TransferResult::Refused(Refusal::HoldEnded { how })
+    );
+    assert!(
+        results[1..]
+            .iter()
+            .all(|result| result.position().is_some())
+    );
+    // Only the timer releases the money, and so only once.
+    assert_eq!(store.pending(1).unwrap().debits, 1100 - 1025);
+    at(&mut store, 11, &[]);
+    assert_eq!(
+        (count(&mut store), store.pending(1).unwrap().debits),
+        (0, 0)
+    );
+    assert_eq!(store.referred(of).unwrap().left.ended, Some(how));
+    assert_eq!(store.account(1).unwrap().balance.debits, 1);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::closes::{Boundary, CloseCommand};
 use quorate_machine::disputes::DisputeCommand;
 use quorate_machine::entry::Entry;
+use quorate_machine::kinds;
 use quorate_machine::postings::{Posting, PostingTerms};
 use quorate_machine::reply::Existence;
 use quorate_machine::{
@@ -234,7 +235,7 @@ pub(crate) fn pair(
     }
     let object = |line: &Line| match line.f {
         "put" => ("put", line.at.clone()),
-        "hold" | "capture" | "void" | "refund" => ("transfer", line.key.clone()),
+        f if kinds::Kind::NAMES.contains(&f) => ("transfer", line.key.clone()),
         f => (f, line.key.clone()),
     };
     let mut lines = lines.lines;

@@ -3,7 +3,9 @@ use quorate_machine::idempotency::fingerprint;
 use quorate_machine::notes::Role;
 use quorate_machine::postings::{Tie, WHOLE_SHARE};
 use quorate_machine::testing::{account, delete, ledger, put, transfer};
-use quorate_machine::{KeyedCommand, KvPut, Limits, Step, entry};
+use quorate_machine::{
+    Adjustment, KeyedCommand, KvPut, Limits, NewTransfer, Position, Step, entry,
+};
 
 use super::*;
 use crate::testing;
@@ -35,6 +37,48 @@ fn a_conditional_put_that_may_be_deferred_gets_no_reason_from_the_records() {
     let records = Vec::from_iter(records.map(|(_, bytes)| Record::decode(bytes).unwrap()));
     let paired = pair(&last, 0, &records, &|number| Ok(number.to_string())).unwrap();
     assert_eq!((paired[16].result, paired[16].code), (Some(false), None));
+}
+
+#[test]
+fn the_records_alone_show_the_outcome_of_an_adjustment() {
+    let new = |id, step| {
+        let plain = transfer(id, AccountRef::Id("a"), AccountRef::Id("b"), 5);
+        Command::Transfers(vec![NewTransfer { step, ..plain }])
+    };
+    let [a, b] = ["a", "b"].map(|id| account(id, "usd", Limits::default()));
+    let mut memory = Memory::new();
+    memory
+        .apply(1, &entry::switch(entry::CLUSTER_VERSION))
+        .unwrap();
+    let opening = [ledger("usd"), a, b, new("h", Step::Hold { lasts_ns: 0 })];
+    apply(&mut memory, &testing::commands(2, &opening)).unwrap();
+    let (of, how) = (
+        Position {
+            index: 2,
+            record: 3,
+        },
+        Adjustment::Lower,
+    );
+    let last = testing::commands(
+        3,
+        &[new(
+            "i",
+            Step::Adjust {
+                of,
+                how,
+                lasts_ns: 0,
+            },
+        )],
+    );
+    let earlier = memory.journal().count();
+    apply(&mut memory, &last).unwrap();
+    let records = memory.journal().skip(earlier);
+    let records = Vec::from_iter(records.map(|(_, bytes)| Record::decode(bytes).unwrap()));
+    let line = &pair(&last, 0, &records, &|number| Ok(number.to_string())).unwrap()[0];
+    assert_eq!(
+        (line.f, line.result, &line.value["change"]),
+        ("adjust", Some(true), &json!("-5"))
+    );
 }
 
 /// Returns a forced payment of 10 whose first and last part round to zero.

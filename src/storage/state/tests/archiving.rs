@@ -121,6 +121,24 @@ fn archiving_changes_no_reply_and_no_read() {
 }
 
 #[test]
+fn archived_holds_are_adjusted_and_captured_as_in_memory() {
+    for seed in seeds() {
+        let mut workload = Workload::for_holds(seed);
+        (workload.has_truncations, workload.batch_max) = (true, 8);
+        let (dir, tuning) = (unsynced_dir(), small(seed % 2 == 0));
+        let root = dir.path().join("state");
+        let state = open(&root, tuning, None);
+        let memory = run(&state, &workload.entries(70), || ());
+        state.close().unwrap();
+        drop(state);
+        assert_eq!(State::verify(&root).unwrap().problems, [""; 0]);
+        let state = open(&root, tuning, None);
+        assert_eq!(state.dump().unwrap(), open_part(&memory.dump(), &state));
+        reads::check(&state, &memory);
+    }
+}
+
+#[test]
 fn credit_limits_and_sweeps_survive_archiving_and_a_restart() {
     let mut workload = Workload::new(1);
     (workload.has_truncations, workload.has_credit) = (true, true);

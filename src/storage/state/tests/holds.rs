@@ -1,6 +1,6 @@
 //! Holds in pages, against the auxiliary rows of the machine's memory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Barrier, Mutex};
 
 use quorate_machine::Fault;
@@ -14,7 +14,7 @@ use quorate_machine::{
 };
 
 use super::present;
-use super::workload::Workload;
+use super::workload::{UPGRADE_INDEX, Workload};
 use super::{memory, open, tuning, unsynced_dir};
 use crate::state::core::{Crash, Hook};
 use crate::state::db::journal::EntryRows;
@@ -57,13 +57,17 @@ fn compare(state: &State, memory: &mut Memory, seen: &mut BTreeSet<Position>) {
         let hold = record.transfer().unwrap();
         let found = view.simple_holds(&["missing", hold.id]).unwrap().remove(1);
         let is_whole = memory.row(&left_key(at)).unwrap().is_none();
-        // The cluster version rises with entry 9.
-        let is_simple = at.index > 9 && is_whole && !hold.linked;
+        let is_simple = at.index > UPGRADE_INDEX && is_whole && !hold.linked;
         let accounts = [hold.debit, hold.credit].map(|number| memory.account_id(number).unwrap());
         assert_eq!(
             found.map(|found| (found.position, found.accounts, found.amount, found.code)),
             is_simple.then_some((at, accounts, hold.amount, hold.code))
         );
+    }
+    let holds = Vec::from_iter(seen.iter().copied());
+    for row in present::read(&view, |reading| reading.transfers_at(&holds)) {
+        let wanted = memory.referred(row.position).unwrap().left;
+        assert_eq!(row.step.unwrap().left, Some(wanted), "{}", row.position);
     }
     let mut live = core.write().unwrap();
     let mut applier = Applier::new(&core, &mut live, EntryRows::default());
@@ -103,10 +107,41 @@ fn holds_equal_the_model_after_every_entry_and_every_start() {
             state.close().unwrap();
         }
         assert_eq!(State::verify(&root).unwrap().problems, [""; 0]);
-        // The cluster version rises with entry 9.
-        let older = seen.iter().filter(|at| at.index < 9).count();
+        let older = seen.iter().filter(|at| at.index < UPGRADE_INDEX).count();
         assert!(older > 0 && seen.len() > older + 100, "{older} of {seen:?}");
     }
+}
+
+#[test]
+fn the_workload_changes_holds_in_every_way() {
+    let memory = memory(&Workload::for_holds(5).entries(60));
+    // The present end of each open hold.
+    let (mut ends, mut met) = (BTreeMap::new(), BTreeSet::new());
+    for (at, bytes) in memory.journal() {
+        let step = match Record::decode(bytes).unwrap() {
+            Record::Step(step) if step.transfer.refusal == 0 => step,
+            Record::Ended(ended) => {
+                ends.remove(&ended.hold);
+                continue;
+            }
+            _ => continue,
+        };
+        let hold = step.step.of().unwrap_or(at);
+        met.insert(match (step.step, ends.remove(&hold)) {
+            (Step::Adjust { .. }, None) => "adjusted after its end",
+            (Step::Adjust { .. }, _) if step.left == 0 => "lowered to zero",
+            (Step::Adjust { .. }, _) if hold.index < UPGRADE_INDEX => "from before the pages",
+            (Step::Adjust { .. }, Some(0)) if step.ends_ns > 0 => "first end",
+            (Step::Adjust { .. }, Some(end)) if step.ends_ns < end => "earlier end",
+            (Step::Adjust { .. }, Some(end)) if step.ends_ns > end => "later end",
+            (Step::Capture { .. }, None) => "captured after its end",
+            _ => "other",
+        });
+        if step.left > 0 {
+            ends.insert(hold, step.ends_ns);
+        }
+    }
+    assert_eq!(met.len(), 8, "{met:?}");
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn check(line: &Line, told: Told) {
     let silent = line.op.is_none() && ["ledger", "account"].contains(&line.f);
     let result = result.filter(|done| *done || !silent);
     // Nor the reply to a transfer posted before whose chain failed now.
-    let transfers = ["transfer", "hold", "capture", "void", "refund"];
+    let transfers = quorate_machine::kinds::Kind::NAMES;
     if transfers.contains(&line.f) && line.result.is_none() {
         return;
     }

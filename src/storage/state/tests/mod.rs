@@ -17,6 +17,7 @@ use super::options::{StateOptions, Tuning};
 use crate::testing::commands;
 use crate::{Kind, LogEntry, directory};
 
+mod adjustments;
 mod archiving;
 mod balances;
 mod checkpoints;

@@ -23,7 +23,13 @@ fn transfers(
     change(&mut query);
     let mut scan = reading.scan(query, reading.index(), Arc::new(|_| true))?;
     loop {
-        let part = scan.next(reading, 20)?;
+        let mut part = scan.next(reading, 20)?;
+        // The old value of a hold that was adjusted later states the first end as an adjusted one.
+        for step in part.rows.iter_mut().filter_map(|row| row.step.as_mut()) {
+            if let Some(left) = &mut step.left {
+                left.adjusted_end_ns.get_or_insert(step.ends_ns);
+            }
+        }
         rows.extend(reading.refunded(&part.rows)?.into_iter().zip(part.rows));
         if part.more.is_none() {
             return Ok(format!("{rows:?}"));

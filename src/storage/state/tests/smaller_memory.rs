@@ -59,7 +59,7 @@ fn write_with_much_memory(root: &Path, entries: &[LogEntry], interruption: &'sta
 fn the_replay_keeps_the_limits_of_its_own_node() {
     let workloads = [Workload::new(11), Workload::for_holds(5)];
     for (mut workload, ingest) in workloads.into_iter().zip([false, true]) {
-        let entries = workload.entries(42);
+        let entries = workload.entries(60);
         let last = memory(&entries).dump();
         for small in [few_transfers(ingest), few_accounts(ingest)] {
             for interruption in INTERRUPTIONS {
@@ -84,7 +84,7 @@ fn the_replay_keeps_the_limits_of_its_own_node() {
 
 #[test]
 fn a_crash_amid_such_a_replay_leaves_a_state_for_any_memory() {
-    let entries = Workload::for_holds(5).entries(30);
+    let entries = Workload::for_holds(5).entries(50);
     let last = memory(&entries).dump();
     let is_complete = std::env::var_os("QUORATE_ALL_CRASHES").is_some();
     let step = if is_complete { 1 } else { 9 };

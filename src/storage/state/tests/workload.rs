@@ -3,13 +3,16 @@
 use quorate_machine::idempotency::fingerprint;
 use quorate_machine::testing::{account, delete, ledger};
 use quorate_machine::{
-    AccountRef, Change, ChangeOf, Command, Expect, KeyCommand, KeyedCommand, KvPut, Limits, Memory,
-    NO_MAXIMUM, NewAccount, NewTransfer, Position, Record, Step, Store as _, entry,
+    AccountRef, Adjustment, Change, ChangeOf, Command, Expect, KeyCommand, KeyedCommand, KvPut,
+    Limits, Memory, NO_MAXIMUM, NewAccount, NewTransfer, Position, Record, Step, Store as _, entry,
+    holds_key, parse_hold_key,
 };
 
 use crate::{Kind, LogEntry, LogId};
 
 const HOUR_NS: u64 = 3_600_000_000_000;
+/// Log index of the entry that raises the cluster version. The holds before it are in no page.
+pub(crate) const UPGRADE_INDEX: u64 = 9;
 
 /// A generator of entries.
 pub(crate) struct Workload {
@@ -144,7 +147,7 @@ impl Workload {
     fn entry(&mut self, index: u64) -> LogEntry {
         let (kind, body) = match (index, self.below(20)) {
             (2, _) => (Kind::Commands, self.setup(index)),
-            (9, _) => (Kind::Commands, entry::switch(entry::CLUSTER_VERSION)),
+            (UPGRADE_INDEX, _) => (Kind::Commands, entry::switch(entry::CLUSTER_VERSION)),
             (1, _) | (3.., 0) => (Kind::Blank, Vec::new()),
             (0, _) | (_, 1) => (
                 Kind::Membership,
@@ -152,7 +155,7 @@ impl Workload {
             ),
             _ => {
                 let mut commands: Vec<_> = (0..1 + self.below(4)).map(|_| self.command()).collect();
-                if self.has_truncations && index > 9 && self.below(4) == 0 {
+                if self.has_truncations && index > UPGRADE_INDEX && self.below(4) == 0 {
                     let last = index - 1 - self.below(3);
                     commands.insert(0, Command::Truncation { last });
                 }
@@ -189,8 +192,8 @@ impl Workload {
         let hours = index * 3 - self.below(5).min(index * 3);
         let mut bytes = vec![0; entry::HEADER_LEN];
         for command in commands {
-            let author =
-                (self.is_for_reports && index > 9).then(|| ["ann", "bob", "eve"][self.place(3)]);
+            let author = (self.is_for_reports && index > UPGRADE_INDEX)
+                .then(|| ["ann", "bob", "eve"][self.place(3)]);
             entry::encode_authored(author, command, &mut bytes);
         }
         entry::write_header(
@@ -402,6 +405,9 @@ impl Workload {
             1 if !self.known.is_empty() => self.refer(&mut transfer),
             _ => {}
         }
+        if self.memory.applied() >= UPGRADE_INDEX {
+            self.use_newest_steps(&mut transfer);
+        }
         if self.has_credit && transfer.step.of().is_none() && self.below(4) == 0 {
             transfer.step = transfer.step.sweeping();
             transfer.amount = [transfer.amount, NO_MAXIMUM][self.place(2)];
@@ -442,6 +448,44 @@ impl Workload {
             0 => 0,
             _ => 1 + transfer.amount / 3,
         };
+    }
+
+    /// Lets some captures exceed their holds, which may have ended, and turns others into adjustments.
+    fn use_newest_steps(&mut self, transfer: &mut NewTransfer<'_>) {
+        let Step::Capture { mut of, keep, .. } = transfer.step else {
+            return;
+        };
+        match self.below(8) {
+            0..3 => return,
+            3 => {
+                transfer.amount = 1 + 3 * transfer.amount;
+                let excess = true;
+                transfer.step = Step::Capture { of, keep, excess };
+                return;
+            }
+            4 => {}
+            // Most of the known holds have ended.
+            _ => {
+                if let Some(open) = self.open_hold() {
+                    of = open;
+                    let accounts = self.memory.referred(of).unwrap().accounts;
+                    [transfer.debit, transfer.credit] = accounts.map(AccountRef::Number);
+                }
+            }
+        }
+        let how = [Adjustment::Raise, Adjustment::Lower, Adjustment::To][self.place(3)];
+        let lasts_ns = [0, 0, 2, 7, 30, 90][self.place(6)] * HOUR_NS;
+        transfer.step = Step::Adjust { of, how, lasts_ns };
+    }
+
+    /// Returns an open hold, often the oldest one of its account.
+    fn open_hold(&mut self) -> Option<Position> {
+        let account = 1 + self.below(8);
+        let (from, to) = (holds_key(account), holds_key(account + 1));
+        let most = [1, usize::MAX, usize::MAX][self.place(3)];
+        let rows = self.memory.rows(&from, &to, most).unwrap();
+        let (key, _) = rows.get(self.place(rows.len().max(1) as u64))?;
+        parse_hold_key(key)
     }
 
     /// A number that was surely given out, or an id that may not exist.
