@@ -100,6 +100,8 @@ mutants! {
     PartCapturedTwice "part-captured-twice" "A captured part of a hold can be captured again."
     LateCapture "late-capture" "A hold is open for two seconds after its end."
     VoidKeepsMoney "void-keeps-money" "A void ends a hold and does not release its money."
+    ExcessUnlimited "excess-unlimited" "The part of a capture that its hold does not cover ignores the limits."
+    HoldRefusalForgotten "hold-refusal-forgotten" "A frozen hold, or a capture above its hold, can be accepted when it is sent again."
     RefundBeyondPayment "refund-beyond-payment" "More is refunded than was paid."
     OldPairFound "old-pair-found" "A search finds an account by metadata that was changed since."
     ClosedAccountPays "closed-account-pays" "A closed account is debited."

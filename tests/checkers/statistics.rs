@@ -6,7 +6,7 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use crate::checkers::log_oracle::merge;
-use crate::history::books::{What, Write};
+use crate::history::books::{Item, What, Write};
 use crate::history::nemesis::Done;
 use crate::history::{Answer, Call, Happening, History, Level, Operation};
 use crate::market::{Deal, Kind, Role};
@@ -104,6 +104,12 @@ pub const OWN: &str = "read/own";
 /// The kind of writes in which a transfer has taken all that was available.
 pub const SWEPT: &str = "swept";
 
+/// The kind of writes in which such a transfer could also use a credit limit.
+pub const SPENDABLE: &str = "spendable";
+
+/// The kind of writes in which a capture could exceed its hold.
+pub const EXCESS: &str = "capture with excess";
+
 /// The kind of an operation: `write`, `read/lease`.
 pub fn kind(operation: &Operation) -> String {
     match operation.level {
@@ -133,12 +139,17 @@ pub fn kinds(operation: &Operation) -> Vec<String> {
             what: What::Transfers(items),
             ..
         }) = &operation.call
-            && items
-                .iter()
-                .zip(fates)
-                .any(|(item, fate)| item.sweep && fate.is_done())
         {
-            kinds.push(SWEPT.to_owned());
+            let has = |is_so: fn(&Item) -> bool| {
+                let mut parts = items.iter().zip(fates);
+                parts.any(|(item, fate)| is_so(item) && fate.is_done())
+            };
+            let met = [
+                has(|item| item.sweep).then_some(SWEPT),
+                has(|item| item.spendable).then_some(SPENDABLE),
+                has(|item| item.excess).then_some(EXCESS),
+            ];
+            kinds.extend(met.into_iter().flatten().map(str::to_owned));
         }
     }
     kinds.extend(market_kinds(operation));
@@ -146,7 +157,9 @@ pub fn kinds(operation: &Operation) -> Vec<String> {
 }
 
 /// The kinds of successful operations that a run of the marketplace needs.
-pub const MARKET_KINDS: [&str; 8] = [
+pub const MARKET_KINDS: [&str; 10] = [
+    ADJUSTED,
+    EXCESS,
     SPLIT,
     PARTS_REFUNDED,
     FORCED,
@@ -156,6 +169,7 @@ pub const MARKET_KINDS: [&str; 8] = [
     REDATED,
     FINAL,
 ];
+const ADJUSTED: &str = "adjustment";
 const SPLIT: &str = "split";
 const PARTS_REFUNDED: &str = "partial refund with parts";
 const FORCED: &str = "forced posting";
@@ -199,6 +213,8 @@ fn market_kinds(operation: &Operation) -> Vec<String> {
                     .iter()
                     .any(|posting| posting.forced)
                     .then_some(FORCED),
+                (new.orders[0].kind == Kind::Adjust).then_some(ADJUSTED),
+                new.orders[0].excess.then_some(EXCESS),
                 (is_partial && postings.len() > 1).then_some(PARTS_REFUNDED),
             ]
         }

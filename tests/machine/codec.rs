@@ -10,11 +10,11 @@ use quorate_machine::idempotency::fingerprint;
 use quorate_machine::notes::{Intent, Label, Role, Source};
 use quorate_machine::postings::{Posting, PostingTerms, Share, Tie};
 use quorate_machine::{
-    AccountRecord, AccountRef, Balance, Change, ChangeOf, ChangeRecord, Changed, Command,
-    CreditLimitRecord, EndedRecord, Expect, ForgottenRecord, Freeze, FreezeCommand, KEY_LEN_MAX,
-    KeyRecord, KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, Memory,
-    ModIndex, NewAccount, NewLedger, NewTransfer, Position, Record, ReplyRecord, Step, StepRecord,
-    TransferRecord,
+    AccountRecord, AccountRef, Adjustment, Balance, Change, ChangeOf, ChangeRecord, Changed,
+    Command, CreditLimitRecord, EndedRecord, Expect, ForgottenRecord, FoundHold, Freeze,
+    FreezeCommand, KEY_LEN_MAX, KeyRecord, KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord,
+    LedgerRecord, Limits, Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Position, Record,
+    ReplyRecord, Step, StepRecord, TransferRecord,
 };
 
 use crate::draw::for_all;
@@ -232,7 +232,13 @@ fn terms(name: &str, numbers: &Numbers, which: usize) -> PostingTerms {
             intent: [Intent::Chargeback, Intent::NoChargeback, Intent::Win]
                 .get(drawn % 5)
                 .copied(),
-            source: [Source::Available, Source::Owed, Source::AvailableAndOwed][drawn % 7 % 3],
+            source: [
+                Source::Available,
+                Source::Owed,
+                Source::AvailableAndOwed,
+                Source::Spendable,
+                Source::SpendableAndOwed,
+            ][drawn % 7 % 5],
         },
         tie: [Tie::First, Tie::Sibling, Tie::Part][drawn / 3 % 3],
         share: Share {
@@ -325,19 +331,25 @@ fn step(numbers: &Numbers, id: usize) -> Step {
         index: numbers.account[0],
         record: numbers.code,
     };
-    match numbers.small[id] % 12 {
+    match numbers.small[id] % 14 {
         0 => Step::Hold {
             lasts_ns: numbers.account[1],
         },
         1 => Step::Capture {
             of,
             keep: numbers.small[4].is_multiple_of(2),
-            excess: false,
+            excess: numbers.small[5].is_multiple_of(2),
         },
         2 => Step::Void { of },
         3 => Step::Refund { of },
         4 => Step::Sweep,
         5 => Step::SweepHold {
+            lasts_ns: numbers.account[1],
+        },
+        6 => Step::Adjust {
+            of,
+            how: [Adjustment::Raise, Adjustment::Lower, Adjustment::To]
+                [usize::from(numbers.small[4] % 3)],
             lasts_ns: numbers.account[1],
         },
         _ => Step::Transfer,
@@ -424,7 +436,14 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
             ..posted
         }),
         Record::Step(StepRecord {
-            found: quorate_machine::FoundHold::Plain,
+            found: match numbers.small[5] % 3 {
+                0 => FoundHold::Plain,
+                1 => FoundHold::Adjusted {
+                    amount: numbers.amount[4],
+                    ends_ns: numbers.account[3],
+                },
+                _ => FoundHold::Ended,
+            },
             transfer: posted,
             step: step(numbers, 2).recorded(),
             all: numbers.small[4].is_multiple_of(3),
@@ -459,7 +478,9 @@ fn records<'a>(texts: &'a Texts, numbers: &Numbers) -> Vec<Record<'a>> {
             is_new: numbers.small[6].is_multiple_of(2),
         }),
         Record::Ended(EndedRecord {
-            adjusted_amount: None,
+            adjusted_amount: numbers.small[5]
+                .is_multiple_of(2)
+                .then_some(numbers.amount[4]),
             hold: Position {
                 index: numbers.account[3],
                 record: numbers.code,

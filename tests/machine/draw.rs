@@ -5,7 +5,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 use quorate_machine::metadata::SEARCHED_LEN_MAX;
-use quorate_machine::{Expect, Limits, ModIndex, NO_MAXIMUM};
+use quorate_machine::{Adjustment, Expect, Limits, ModIndex, NO_MAXIMUM};
 
 use crate::model::{Ask, Does, Object, Transfer};
 
@@ -90,10 +90,14 @@ enum Change {
     Linked,
     Does,
     Sweep,
+    /// The form of an adjustment, or whether a capture has excess.
+    Form,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct History {
+    /// The cluster version, if the history begins with an upgrade.
+    pub(crate) version: Option<u8>,
     pool: Vec<Transfer>,
     /// Hours since the entry before, and what is asked.
     entries: Vec<(u64, Vec<Action>)>,
@@ -129,7 +133,7 @@ fn does() -> impl Strategy<Value = Does> {
     prop_oneof![
         12 => Just(Does::Move),
         6 => hours.prop_map(|hours| Does::Hold { lasts_ns: hours * HOUR_NS }),
-        5 => (of(), any::<bool>()).prop_map(|(of, keep)| Does::Capture { of, keep }),
+        5 => (of(), any::<bool>()).prop_map(|(of, keep)| Does::Capture { of, keep, excess: false }),
         2 => of().prop_map(|of| Does::Void { of }),
         5 => of().prop_map(|of| Does::Refund { of }),
     ]
@@ -312,7 +316,11 @@ pub(crate) fn history() -> impl Strategy<Value = History> {
             if opened {
                 entries.insert(0, (0, opening));
             }
-            History { pool, entries }
+            History {
+                version: None,
+                pool,
+                entries,
+            }
         })
 }
 
@@ -406,26 +414,120 @@ fn credit_action() -> impl Strategy<Value = Action> {
     ]
 }
 
+/// Creates a ledger with the [`FEW_ACCOUNTS`].
+fn credit_opening() -> impl Strategy<Value = Vec<Action>> {
+    let accounts = FEW_ACCOUNTS.map(|id| credit_account(Just(id.to_owned())));
+    accounts.prop_map(|accounts| {
+        let mut opening = vec![Action::Plain(Ask::Ledger {
+            id: LEDGERS[0].to_owned(),
+            asset: "ABC".to_owned(),
+            scale: 2,
+        })];
+        opening.extend(accounts);
+        opening
+    })
+}
+
+/// Gives each transfer the id of its place.
+fn numbered(mut pool: Vec<Transfer>) -> Vec<Transfer> {
+    for (place, transfer) in pool.iter_mut().enumerate() {
+        transfer.id = format!("t{place}");
+    }
+    pool
+}
+
 /// A history of sweeps and of credit limits that change. The last entry repeats the first one.
 pub(crate) fn credit_history() -> impl Strategy<Value = History> {
-    let accounts = FEW_ACCOUNTS.map(|id| credit_account(Just(id.to_owned())));
     let entries = vec((0u64..8, vec(credit_action(), 1..5)), 4..12);
-    (vec(credit_transfer(), POOL), accounts, entries).prop_map(
-        |(mut pool, accounts, mut entries)| {
-            for (place, transfer) in pool.iter_mut().enumerate() {
-                transfer.id = format!("t{place}");
-            }
-            let mut opening = vec![Action::Plain(Ask::Ledger {
-                id: LEDGERS[0].to_owned(),
-                asset: "ABC".to_owned(),
-                scale: 2,
-            })];
-            opening.extend(accounts);
-            entries.insert(0, (0, opening.clone()));
-            entries.push((0, opening));
-            History { pool, entries }
-        },
-    )
+    let pool = vec(credit_transfer(), POOL).prop_map(numbered);
+    (pool, credit_opening(), entries).prop_map(|(pool, opening, mut entries)| {
+        entries.insert(0, (0, opening.clone()));
+        entries.push((0, opening));
+        History {
+            version: None,
+            pool,
+            entries,
+        }
+    })
+}
+
+/// A hold or one of its steps, or now and then another transfer. Only `is_newest` allows adjustments and excess.
+fn hold_transfer(is_newest: bool) -> impl Strategy<Value = Transfer> {
+    let lasts = || prop_oneof![2 => Just(0), 3 => 1u64..30].prop_map(|hours| hours * HOUR_NS);
+    let of = || (0..POOL).prop_map(|of| format!("t{of}"));
+    let how = prop::sample::select(&[Adjustment::Raise, Adjustment::Lower, Adjustment::To][..]);
+    let capture = (of(), any::<bool>(), any::<bool>());
+    let does = prop_oneof![
+        2 => does(),
+        2 => lasts().prop_map(|lasts_ns| Does::Hold { lasts_ns }),
+        2 => capture.prop_map(move |(of, keep, excess)| Does::Capture { of, keep, excess: excess && is_newest }),
+        4 * u32::from(is_newest) => (of(), how, lasts()).prop_map(|(of, how, lasts_ns)| Does::Adjust { of, how, lasts_ns }),
+    ];
+    let amount = prop_oneof![1 => Just(0), 8 => amount()];
+    let linked = prop::bool::weighted(0.1);
+    (credit_transfer(), does, amount, linked).prop_map(|(transfer, does, amount, linked)| {
+        with_required_amount(Transfer {
+            does,
+            amount,
+            linked,
+            is_sweep: false,
+            ..transfer
+        })
+    })
+}
+
+/// A node proposes neither excess without an amount, nor a lowering by nothing.
+fn with_required_amount(mut transfer: Transfer) -> Transfer {
+    if let Does::Capture { excess: true, .. }
+    | Does::Adjust {
+        how: Adjustment::Lower,
+        ..
+    } = transfer.does
+    {
+        transfer.amount = transfer.amount.max(1);
+    }
+    transfer
+}
+
+fn hold_action(is_newest: bool) -> impl Strategy<Value = Action> {
+    let change = prop_oneof![
+        20 => Just(Change::None),
+        1 => Just(Change::Amount),
+        1 => Just(Change::Does),
+        u32::from(is_newest) => Just(Change::Form),
+    ];
+    let member = (0..POOL, change, any::<bool>());
+    let change = |id, closed| Ask::Change {
+        of: Object::Account(id),
+        set: String::new(),
+        closed,
+    };
+    let closing = (name(&FEW_ACCOUNTS), prop::bool::weighted(0.3));
+    let limit = (name(&FEW_ACCOUNTS), 0u128..200).prop_map(move |(id, credit_limit)| {
+        let ask = Box::new(change(id, None));
+        Action::Plain(Ask::WithCredit { ask, credit_limit })
+    });
+    prop_oneof![
+        14 => vec(member.clone(), 1..4).prop_map(Action::Batch),
+        2 => vec(member, 2..4).prop_map(Action::Transaction),
+        1 => closing.prop_map(move |(id, closed)| Action::Plain(change(id, Some(closed)))),
+        1 => limit,
+    ]
+}
+
+/// A history of holds at the cluster `version` 7 or 8, in which accounts are closed and their credit limits change.
+pub(crate) fn hold_history(version: u8) -> impl Strategy<Value = History> {
+    let is_newest = version >= 8;
+    let entries = vec((0u64..6, vec(hold_action(is_newest), 1..4)), 6..14);
+    let pool = vec(hold_transfer(is_newest), POOL);
+    (pool, credit_opening(), entries).prop_map(move |(pool, opening, mut entries)| {
+        entries.insert(0, (0, opening));
+        History {
+            version: Some(version),
+            pool: numbered(pool),
+            entries,
+        }
+    })
 }
 
 impl History {
@@ -503,10 +605,15 @@ fn changed(transfer: &Transfer, change: Change) -> Transfer {
         Change::Sweep => transfer.is_sweep = !transfer.is_sweep && transfer.does.of().is_none(),
         Change::Does => match &mut transfer.does {
             Does::Move => transfer.does = Does::Hold { lasts_ns: 0 },
-            Does::Hold { lasts_ns } => *lasts_ns += 1,
+            Does::Hold { lasts_ns } | Does::Adjust { lasts_ns, .. } => *lasts_ns += 1,
             Does::Capture { keep, .. } => *keep = !*keep,
             Does::Void { of } | Does::Refund { of } => "t0".clone_into(of),
         },
+        Change::Form => match &mut transfer.does {
+            Does::Adjust { how, .. } => *how = Adjustment::To,
+            Does::Capture { excess, .. } => *excess = !*excess,
+            _ => {}
+        },
     }
-    transfer
+    with_required_amount(transfer)
 }

@@ -1,7 +1,7 @@
 //! The reply of the model when an id is taken.
 
 use quorate_machine::reply::fields;
-use quorate_machine::{Balance, Refusal, TransferResult, refusal};
+use quorate_machine::{Adjustment, Balance, Refusal, TransferResult, refusal};
 
 use crate::model::{Does, Taken, Transfer};
 
@@ -30,7 +30,8 @@ pub(crate) fn again(taken: &Taken, transfer: &Transfer) -> TransferResult {
             fields::CREDIT_ACCOUNT,
         ),
         (
-            (held.amount, held.is_sweep) != (transfer.amount, transfer.is_sweep),
+            (held.amount, held.is_sweep) != (transfer.amount, transfer.is_sweep)
+                || kind(held) == kind(transfer) && how(held) != how(transfer),
             fields::AMOUNT,
         ),
         (held.code != transfer.code, fields::CODE),
@@ -46,7 +47,11 @@ pub(crate) fn again(taken: &Taken, transfer: &Transfer) -> TransferResult {
             fields::KEEP,
         ),
         (
-            kind(held) == "hold" && kind(transfer) == "hold" && held.does != transfer.does,
+            exceeds(held) != exceeds(transfer) && kind(held) == kind(transfer),
+            fields::EXCESS,
+        ),
+        (
+            kind(held) == kind(transfer) && lasts_ns(held) != lasts_ns(transfer),
             fields::EXPIRES_IN,
         ),
     ]);
@@ -71,6 +76,9 @@ pub(crate) fn again(taken: &Taken, transfer: &Transfer) -> TransferResult {
             let is_debit = number == refusal::DEBIT_ACCOUNT_CLOSED;
             TransferResult::Refused(Refusal::AccountClosed { is_debit })
         }
+        (None, Some(refusal::EXCEEDS_HOLD)) => TransferResult::Refused(Refusal::ExceedsHold {
+            remaining: taken.remaining,
+        }),
         (None, Some(refusal::CHAIN_FAILED)) => TransferResult::Refused(Refusal::ChainFailed),
         (None, Some(other)) => panic!("the model never remembers {other}"),
     }
@@ -81,6 +89,7 @@ fn kind(transfer: &Transfer) -> &'static str {
         Does::Move => "transfer",
         Does::Hold { .. } => "hold",
         Does::Capture { .. } => "capture",
+        Does::Adjust { .. } => "adjust",
         Does::Void { .. } => "void",
         Does::Refund { .. } => "refund",
     }
@@ -88,6 +97,24 @@ fn kind(transfer: &Transfer) -> &'static str {
 
 fn keeps(transfer: &Transfer) -> bool {
     matches!(transfer.does, Does::Capture { keep: true, .. })
+}
+
+fn exceeds(transfer: &Transfer) -> bool {
+    matches!(transfer.does, Does::Capture { excess: true, .. })
+}
+
+fn how(transfer: &Transfer) -> Option<Adjustment> {
+    match transfer.does {
+        Does::Adjust { how, .. } => Some(how),
+        _ => None,
+    }
+}
+
+fn lasts_ns(transfer: &Transfer) -> u64 {
+    match transfer.does {
+        Does::Hold { lasts_ns } | Does::Adjust { lasts_ns, .. } => lasts_ns,
+        _ => 0,
+    }
 }
 
 /// The refusal of the debit account or of the credit account, whose limit would be exceeded.
@@ -114,6 +141,7 @@ pub(crate) fn number(rejection: &Refusal) -> Option<u16> {
         }
         Refusal::AccountClosed { is_debit: true } => Some(refusal::DEBIT_ACCOUNT_CLOSED),
         Refusal::AccountClosed { is_debit: false } => Some(refusal::CREDIT_ACCOUNT_CLOSED),
+        Refusal::ExceedsHold { .. } => Some(refusal::EXCEEDS_HOLD),
         _ => None,
     }
 }

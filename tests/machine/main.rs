@@ -5,6 +5,7 @@ mod codec;
 mod draw;
 mod history;
 mod known;
+mod layouts;
 #[path = "../checkers/market/mod.rs"]
 mod market;
 mod model;

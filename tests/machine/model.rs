@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use quorate_machine::reply::{Existence, fields};
 use quorate_machine::{
-    Balance, Ending, Expect, KvMeta, Limits, ModIndex, Position, Refusal, Replayed, Reply,
-    TransferResult, refusal,
+    Adjustment, Balance, Ending, Expect, KvMeta, Limits, ModIndex, Position, Refusal, Replayed,
+    Reply, TransferResult, refusal,
 };
 use serde::de::DeserializeOwned;
 
@@ -112,21 +112,40 @@ pub(crate) struct Transfer {
     pub(crate) is_sweep: bool,
 }
 
-/// Effect of a transfer. A step names the earlier transfer by its id. Amount 0 stands for the whole remainder of that transfer.
+/// Effect of a transfer. A step names the earlier transfer by its id. Amount 0 stands for the whole remainder of that transfer,
+/// except in an adjustment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Does {
     Move,
-    Hold { lasts_ns: u64 },
-    Capture { of: String, keep: bool },
-    Void { of: String },
-    Refund { of: String },
+    Hold {
+        lasts_ns: u64,
+    },
+    Adjust {
+        of: String,
+        how: Adjustment,
+        lasts_ns: u64,
+    },
+    Capture {
+        of: String,
+        keep: bool,
+        excess: bool,
+    },
+    Void {
+        of: String,
+    },
+    Refund {
+        of: String,
+    },
 }
 
 impl Does {
     pub(crate) fn of(&self) -> Option<&str> {
         match self {
             Does::Move | Does::Hold { .. } => None,
-            Does::Capture { of, .. } | Does::Void { of } | Does::Refund { of } => Some(of),
+            Does::Adjust { of, .. }
+            | Does::Capture { of, .. }
+            | Does::Void { of }
+            | Does::Refund { of } => Some(of),
         }
     }
 
@@ -134,12 +153,18 @@ impl Does {
     pub(crate) fn aim(&mut self) -> Option<&mut String> {
         match self {
             Does::Move | Does::Hold { .. } => None,
-            Does::Capture { of, .. } | Does::Void { of } | Does::Refund { of } => Some(of),
+            Does::Adjust { of, .. }
+            | Does::Capture { of, .. }
+            | Does::Void { of }
+            | Does::Refund { of } => Some(of),
         }
     }
 
     pub(crate) fn moves(&self) -> bool {
-        !matches!(self, Does::Hold { .. } | Does::Void { .. })
+        !matches!(
+            self,
+            Does::Hold { .. } | Does::Adjust { .. } | Does::Void { .. }
+        )
     }
 }
 
@@ -149,14 +174,35 @@ pub(crate) struct Taken {
     pub(crate) transfer: Transfer,
     /// Why it was refused for ever; `None` if it was accepted.
     pub(crate) refused: Option<u16>,
+    /// What its hold had, if it was refused because it is more.
+    pub(crate) remaining: u128,
     /// Balances at the time, of accounts that existed: as they stood *before* it if it was refused, after it otherwise.
     pub(crate) balances: [Balance; 2],
     /// Sums that the open holds of both accounts reserved after the transfer.
     pub(crate) pending: [Balance; 2],
-    /// Amount that the transfer moved, held or released.
+    /// Amount that the transfer moved, held or released. An adjustment has the requested amount.
     pub(crate) amount: u128,
     pub(crate) time_ns: u64,
     pub(crate) at: Position,
+}
+
+/// What the steps of a transfer have left of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Rest {
+    pub(crate) amount: u128,
+    /// The way in which a hold has ended.
+    pub(crate) ended: Option<Ending>,
+    /// When a hold ends by itself, or 0.
+    pub(crate) ends_ns: u64,
+}
+
+/// Returns what a hold of `held` reserves after an adjustment. `None` if that is too large.
+fn adjusted(held: u128, how: Adjustment, amount: u128) -> Option<u128> {
+    match how {
+        Adjustment::Raise => held.checked_add(amount),
+        Adjustment::Lower => Some(held.saturating_sub(amount)),
+        Adjustment::To => Some(amount),
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -183,8 +229,10 @@ pub(crate) struct Model {
     writes: Vec<Write>,
     /// Oldest first.
     pub(crate) used: Vec<Used>,
-    /// Ids of the holds that were open when their time came.
-    expired: Vec<String>,
+    /// Ids of the holds that were open when their time came, and the log time at which they were ended.
+    expired: BTreeMap<String, u64>,
+    /// The cluster version. The model knows 7, 8, and the one of a new state, for which it has 0.
+    pub(crate) version: u8,
     time_ns: u64,
     /// The entry and how many records it has left so far.
     next: (u64, u32),
@@ -209,9 +257,9 @@ impl Model {
             .map(|hold| hold.transfer.id.clone())
             .collect();
         for id in holds {
-            if self.is_over(&id) {
-                self.expired.push(id);
-                self.position();
+            if (1..=self.time_ns).contains(&self.rest(&id).ends_ns) {
+                self.expired.insert(id, self.time_ns);
+                self.indexed_record();
             }
         }
         let positions = 0..;
@@ -424,7 +472,7 @@ impl Model {
         let before = (self.metadata(of), self.is_closed(of));
         self.changes.push((of.clone(), set.to_owned(), closed));
         if before != (self.metadata(of), self.is_closed(of)) {
-            self.position();
+            self.indexed_record();
         }
         Reply::Changed
     }
@@ -454,11 +502,11 @@ impl Model {
         }
         if after != before {
             self.changed_limits.insert(id.to_owned(), after);
-            self.position();
+            self.indexed_record();
         }
         if let Some(new) = credit_limit.filter(|new| self.credit_limit(id) != Some(*new)) {
             self.changed_credit_limits.insert(id.to_owned(), new);
-            self.position();
+            self.indexed_record();
         }
         reply
     }
@@ -519,42 +567,58 @@ impl Model {
         found.expect("only known transfers are asked for")
     }
 
-    /// The steps that used up some of a transfer.
+    /// The accepted steps of a transfer.
     fn steps_of(&self, id: &str) -> impl Iterator<Item = &Taken> {
         self.accepted()
             .filter(move |taken| taken.transfer.does.of() == Some(id))
     }
 
-    fn left(&self, id: &str) -> u128 {
-        let used: u128 = self.steps_of(id).map(|step| step.amount).sum();
-        self.find(id).amount - used
-    }
-
-    fn is_over(&self, hold: &str) -> bool {
-        let taken = self.find(hold);
-        let Does::Hold { lasts_ns } = taken.transfer.does else {
-            return false;
-        };
-        lasts_ns != 0 && taken.time_ns + lasts_ns <= self.time_ns
-    }
-
-    /// The way in which a hold has ended.
-    fn ended(&self, hold: &str) -> Option<Ending> {
-        let last = self.steps_of(hold).last().map(|step| &step.transfer.does);
-        match last {
-            _ if self.expired.iter().any(|id| id == hold) => Some(Ending::Expired),
-            Some(Does::Void { .. }) => Some(Ending::Voided),
-            Some(Does::Capture { keep, .. }) if !keep || self.left(hold) == 0 => {
-                Some(Ending::Captured)
+    /// Follows a transfer through its steps. Those that come after the end of a hold change nothing.
+    pub(crate) fn rest(&self, id: &str) -> Rest {
+        let end = |taken: &Taken| match taken.transfer.does {
+            Does::Hold { lasts_ns } | Does::Adjust { lasts_ns, .. } if lasts_ns > 0 => {
+                Some(taken.time_ns + lasts_ns)
             }
             _ => None,
+        };
+        let (first, expired_ns) = (self.find(id), self.expired.get(id));
+        let (mut amount, mut ends_ns) = (first.amount, end(first).unwrap_or(0));
+        let in_time =
+            |step: &&Taken| expired_ns.is_none_or(|expired_ns| step.time_ns < *expired_ns);
+        for step in self.steps_of(id).filter(in_time) {
+            let ending;
+            (amount, ending) = match step.transfer.does {
+                Does::Adjust { how, .. } => (
+                    adjusted(amount, how, step.amount).expect("it was accepted"),
+                    Some(Ending::Voided),
+                ),
+                Does::Capture { keep: true, .. } => {
+                    (amount.saturating_sub(step.amount), Some(Ending::Captured))
+                }
+                Does::Capture { .. } => (0, Some(Ending::Captured)),
+                Does::Void { .. } => (0, Some(Ending::Voided)),
+                _ => (amount - step.amount, None),
+            };
+            if amount == 0 && ending.is_some() {
+                return Rest {
+                    amount,
+                    ended: ending,
+                    ends_ns,
+                };
+            }
+            ends_ns = end(step).unwrap_or(ends_ns);
+        }
+        Rest {
+            amount: if expired_ns.is_some() { 0 } else { amount },
+            ended: expired_ns.map(|_| Ending::Expired),
+            ends_ns,
         }
     }
 
     fn open_holds(&self) -> impl Iterator<Item = &Taken> {
         let holds = self.accepted();
         let holds = holds.filter(|taken| matches!(taken.transfer.does, Does::Hold { .. }));
-        holds.filter(|hold| self.ended(&hold.transfer.id).is_none())
+        holds.filter(|hold| self.rest(&hold.transfer.id).ended.is_none())
     }
 
     /// Returns the sums that the open holds of an account reserve.
@@ -562,7 +626,7 @@ impl Model {
         let sum = |side: fn(&Transfer) -> &str| {
             let holds = self.open_holds().map(|hold| &hold.transfer);
             let holds = holds.filter(|hold| side(hold) == account);
-            holds.map(|hold| self.left(&hold.id)).sum()
+            holds.map(|hold| self.rest(&hold.id).amount).sum()
         };
         Balance {
             debits: sum(|transfer| &transfer.debit),
@@ -598,6 +662,11 @@ impl Model {
         Position { index, record }
     }
 
+    /// Counts a record that gets a second one for an index in the newer cluster versions.
+    fn indexed_record(&mut self) {
+        self.next.1 += if self.version >= 7 { 2 } else { 1 };
+    }
+
     fn transfers(&mut self, batch: &[Transfer]) -> Vec<TransferResult> {
         // Every chain ends at the first that is not linked; a rest without one is open.
         let mut results = Vec::new();
@@ -614,6 +683,15 @@ impl Model {
                 }));
             } else {
                 results.extend(self.group(group));
+            }
+        }
+        // After the batch, each refund of a refund gets a record that lists it with its payment.
+        let is_refund = |transfer: &Transfer| matches!(transfer.does, Does::Refund { .. });
+        for (transfer, result) in batch.iter().zip(&results) {
+            let of = transfer.does.of().filter(|_| is_refund(transfer));
+            let repays = of.is_some_and(|of| is_refund(&self.find(of).transfer));
+            if self.version >= 7 && repays && matches!(result, TransferResult::Created(_)) {
+                self.position();
             }
         }
         results
@@ -633,6 +711,9 @@ impl Model {
                     // On the model as it was before the chain.
                     if let (Some(number), true) = (number(&rejection), fresh) {
                         self.take(transfer, transfer.amount, Some(number));
+                        if let Refusal::ExceedsHold { remaining } = rejection {
+                            self.taken.last_mut().expect("it was taken").remaining = remaining;
+                        }
                         if is_transaction && !results.is_empty() {
                             let first = &group[0];
                             self.take(first, first.amount, Some(refusal::CHAIN_FAILED));
@@ -727,11 +808,11 @@ impl Model {
         if debit.1 != credit.1 {
             return Err(Refusal::LedgerMismatch);
         }
-        let mut amount = match transfer.does.of() {
+        let (mut amount, mut added) = match transfer.does.of() {
             Some(of) => self.usable(of, transfer)?,
-            None => transfer.amount,
+            None => (transfer.amount, Some(transfer.amount)),
         };
-        if !matches!(transfer.does, Does::Capture { .. } | Does::Void { .. }) {
+        if added != Some(0) {
             for (account, is_debit) in [(&transfer.debit, true), (&transfer.credit, false)] {
                 if self.is_closed(&Object::Account(account.clone())) {
                     return Err(Refusal::AccountClosed { is_debit });
@@ -745,19 +826,20 @@ impl Model {
                 return Err(too_much(true, balance, pending));
             }
             amount = amount.min(balance.credits - used);
+            added = Some(amount);
         }
         // No account can hold more than moved in its ledger.
         if transfer.does.moves() && u128::MAX - self.turnover(&debit.1) < amount {
             return Err(Refusal::AmountOverflow);
         }
-        if matches!(transfer.does, Does::Capture { .. } | Does::Void { .. }) {
-            // The limits have counted this money since it was held.
+        let added = added.ok_or(Refusal::AmountOverflow)?;
+        if added == 0 {
             return Ok(amount);
         }
         let other = self.balance(&transfer.credit);
         let awaited = self.pending(&transfer.credit);
-        let debits = (balance.debits + pending.debits).checked_add(amount);
-        let credits = (other.credits + awaited.credits).checked_add(amount);
+        let debits = (balance.debits + pending.debits).checked_add(added);
+        let credits = (other.credits + awaited.credits).checked_add(added);
         let (Some(debits), Some(credits)) = (debits, credits) else {
             return Err(Refusal::AmountOverflow);
         };
@@ -775,8 +857,9 @@ impl Model {
         Ok(amount)
     }
 
-    /// How much of the transfer `of` a step uses, or why it may not.
-    fn usable(&self, of: &str, step: &Transfer) -> Result<u128, Refusal> {
+    /// Returns the amount of a step of the transfer `of`, and how much of it the limits have not counted since a hold. The latter is
+    /// `None` if the hold would be too large.
+    fn usable(&self, of: &str, step: &Transfer) -> Result<(u128, Option<u128>), Refusal> {
         let earlier = self.find(of);
         let is_hold = matches!(earlier.transfer.does, Does::Hold { .. });
         let fits = match step.does {
@@ -786,14 +869,48 @@ impl Model {
         if earlier.refused.is_some() || !fits {
             return Err(Refusal::WrongKind);
         }
-        if let Some(how) = self.ended(of).filter(|_| is_hold) {
+        let Rest {
+            amount: remaining,
+            ended,
+            ..
+        } = self.rest(of);
+        let may_be_late = match step.does {
+            Does::Adjust {
+                how: Adjustment::Lower,
+                ..
+            }
+            | Does::Capture { excess: true, .. } => true,
+            Does::Adjust {
+                how: Adjustment::To,
+                ..
+            } => step.amount == 0,
+            _ => false,
+        };
+        if let (Some(how), false) = (ended, may_be_late) {
             return Err(Refusal::HoldEnded { how });
         }
-        let remaining = self.left(of);
-        match step.amount {
-            0 if remaining > 0 => Ok(remaining),
-            1.. if step.amount <= remaining => Ok(step.amount),
-            _ => Err(Refusal::ExceedsRemaining { remaining }),
+        let amount = if step.amount == 0 {
+            remaining
+        } else {
+            step.amount
+        };
+        match step.does {
+            Does::Adjust { how, .. } => {
+                let after = adjusted(remaining, how, step.amount);
+                Ok((
+                    step.amount,
+                    after.map(|after| after.saturating_sub(remaining)),
+                ))
+            }
+            Does::Capture { excess: true, .. } => {
+                Ok((amount, Some(amount.saturating_sub(remaining))))
+            }
+            Does::Capture { .. } if amount > remaining && self.version >= 8 => {
+                Err(Refusal::ExceedsHold { remaining })
+            }
+            _ if amount == 0 || amount > remaining => Err(Refusal::ExceedsRemaining { remaining }),
+            Does::Refund { .. } => Ok((amount, Some(amount))),
+            _ => Ok((amount, Some(0))),
         }
     }
 
@@ -803,6 +920,7 @@ impl Model {
         self.taken.push(Taken {
             transfer: transfer.clone(),
             refused,
+            remaining: 0,
             balances: [Balance::default(); 2],
             pending: [Balance::default(); 2],
             amount: if has_amount { amount } else { 0 },

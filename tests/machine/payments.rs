@@ -11,8 +11,8 @@ use quorate_machine::notes::{self, ByPosition, Label, Note};
 use quorate_machine::postings::{self, PostingTerms, Share, Tie, WHOLE_SHARE};
 use quorate_machine::store::parse_row;
 use quorate_machine::{
-    AccountRef, Change, ChangeOf, Command, Freeze, FreezeCommand, Limits, Memory, NewAccount,
-    NewLedger, NewTransfer, Position, Refusal, Reply, Step, Store, TransferResult,
+    AccountRef, Adjustment, Change, ChangeOf, Command, Freeze, FreezeCommand, Limits, Memory,
+    NewAccount, NewLedger, NewTransfer, Position, Refusal, Reply, Step, Store, TransferResult,
 };
 
 use crate::draw::{CASES, for_some};
@@ -20,8 +20,8 @@ use crate::history::assert_rebuilds;
 use crate::market::draw::{Dealer, Dice};
 use crate::market::model::Market;
 use crate::market::{
-    ACCOUNTS, Deal, Intent, Kind, LEDGER, Order, Part, Posting, Receipt, Role, Rules, Side, Source,
-    Subject, Sweep, Transaction, posting_id,
+    self, ACCOUNTS, Deal, Intent, Kind, LEDGER, Order, Part, Posting, Receipt, Role, Rules, Side,
+    Source, Subject, Sweep, Transaction, credit_limit, posting_id,
 };
 
 /// Number of deals in a history.
@@ -49,16 +49,21 @@ pub(crate) fn open(rules: Rules) -> Memory {
             credits_must_not_exceed_debits: limit == Some(Side::Credits),
             ..Limits::default()
         };
-        execute(
-            &mut store,
-            Command::CreateAccount(NewAccount {
-                id,
-                ledger: LEDGER,
-                code: 0,
-                limits,
-                metadata: "",
-            }),
-        );
+        let account = NewAccount {
+            id,
+            ledger: LEDGER,
+            code: 0,
+            limits,
+            metadata: "",
+        };
+        let command = match credit_limit(id) {
+            Some(limit) => Command::CreateAccountWithCredit {
+                account,
+                credit_limit: limit.unsigned_abs().into(),
+            },
+            None => Command::CreateAccount(account),
+        };
+        execute(&mut store, command);
     }
     store
 }
@@ -151,6 +156,8 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
             Source::Available => notes::Source::Available,
             Source::Owed => notes::Source::Owed,
             Source::Both => notes::Source::AvailableAndOwed,
+            Source::Spendable => notes::Source::Spendable,
+            Source::SpendableAndOwed => notes::Source::SpendableAndOwed,
         },
     };
     let intent = order.statement.map(|said| match said {
@@ -175,10 +182,25 @@ fn expand(store: &mut Memory, model: &Market, order: &Order) -> Vec<postings::Po
                     Step::Capture {
                         of: of(),
                         keep: order.amount.is_some(),
-                        excess: false,
+                        excess: order.excess,
                     },
                     [payer, payee],
                 ),
+                Kind::Adjust => {
+                    let how = match order.adjustment {
+                        market::Adjustment::Raise => Adjustment::Raise,
+                        market::Adjustment::Lower => Adjustment::Lower,
+                        market::Adjustment::To => Adjustment::To,
+                    };
+                    (
+                        Step::Adjust {
+                            of: of(),
+                            how,
+                            lasts_ns: 0,
+                        },
+                        [payer, payee],
+                    )
+                }
                 Kind::Void => (Step::Void { of: of() }, [payer, payee]),
                 Kind::Refund => (Step::Refund { of: of() }, [payee, payer]),
             };
@@ -418,6 +440,9 @@ fn play(seed: u64, rules: Rules) -> Result<BTreeSet<String>, TestCaseError> {
             .unwrap_or(&[0; 2])
             .map(|sum| u128::from(sum.unsigned_abs()));
         prop_assert_eq!([balance.debits, balance.credits], due, "{}", id);
+        let pending = store.pending(number).expect("memory does not fail");
+        let due = model.pending(id).map(|sum| u128::from(sum.unsigned_abs()));
+        prop_assert_eq!([pending.debits, pending.credits], due, "pending of {}", id);
     }
     assert_rebuilds(&store);
     Ok(refusals)
@@ -584,6 +609,118 @@ fn parts_pass_through_a_closed_payee_after_version_5() {
         last_amounts(Rules::Version5, &deals),
         Err("account_closed".to_owned())
     );
+}
+
+/// Returns a step for the hold `h`.
+fn of_hold(kind: Kind, amount: i64) -> Order {
+    let subject = Subject::Earlier("h".to_owned(), Some("bell".to_owned()));
+    Order::plain(kind, subject, Some(amount))
+}
+
+#[test]
+fn a_freeze_uses_up_the_id_of_a_hold_or_its_step_from_version_8_on() {
+    let with_fee = Order {
+        parts: parts(&[10]),
+        ..of_hold(Kind::Capture, 10)
+    };
+    for (rules, frozen, order, is_remembered) in [
+        (Rules::Newest, "ann:eur", to_ann(Kind::Hold, 10), true),
+        (Rules::Newest, "ann:eur", of_hold(Kind::Adjust, 10), true),
+        (Rules::Newest, "ann:eur", of_hold(Kind::Capture, 10), true),
+        (Rules::Newest, "ann:eur", to_ann(Kind::Transfer, 10), false),
+        (Rules::Newest, "fees:eur", with_fee, false),
+        (Rules::Version7, "ann:eur", to_ann(Kind::Hold, 10), false),
+        (
+            Rules::Version7,
+            "ann:eur",
+            of_hold(Kind::Capture, 10),
+            false,
+        ),
+    ] {
+        let deals = [
+            single("h", to_ann(Kind::Hold, 100)),
+            Deal::Freeze(frozen.to_owned(), vec![Side::Credits]),
+            single("t", order.clone()),
+            Deal::Freeze(frozen.to_owned(), Vec::new()),
+            single("t", order),
+        ];
+        let refused = Err("account_frozen".to_owned());
+        assert_eq!(last_amounts(rules, &deals[..3]), refused);
+        assert_eq!(
+            last_amounts(rules, &deals) == refused,
+            is_remembered,
+            "{rules:?}, {:?}",
+            deals[2]
+        );
+    }
+}
+
+#[test]
+fn only_a_spendable_amount_uses_the_credit_limit() {
+    for (source, due) in [(Source::Available, 20), (Source::Spendable, 60)] {
+        let accounts = ["ann:eur", "bank:eur"].map(str::to_owned);
+        let hold = Order {
+            sweep: Some(Sweep::Required),
+            source,
+            ..Order::plain(
+                Kind::Hold,
+                Subject::New("bell".to_owned(), accounts),
+                Some(600),
+            )
+        };
+        let deals = [single("t", to_ann(Kind::Transfer, 20)), single("h", hold)];
+        assert_eq!(last_amounts(Rules::Newest, &deals), Ok(vec![due]));
+    }
+}
+
+#[test]
+fn adjustments_excess_and_spendable_amounts_need_cluster_version_8() {
+    let of = Position {
+        index: 1,
+        record: 0,
+    };
+    let (how, lasts_ns, keep) = (Adjustment::Raise, 0, false);
+    for (step, source, due) in [
+        (
+            Step::Capture {
+                of,
+                keep,
+                excess: false,
+            },
+            notes::Source::Available,
+            5,
+        ),
+        (
+            Step::Capture {
+                of,
+                keep,
+                excess: true,
+            },
+            notes::Source::Available,
+            8,
+        ),
+        (
+            Step::Adjust { of, how, lasts_ns },
+            notes::Source::Available,
+            8,
+        ),
+        (Step::Sweep, notes::Source::Spendable, 8),
+        (Step::Sweep, notes::Source::SpendableAndOwed, 8),
+    ] {
+        let mut posting = requested(["bank:eur", "ann:eur"], 1, 0, step, PostingTerms::default());
+        posting.terms.label.source = source;
+        let plain = Command::Transfers(vec![posting.transfer]);
+        assert_eq!(
+            plain.cluster_version() == 8,
+            due == 8 && !step.is_sweep(),
+            "{step:?}"
+        );
+        assert_eq!(
+            Command::Postings(vec![posting]).cluster_version(),
+            due,
+            "{step:?}"
+        );
+    }
 }
 
 #[test]

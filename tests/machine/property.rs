@@ -10,17 +10,18 @@ use quorate_machine::store::{
     CLOSED, HAS_CREDIT_LIMIT, HAS_METADATA, HELD, mark_key, parse_amount,
 };
 use quorate_machine::{
-    AccountRef, Change, ChangeOf, Command, Expect, KeyRecord, KeyedCommand, KvDelete, KvMeta,
-    KvPut, Memory, NewAccount, NewLedger, NewTransfer, Position, Record, Refusal, Reply, Step,
-    Store, TransferResult, account_pair_key, changed_pair_key, entry, metadata_key, parse_metadata,
-    parse_pending,
+    AccountRef, Change, ChangeOf, Command, Ending, Expect, KeyRecord, KeyedCommand, KvDelete,
+    KvMeta, KvPut, Memory, NewAccount, NewLedger, NewTransfer, Position, Record, Refusal, Reply,
+    Step, Store, TransferResult, account_pair_key, changed_pair_key, entry, metadata_key,
+    parse_metadata, parse_pending, refusal,
 };
 
 use crate::draw::{
     CASES, History, IDEMPOTENCY_KEYS, IS_SHORT_RUN, KEYS, credit_history, for_all, history,
+    hold_history,
 };
 use crate::history::assert_rebuilds;
-use crate::model::{Ask, Does, Model, Object, Pairs, Taken};
+use crate::model::{Ask, Does, Model, Object, Pairs, Rest, Taken, Transfer};
 
 /// The account as a leader would name it that knows `store`, the state before the entry.
 fn name_account<'a>(store: &mut Memory, id: &'a str, by_number: bool) -> AccountRef<'a> {
@@ -138,10 +139,19 @@ fn step(store: &mut Memory, does: &Does) -> Step {
         Does::Hold { lasts_ns } => Step::Hold {
             lasts_ns: *lasts_ns,
         },
-        Does::Capture { of, keep } => Step::Capture {
+        Does::Capture { of, keep, excess } => Step::Capture {
             of: at(of),
             keep: *keep,
-            excess: false,
+            excess: *excess,
+        },
+        &Does::Adjust {
+            ref of,
+            how,
+            lasts_ns,
+        } => Step::Adjust {
+            of: at(of),
+            how,
+            lasts_ns,
         },
         Does::Void { of } => Step::Void { of: at(of) },
         Does::Refund { of } => Step::Refund { of: at(of) },
@@ -356,6 +366,15 @@ fn check_records(store: &mut Memory, model: &Model) -> Result<(), TestCaseError>
             (asked.linked, asked.metadata.as_str())
         );
         prop_assert_eq!(record.refusal, taken.refused.unwrap_or(0));
+        if let (Does::Hold { .. }, None) = (&asked.does, taken.refused) {
+            let hold = store.referred(taken.at).expect("it was found");
+            let rest = Rest {
+                amount: hold.left.amount,
+                ended: hold.left.ended,
+                ends_ns: hold.ends_ns,
+            };
+            prop_assert_eq!(rest, model.rest(&asked.id), "hold {}", asked.id);
+        }
         prop_assert_eq!([record.debit_after, record.credit_after], taken.balances);
         for (number, id, asked) in [
             (record.debit, record.debit_id, &asked.debit),
@@ -398,8 +417,27 @@ impl Seen {
         }
     }
 
-    /// Counts the uses of sweeps and credit limits in a finished history.
+    /// Counts the uses of sweeps, credit limits, adjustments and excess in a finished history.
     fn add_history(&self, model: &Model) {
+        for taken in &model.taken {
+            self.count(match (&taken.transfer.does, taken.refused) {
+                (_, Some(refusal::EXCEEDS_HOLD)) => "remembered a capture above its hold",
+                (Does::Adjust { .. }, Some(_)) => "refused a raise",
+                (Does::Adjust { lasts_ns: 0, .. }, None) => "adjusted",
+                (Does::Adjust { .. }, None) => "adjusted with an end",
+                (Does::Capture { excess: true, .. }, Some(_)) => "refused an excess",
+                (
+                    Does::Capture {
+                        excess: true, of, ..
+                    },
+                    None,
+                ) => match model.rest(of).ended {
+                    Some(Ending::Expired | Ending::Voided) => "excess of a released hold",
+                    Some(Ending::Captured) | None => "excess",
+                },
+                _ => continue,
+            });
+        }
         for taken in model.taken.iter().filter(|taken| taken.refused.is_none()) {
             let ([balance, _], asked) = (taken.balances, &taken.transfer);
             if asked.is_sweep && taken.amount == asked.amount {
@@ -463,13 +501,36 @@ fn check_retries(
     Ok(())
 }
 
+/// Returns whether `batch` can have a refusal that is not remembered, and that an adjustment takes away. One step of a chain may end
+/// the hold of another one. A void may exceed its hold, although no node gives it an amount.
+fn may_pass_after_adjustment(batch: &[Transfer]) -> bool {
+    let shares_hold = |chain: &[Transfer]| {
+        let earlier = Vec::from_iter(chain.iter().filter_map(|member| member.does.of()));
+        BTreeSet::from_iter(&earlier).len() < earlier.len()
+    };
+    batch
+        .split_inclusive(|member| !member.linked)
+        .any(shares_hold)
+        || batch
+            .iter()
+            .any(|void| matches!(void.does, Does::Void { .. }) && void.amount > 0)
+}
+
 /// Compares the machine with the model. The outcomes with these `names` must occur often enough.
 fn compare(histories: &impl Strategy<Value = History>, names: &[&str]) {
     let seen = Seen::default();
     for_all(histories, |history| {
         let (mut store, mut twin, mut model) = (Memory::new(), Memory::new(), Model::default());
         let mut sent = Vec::new();
-        for ((asks, stamp_ns), index) in history.asks().iter().zip(history.stamps()).zip(1..) {
+        if let Some(version) = history.version {
+            for store in [&mut store, &mut twin] {
+                store.apply(1, &entry::switch(version)).expect("it applies");
+            }
+            model.entry(1, 0, &[]);
+            model.version = version;
+        }
+        for (asks, stamp_ns) in history.asks().iter().zip(history.stamps()) {
+            let index = store.applied() + 1;
             let known = asks.iter().filter_map(|(ask, numbers)| {
                 let ask = resolved(&model, ask)?;
                 Some((ask, numbers.clone()))
@@ -499,7 +560,7 @@ fn compare(histories: &impl Strategy<Value = History>, names: &[&str]) {
         seen.add_history(&model);
         let batches: Vec<_> = sent
             .into_iter()
-            .filter(|(ask, _)| matches!(ask, Ask::Transfers(_)))
+            .filter(|(ask, _)| matches!(ask, Ask::Transfers(batch) if model.version < 8 || !may_pass_after_adjustment(batch)))
             .collect();
         check_retries(&mut store, &mut model, &batches)
     });
@@ -567,6 +628,34 @@ fn credit_limits_and_sweeps_give_what_the_model_gives() {
         "wrong_kind",
     ];
     compare(&credit_history(), &names);
+}
+
+#[test]
+fn adjustments_and_captures_with_excess_give_what_the_model_gives() {
+    let names = [
+        "adjusted",
+        "adjusted with an end",
+        "refused a raise",
+        "excess",
+        "excess of a released hold",
+        "refused an excess",
+        "remembered a capture above its hold",
+        "account_closed",
+        "amount_overflow",
+        "chain_failed",
+        "exceeds_credits",
+        "exceeds_debits",
+        "exists",
+        "exists_with_different_fields",
+        "hold_ended",
+        "wrong_kind",
+    ];
+    compare(&hold_history(8), &names);
+}
+
+#[test]
+fn holds_at_cluster_version_7_keep_their_rules() {
+    compare(&hold_history(7), &["exceeds_remaining", "hold_ended"]);
 }
 
 /// A reply without positions, which depend on how commands were gathered into entries.

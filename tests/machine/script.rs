@@ -5,16 +5,19 @@
 //!
 //! ```text
 //! ledger ID ASSET SCALE
-//! account ID LEDGER [code=N] [limits=debits|credits|both]
+//! account ID LEDGER [code=N] [limits=debits|credits|both] [credit=N]
 //! transfer ID DEBIT CREDIT AMOUNT [code=N] [metadata=TEXT] [linked]      an account #3 is given by number
 //! posting ID DEBIT CREDIT AMOUNT [hold|capture=AT|void=AT|refund=AT] [keep] [sibling|fee] [percent=N] [linked]
 //!                                                                        AT is a position such as 4.0; the amount 0 is all that is left
+//! posting ID DEBIT CREDIT AMOUNT raise=AT|lower=AT|to=AT                 an adjustment
+//! posting .. [lasts=NANOSECONDS] [excess] [force] [spendable]            further terms; with `spendable`, the amount is a maximum
+//! freeze ACCOUNT [off]                                                   both sides
 //! version N                                                              alone in its block: raises the cluster version
 //! batch                                                                  divides two batches
 //! put KEY VALUE [if=absent|present|INDEX.COMMAND]      delete KEY [if=..]
 //! key KEY                                                                the next command is under this idempotency key
 //! stamp NANOSECONDS                                                      the leader's clock; 0 unless given, `25h` are hours
-//! show records|time|digest|value KEY                                     what to print besides
+//! show records|time|digest|value KEY|hold AT                             what to print besides
 //! ```
 //!
 //! Out come a line per reply (per transfer of a batch) and per account whose balance changed. `UPDATE_GOLDEN=1` rewrites the
@@ -25,14 +28,15 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use quorate_machine::idempotency::fingerprint;
-use quorate_machine::notes::{Label, Role};
+use quorate_machine::notes::{Label, Role, Source};
 use quorate_machine::postings::{Posting, PostingTerms, Share, Tie, WHOLE_SHARE};
 use quorate_machine::reply::{Existence, fields};
 use quorate_machine::{
-    AccountRecord, AccountRef, Balance, ChangeOf, Command, Expect, ForgottenRecord, KeyRecord,
-    KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord, LedgerRecord, Limits, METADATA_LEN_MAX,
-    Memory, ModIndex, NewAccount, NewLedger, NewTransfer, Position, Record, Refusal, Reply,
-    ReplyRecord, Step, Store, TransferRecord, TransferResult, entry,
+    AccountRecord, AccountRef, Adjustment, Balance, ChangeOf, Command, Expect, ForgottenRecord,
+    Freeze, FreezeCommand, KeyRecord, KeyedCommand, KvDelete, KvMeta, KvPut, KvPutRecord,
+    LedgerRecord, Limits, METADATA_LEN_MAX, Memory, ModIndex, NewAccount, NewLedger, NewTransfer,
+    Position, Record, Refusal, Reply, ReplyRecord, Step, Store, TransferRecord, TransferResult,
+    entry,
 };
 
 use crate::history::assert_rebuilds;
@@ -248,21 +252,46 @@ fn parse_command<'a>(verb: &str, words: &[&'a str]) -> Command<'a> {
             asset: words[1],
             scale: number(words[2]),
         }),
-        "account" => Command::CreateAccount(NewAccount {
-            id: words[0],
-            ledger: words[1],
-            code: option(words, "code").map_or(0, number),
-            limits: match option(words, "limits") {
-                None => Limits::default(),
-                Some(which) => Limits {
-                    debits_must_not_exceed_credits: matches!(which, "debits" | "both"),
-                    credits_must_not_exceed_debits: matches!(which, "credits" | "both"),
-                    ..Limits::default()
-                },
-            },
-            metadata: "",
+        "freeze" => Command::Freeze(FreezeCommand {
+            account: words[0].to_owned(),
+            freeze: (!words.contains(&"off")).then_some(Freeze::Both),
         }),
+        "account" => with_credit(
+            option(words, "credit").map(number),
+            NewAccount {
+                id: words[0],
+                ledger: words[1],
+                code: option(words, "code").map_or(0, number),
+                limits: match option(words, "limits") {
+                    None => Limits::default(),
+                    Some(which) => Limits {
+                        debits_must_not_exceed_credits: matches!(which, "debits" | "both"),
+                        credits_must_not_exceed_debits: matches!(which, "credits" | "both"),
+                        ..Limits::default()
+                    },
+                },
+                metadata: "",
+            },
+        ),
         _ => panic!("unknown command {verb:?}"),
+    }
+}
+
+fn with_credit(credit_limit: Option<u128>, account: NewAccount<'_>) -> Command<'_> {
+    match credit_limit {
+        Some(credit_limit) => Command::CreateAccountWithCredit {
+            account,
+            credit_limit,
+        },
+        None => Command::CreateAccount(account),
+    }
+}
+
+fn position(text: &str) -> Position {
+    let (index, record) = text.split_once('.').expect("INDEX.RECORD");
+    Position {
+        index: number(index),
+        record: number(record),
     }
 }
 
@@ -302,24 +331,20 @@ fn parse_transfer<'a>(words: &[&'a str]) -> NewTransfer<'a> {
 
 fn parse_posting<'a>(words: &[&'a str]) -> Posting<'a> {
     let has = |flag: &str| words[4..].contains(&flag);
-    let earlier = |name: &str| {
-        let (index, record) = option(words, name)?.split_once('.').expect("INDEX.RECORD");
-        Some(Position {
-            index: number(index),
-            record: number(record),
-        })
-    };
-    let keep = has("keep");
+    let earlier = |name: &str| option(words, name).map(position);
+    let (keep, excess) = (has("keep"), has("excess"));
+    let lasts_ns = option(words, "lasts").map_or(0, time);
+    let adjust = |name, how| earlier(name).map(|of| Step::Adjust { of, how, lasts_ns });
     let steps = [
-        has("hold").then_some(Step::Hold { lasts_ns: 0 }),
-        earlier("capture").map(|of| Step::Capture {
-            of,
-            keep,
-            excess: false,
-        }),
+        has("hold").then_some(Step::Hold { lasts_ns }),
+        adjust("raise", Adjustment::Raise),
+        adjust("lower", Adjustment::Lower),
+        adjust("to", Adjustment::To),
+        earlier("capture").map(|of| Step::Capture { of, keep, excess }),
         earlier("void").map(|of| Step::Void { of }),
         earlier("refund").map(|of| Step::Refund { of }),
     ];
+    let step = steps.into_iter().flatten().next().unwrap_or(Step::Transfer);
     let tie = if has("fee") {
         Tie::Part
     } else if has("sibling") {
@@ -329,12 +354,22 @@ fn parse_posting<'a>(words: &[&'a str]) -> Posting<'a> {
     };
     Posting {
         transfer: NewTransfer {
-            step: steps.into_iter().flatten().next().unwrap_or(Step::Transfer),
+            step: if has("spendable") {
+                step.sweeping()
+            } else {
+                step
+            },
             ..parse_transfer(words)
         },
         terms: PostingTerms {
             label: Label {
                 role: has("fee").then_some(Role::Fee),
+                is_forced: has("force"),
+                source: if has("spendable") {
+                    Source::Spendable
+                } else {
+                    Source::Available
+                },
                 ..Label::default()
             },
             tie,
@@ -457,6 +492,8 @@ fn show_rejection(rejection: &Refusal) -> String {
         }
         Refusal::LedgerLeftOut { how } => format!("{code} (its ledger is {})", how.name()),
         Refusal::OnlyPartsLeft { .. } => format!("{code} (only parts are left)"),
+        Refusal::HoldEnded { how } => format!("{code} ({})", how.name()),
+        Refusal::ExceedsHold { remaining } => format!("{code} (the hold has {remaining})"),
         Refusal::FixedPartRepeated => format!("{code} (fixed part repeated)"),
         _ => code.to_owned(),
     }
@@ -476,6 +513,15 @@ fn show(out: &mut String, store: &mut Memory, index: u64, words: &[&str]) {
             }
             None => line(out, format_args!("{key} does not exist")),
         },
+        ["hold", at] => {
+            let hold = store.referred(position(at)).expect("it exists");
+            let status = hold.left.ended.map_or("held", |how| how.name());
+            let (amount, ends_ns) = (hold.left.amount, hold.ends_ns);
+            line(
+                out,
+                format_args!("hold {at}: {status}, {amount} left, ends at {ends_ns}"),
+            );
+        }
         ["records"] => {
             for (at, bytes) in store.journal().filter(|(at, _)| at.index == index) {
                 let record =

@@ -151,7 +151,10 @@ fn lasting<S: Store>(store: &mut S, step: Step, refusal: Refusal) -> Result<Refu
         step.recorded(),
         Step::Hold { .. } | Step::Adjust { .. } | Step::Capture { .. }
     );
-    if !is_about_hold || cluster_version::of(store)? < since::FINAL_HOLD_REFUSALS {
+    if !is_about_hold
+        || cluster_version::of(store)? < since::FINAL_HOLD_REFUSALS
+        || !refusals_of_holds_last()
+    {
         return Ok(refusal);
     }
     Ok(if let Refusal::ExceedsRemaining { remaining } = refusal {
@@ -289,7 +292,7 @@ impl<S: Store> Planner<'_, S> {
         let Some(excess @ 1..) = amount.checked_sub(held) else {
             return self.capture(of, amount, keep);
         };
-        let debt_max = self.transfer(excess)?.debt_max;
+        let debt_max = limits_of_excess(self.transfer(excess)?.debt_max);
         let covered = if held == 0 {
             self.without_hold()?
         } else {
@@ -448,6 +451,18 @@ fn closing_stops_debits() -> bool {
 
 fn freezes_stop_captures() -> bool {
     !mutants::on(Mutant::FrozenHoldCaptured)
+}
+
+fn refusals_of_holds_last() -> bool {
+    !mutants::on(Mutant::HoldRefusalForgotten)
+}
+
+/// The excess of a capture may cause only the debts that a transfer may.
+fn limits_of_excess(debt_max: [u128; 2]) -> [u128; 2] {
+    if mutants::on(Mutant::ExcessUnlimited) {
+        return [u128::MAX; 2];
+    }
+    debt_max
 }
 
 fn voids_release() -> bool {

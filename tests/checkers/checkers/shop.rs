@@ -133,11 +133,11 @@ fn highest_credit_limits(operations: &[Operation]) -> BTreeMap<&str, u128> {
     highest
 }
 
-/// Sweeps that have left their debit account below zero.
+/// Sweeps that have left their debit account below zero, although they may not use its credit limit.
 fn overswept(by: &Operation) -> impl Iterator<Item = Fact> {
     parts(by).filter_map(move |(item, fate)| {
         let after = fate
-            .filter(|fate| item.sweep && fate.is_done())?
+            .filter(|fate| item.sweep && !item.spendable && fate.is_done())?
             .sums
             .first()?;
         let what = || format!("{}: {} took more than was there", by.told(), item.id);
@@ -176,6 +176,15 @@ fn overspent(read: &Operation, credit: &BTreeMap<&str, u128>) -> Vec<Fact> {
     fact.collect()
 }
 
+/// The requested adjustments of a hold, whatever their outcome.
+fn adjustments<'a>(
+    hold: &str,
+    asked: &BTreeMap<&str, Asked<'a>>,
+) -> impl Iterator<Item = &'a Item> {
+    let items = asked.values().map(|asked| asked.item);
+    items.filter(move |item| item.kind == Some(Kind::Adjust) && item.of.as_deref() == Some(hold))
+}
+
 /// Holds that an answer calls expired before their time.
 fn ended_early(read: &Operation, asked: &BTreeMap<&str, Asked<'_>>) -> Vec<Fact> {
     let mut ended: Vec<&str> = Vec::new();
@@ -195,7 +204,11 @@ fn ended_early(read: &Operation, asked: &BTreeMap<&str, Asked<'_>>) -> Vec<Fact>
     let early = ended.into_iter().filter_map(|id| {
         let hold = asked.get(id)?;
         let lasted = read.ended?.time.checked_sub(hold.by.invoked.time)?;
-        let due = hold.item.lasts_ns().unwrap_or(u64::MAX);
+        // An adjustment comes after its hold, so the hold lasts at least as long as that says.
+        let lasts = adjustments(id, asked)
+            .chain([hold.item])
+            .filter_map(Item::lasts_ns);
+        let due = lasts.min().unwrap_or(u64::MAX);
         let is_early = lasted.saturating_add(CLOCKS_DIFFER_NS) < due;
         let what = || {
             format!(
@@ -241,10 +254,14 @@ impl Listed<'_> {
         lost.map(fact).collect()
     }
 
-    /// The sums of all steps of a kind that name the same transfer.
+    /// The sums of all steps of a kind that name the same transfer. Captures with excess have no bound, and are left out.
     fn sums(&self, kind: Kind) -> BTreeMap<&str, u128> {
         let mut sums = BTreeMap::new();
-        for row in self.rows.values().filter(|row| row.item.kind == Some(kind)) {
+        for row in self
+            .rows
+            .values()
+            .filter(|row| row.item.kind == Some(kind) && !row.item.excess)
+        {
             let of = row.item.of.as_deref().unwrap_or_default();
             *sums.entry(of).or_default() += row.item.amount;
         }
@@ -259,7 +276,14 @@ impl Listed<'_> {
             .filter_map(|(id, sum)| {
                 // The request for a sweep without a maximum has no amount.
                 let hold = self.asked.get(id).filter(|hold| hold.item.amount > 0)?;
-                Some((id, sum, hold.item.amount))
+                // Only the log shows what each adjustment has added. It is no more than its amount.
+                let raises = adjustments(id, self.asked)
+                    .filter(|item| item.change.is_none_or(|change| change.0 > 0));
+                Some((
+                    id,
+                    sum,
+                    hold.item.amount + raises.map(|item| item.amount).sum::<u128>(),
+                ))
             });
         let payments = self.sums(Kind::Refund).into_iter().filter_map(|(id, sum)| {
             let paid = self.rows.get(id)?;

@@ -9,7 +9,7 @@
 //! | `open-ledger`, `open-account` | `{"under", "ledger" or "account": {...}}` | a list of one fate |
 //! | `set-credit` | `{"under", "credit": {"id", "credit_limit"}}` | a list of one fate |
 //! | `post`, `batch`, `chain` | `{"under", "transfers": [...]}`: one, several, several of which some are linked | a fate each |
-//! | `hold`, `capture`, `void`, `refund` | the same with one transfer of that kind | a fate |
+//! | `hold`, `adjust`, `capture`, `void`, `refund` | the same with one transfer of that kind | a fate |
 //! | `transaction` | the same with its postings, whose ids are `q1`, `q1/2`, `q1/3` | a fate each |
 //! | `show-ledger`, `show-account`, `show-transfer`, `show-key`, `trial` | `{"show-ledger": id}` and so on | [`Seen`], `"absent"` if there is none |
 //! | `show-past` | `{"show-past": {"account", "index"}}` | the account as it was after that log index |
@@ -35,6 +35,8 @@ pub enum Kind {
     Void,
     /// Moves money back.
     Refund,
+    /// Changes what a hold reserves, or its end.
+    Adjust,
 }
 
 impl Kind {
@@ -45,6 +47,7 @@ impl Kind {
             Kind::Capture => "capture",
             Kind::Void => "void",
             Kind::Refund => "refund",
+            Kind::Adjust => "adjust",
         }
     }
 
@@ -64,24 +67,34 @@ pub struct Item {
     pub from: String,
     /// The account that is credited.
     pub to: String,
-    /// Amount in the smallest unit. With `of`, 0 stands for all that is left.
+    /// Amount in the smallest unit. In a capture, a void or a refund, 0 stands for all that is left. An adjustment has the size of its
+    /// `change`, or else the new remainder.
     #[serde(with = "digits")]
     pub amount: u128,
+    /// What an adjustment adds to its hold.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Change>,
+    /// A capture may take more than its hold has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excess: bool,
     /// The transfer takes all that is available. `amount` is then its maximum, or 0 without one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sweep: bool,
+    /// A sweep also takes what the credit limit allows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spendable: bool,
     /// A category that the client chooses.
     pub code: u32,
     /// Effect of the transfer. Absent for a plain transfer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<Kind>,
-    /// The earlier transfer that it captures, voids or refunds.
+    /// The earlier transfer that it adjusts, captures, voids or refunds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub of: Option<String>,
     /// A capture keeps holding the rest.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
-    /// The duration of a hold, such as `1500ms`.
+    /// The time from this hold or adjustment to the end of the hold, such as `1500ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in: Option<String>,
     /// The transfer succeeds or fails together with the next one.
@@ -103,6 +116,7 @@ impl Item {
         Item {
             keep: false,
             sweep: false,
+            spendable: false,
             expires_in: None,
             ..self.clone()
         }
@@ -114,6 +128,10 @@ impl Item {
         millis.parse::<u64>().ok()?.checked_mul(1_000_000)
     }
 }
+
+/// A signed difference. In the file: a text such as `-30`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change(#[serde(with = "digits")] pub i128);
 
 /// A requested ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -226,6 +244,9 @@ impl Write {
                     let kind = item.kind.map_or("", Kind::name);
                     let of = item.of.as_deref().unwrap_or_default();
                     let sweep = if item.sweep { "all up to " } else { "" };
+                    let amount = item
+                        .change
+                        .map_or(amount.to_string(), |change| format!("{:+}", change.0));
                     format!("{id} {kind} {of} of {sweep}{amount} from {from} to {to}{link}")
                 });
                 format!("{}: {}", self.name(), told.collect::<Vec<_>>().join("; "))
@@ -242,7 +263,7 @@ pub fn is_transaction(items: &[Item]) -> bool {
 /// Names of the writes.
 pub const WRITES: [&str; 5] = ["open-ledger", "open-account", "post", "batch", "chain"];
 /// Names of the writes that need holds, refunds and transactions.
-pub const STEPS: [&str; 5] = ["hold", "capture", "void", "refund", "transaction"];
+pub const STEPS: [&str; 6] = ["hold", "adjust", "capture", "void", "refund", "transaction"];
 /// Name of the write that changes a credit limit.
 pub const SET_CREDIT: &str = "set-credit";
 
@@ -392,7 +413,7 @@ pub struct Fate {
     /// [`CREATED`], [`EXISTS`], [`CHANGED`], or the code of the refusal.
     pub result: String,
     /// The fields in which the existing object differs, if the response names them. For a refused
-    /// capture, void or refund: how the hold ended, or the remaining amount.
+    /// step: how the hold ended, or the remaining amount.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
     /// The sums after the write, if the response gives them: of the new account or ledger, of both
@@ -527,7 +548,8 @@ pub struct AccountRow {
 pub struct TransferRow {
     /// As it was asked for, without `keep` and `expires_in`, and with the amount that was left if none was named.
     pub item: Item,
-    /// Status of a hold or a void, and the amount that a hold still reserves.
+    /// Status of a hold, a void or an adjustment. Then the amount that a hold still reserves, or what the hold of an adjustment has
+    /// reserved before and after it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
     /// Why it was refused, if it was.
@@ -600,13 +622,21 @@ pub fn value(plain: &impl Serialize) -> Value {
 
 /// Numbers of 128 bits as texts of digits.
 mod digits {
+    use std::fmt::Display;
+    use std::str::FromStr;
+
     use super::*;
 
-    pub(super) fn serialize<S: Serializer>(number: &u128, out: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<S: Serializer>(
+        number: &impl Display,
+        out: S,
+    ) -> Result<S::Ok, S::Error> {
         out.collect_str(number)
     }
 
-    pub(super) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<u128, D::Error> {
+    pub(super) fn deserialize<'a, D: Deserializer<'a>, N: FromStr<Err: Display>>(
+        from: D,
+    ) -> Result<N, D::Error> {
         let text = String::deserialize(from)?;
         text.parse().map_err(serde::de::Error::custom)
     }

@@ -267,10 +267,12 @@ fn part(line: &Line) -> anyhow::Result<Value> {
     if line.is_transfer() && line.f != "transfer" {
         fields.insert("kind".to_owned(), json!(line.f));
     }
-    if line.value["amount"] == "available" {
+    let is_spendable = line.value["amount"] == "spendable";
+    if is_spendable || line.value["amount"] == "available" {
         let maximum = fields.remove("max_amount").unwrap_or_else(|| json!("0"));
         fields.insert("amount".to_owned(), maximum);
         fields.insert("sweep".to_owned(), json!(true));
+        fields.insert("spendable".to_owned(), json!(is_spendable));
     }
     Ok(fields.into())
 }
@@ -316,7 +318,10 @@ fn deal_entry(op: String, lines: &[&Line]) -> anyhow::Result<Entry> {
                 String::deserialize(&value["from"])?,
                 String::deserialize(&value["to"])?,
             ],
-            amount: if value["amount"] == "available" || value["amount"] == "owed" {
+            amount: if matches!(
+                value["amount"].as_str(),
+                Some("available" | "spendable" | "owed")
+            ) {
                 UNKNOWN_AMOUNT
             } else {
                 number(&value["amount"])?

@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use super::{
-    ACCOUNTS, Deal, Intent, Kind, Order, Part, Posting, Role, Rules, Side, Source, Subject, Sweep,
-    Transaction,
+    ACCOUNTS, Adjustment, Deal, Intent, Kind, Order, Part, Posting, Role, Rules, Side, Source,
+    Subject, Sweep, Transaction,
 };
 
 /// Returns a random number below its argument.
@@ -51,7 +51,7 @@ impl Dealer {
     /// Lets later deals refer to the accepted `postings` of a transaction.
     pub fn learn(&mut self, postings: &[Posting]) {
         let known = match postings.first().map(|first| first.kind) {
-            None | Some(Kind::Void) => return,
+            None | Some(Kind::Void | Kind::Adjust) => return,
             Some(Kind::Refund) => &mut self.refunds,
             Some(_) => &mut self.recent,
         };
@@ -63,7 +63,9 @@ impl Dealer {
     pub fn draw(&mut self, id: &str, dice: &mut Dice<'_>) -> Deal {
         let drawn_date = date((self.day + dice(16)).saturating_sub(2));
         let earlier = (!self.recent.is_empty()).then(|| pick(&self.recent, dice));
-        let orders = match (dice(140), earlier) {
+        let is_newest = self.rules == Rules::Newest;
+        let holds = self.recent.iter().find(|known| known[0].kind == Kind::Hold);
+        let orders = match (dice(if is_newest { 165 } else { 140 }), earlier) {
             (0..3, _) if self.day < DAY_MAX => {
                 self.day += 1 + dice(3);
                 return Deal::Close(date(self.day));
@@ -114,6 +116,11 @@ impl Dealer {
                 let forced = self.refunds.iter().find(|known| known[0].forced);
                 return Deal::Lose(forced.unwrap_or(&self.refunds[0])[0].id.clone());
             }
+            (140.., _) => match holds {
+                Some(holds) if dice(3) == 0 => vec![excess(pick(holds, dice), holds, dice)],
+                Some(holds) => vec![adjustment(pick(holds, dice), holds, dice)],
+                None => cart(Kind::Hold, dice),
+            },
             _ => cart(Kind::Transfer, dice),
         };
         Deal::Post(Transaction {
@@ -183,7 +190,14 @@ impl Dealer {
                         dice,
                     );
                 }
-                if order.source == Source::Both {
+                if self.rules == Rules::Newest && dice(2) == 0 {
+                    order.source = match order.source {
+                        Source::Available => Source::Spendable,
+                        Source::Both => Source::SpendableAndOwed,
+                        other => other,
+                    };
+                }
+                if matches!(order.source, Source::Both | Source::SpendableAndOwed) {
                     order.amount = Some(i64::MAX);
                 }
             }
@@ -271,6 +285,45 @@ fn step(earlier: &[Posting], dice: &mut Dice<'_>) -> Order {
         keep_fee: kind == Kind::Refund && one.role.is_none() && dice(6) == 0,
         code: (dice(4) == 0).then(|| code(dice)),
         ..Order::plain(kind, Subject::Earlier(earlier[0].id.clone(), name), amount)
+    }
+}
+
+/// Draws a step for `hold`, which is one of the `holds` of a transaction.
+fn step_of_one(
+    kind: Kind,
+    hold: &Posting,
+    holds: &[Posting],
+    amount: i64,
+    dice: &mut Dice<'_>,
+) -> Order {
+    let subject = Subject::Earlier(holds[0].id.clone(), hold.name.clone());
+    Order {
+        force: dice(6) == 0,
+        code: (dice(4) == 0).then(|| code(dice)),
+        ..Order::plain(kind, subject, Some(amount))
+    }
+}
+
+fn adjustment(hold: &Posting, holds: &[Posting], dice: &mut Dice<'_>) -> Order {
+    let adjustment = pick([Adjustment::Raise, Adjustment::Lower, Adjustment::To], dice);
+    let amount = if adjustment != Adjustment::Lower && dice(8) == 0 {
+        0
+    } else {
+        up_to(pick([5, 30, 300], dice), dice)
+    };
+    Order {
+        adjustment,
+        ..step_of_one(Kind::Adjust, hold, holds, amount, dice)
+    }
+}
+
+/// Draws a capture that may exceed its hold.
+fn excess(hold: &Posting, holds: &[Posting], dice: &mut Dice<'_>) -> Order {
+    let amount = up_to(pick([30, 30, 300], dice), dice);
+    Order {
+        parts: parts(Some(amount), &[&hold.accounts[1]], dice),
+        excess: true,
+        ..step_of_one(Kind::Capture, hold, holds, amount, dice)
     }
 }
 

@@ -1,5 +1,5 @@
-//! A marketplace with fees, splits, refunds of parts, reversals, disputes, codes, sweeps, force, freezes and closes:
-//! its requests, a [`model`] of their effects, and a way to [`draw`] them.
+//! A marketplace with fees, splits, refunds of parts, reversals, disputes, codes, sweeps, adjustments, force, freezes and
+//! closes: its requests, a [`model`] of their effects, and a way to [`draw`] them.
 //!
 //! `tests/machine` includes this folder too, so it uses nothing else of this crate.
 
@@ -21,6 +21,11 @@ pub const ACCOUNTS: [(&str, Option<Side>); 6] = [
     ("loan:eur", Some(Side::Credits)),
 ];
 
+/// Returns how far the debits of `account` may exceed its credits, if it has a credit limit.
+pub fn credit_limit(account: &str) -> Option<i64> {
+    (account == "ann:eur").then_some(40)
+}
+
 /// The rules of a cluster version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rules {
@@ -28,7 +33,8 @@ pub enum Rules {
     /// from the next split, and a closed payee passes no parts on.
     Version5,
     /// In version 7, a refund without an amount returns all that is left of each part, and can return a kept fee alone. A capture of
-    /// several holds takes a fixed part for each. A request need not say what it means for a dispute.
+    /// several holds takes a fixed part for each. A request need not say what it means for a dispute. There are no adjustments,
+    /// no excess and no amount `spendable`. A freeze, or a capture above its hold, leaves the id free.
     Version7,
     /// The newest version.
     #[default]
@@ -107,6 +113,12 @@ pub struct Order {
     /// for a win, so the caller must set those flags too.
     #[serde(default)]
     pub statement: Option<Intent>,
+    /// What an adjustment does with its amount.
+    #[serde(default)]
+    pub adjustment: Adjustment,
+    /// Whether a capture may take more than its hold has.
+    #[serde(default)]
+    pub excess: bool,
 }
 
 impl Order {
@@ -124,8 +136,23 @@ impl Order {
             sweep: None,
             source: Source::Available,
             statement: None,
+            adjustment: Adjustment::Raise,
+            excess: false,
         }
     }
+}
+
+/// What an adjustment does with its amount.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Adjustment {
+    /// The hold reserves so much more.
+    #[default]
+    Raise,
+    /// It reserves so much less, or nothing.
+    Lower,
+    /// It reserves just so much.
+    To,
 }
 
 /// What a sweep takes.
@@ -139,6 +166,10 @@ pub enum Source {
     Owed,
     /// The smaller of the two. A request has no third bound, so the amount of its order must be the largest number.
     Both,
+    /// What the debit account has, and its credit limit.
+    Spendable,
+    /// The smaller of that and of what the credit account owes. The amount is as for [`Source::Both`].
+    SpendableAndOwed,
 }
 
 /// What a refund says about a dispute.
@@ -188,11 +219,13 @@ pub enum Kind {
     Void,
     /// Moves money back.
     Refund,
+    /// Reserves more or less money.
+    Adjust,
 }
 
 impl Kind {
     fn moves(self) -> bool {
-        !matches!(self, Kind::Hold | Kind::Void)
+        !matches!(self, Kind::Hold | Kind::Void | Kind::Adjust)
     }
 }
 
@@ -240,7 +273,7 @@ pub struct Posting {
     pub kind: Kind,
     /// The debit account and the credit account.
     pub accounts: [String; 2],
-    /// What it has moved, reserved or released.
+    /// What it has moved, reserved or released. An adjustment has the requested amount.
     pub amount: i64,
     /// Its name. Splits have none.
     pub name: Option<String>,

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::disputes::{Dispute, Disputes};
 use super::{
-    ACCOUNTS, Deal, Intent, Kind, Order, Part, Posting, Receipt, Role, Rules, Side, Source,
-    Subject, Sweep, Transaction, posting_id,
+    ACCOUNTS, Adjustment, Deal, Intent, Kind, Order, Part, Posting, Receipt, Role, Rules, Side,
+    Source, Subject, Sweep, Transaction, credit_limit, posting_id,
 };
 
 /// The debits and the credits of each account that has any.
@@ -15,8 +15,25 @@ pub type Sums = BTreeMap<String, [i64; 2]>;
 const SIDES: [Side; 2] = [Side::Debits, Side::Credits];
 /// The refusal for the limit of each side.
 const EXCEEDS: [&str; 2] = ["exceeds_credits", "exceeds_debits"];
-/// The refusals that use up an id.
+/// The refusals that use up the id of any request.
 const REMEMBERED: [&str; 3] = [EXCEEDS[0], EXCEEDS[1], "account_closed"];
+
+/// The reason why a transaction is not posted.
+struct Refusal {
+    code: &'static str,
+    /// Whether it uses up the id.
+    is_remembered: bool,
+}
+
+impl From<&'static str> for Refusal {
+    fn from(code: &'static str) -> Refusal {
+        let is_remembered = REMEMBERED.contains(&code);
+        Refusal {
+            code,
+            is_remembered,
+        }
+    }
+}
 
 /// For each account, how far each side with its holds exceeds the other one. Below zero, it has room.
 type Excess = BTreeMap<String, [i64; 2]>;
@@ -26,7 +43,7 @@ type Excess = BTreeMap<String, [i64; 2]>;
 pub struct Market {
     rules: Rules,
     used_ids: BTreeMap<String, Used>,
-    /// How much of each posting was captured, voided or refunded, less the reversals.
+    /// How much of each posting was captured, voided, lowered or refunded, less the reversals and the raises.
     taken: BTreeMap<String, i64>,
     /// The id of the earlier posting of each step.
     origins: BTreeMap<String, String>,
@@ -54,9 +71,22 @@ struct Used {
 struct Draft {
     posting: Posting,
     earlier: Option<Posting>,
+    /// How much it takes from the remainder of `earlier`. A raise takes less than nothing.
+    taken: i64,
     /// For a part, the accounts of its payment, unless that has nothing to move.
     payment: Option<[String; 2]>,
     statement: Option<Intent>,
+}
+
+impl Draft {
+    /// Returns what it adds to one side of each of its accounts. Held money counts from its hold on.
+    fn burden(&self) -> i64 {
+        match self.posting.kind {
+            Kind::Transfer | Kind::Hold | Kind::Refund => self.posting.amount,
+            Kind::Capture => self.posting.amount - self.taken,
+            Kind::Void | Kind::Adjust => -self.taken,
+        }
+    }
 }
 
 impl Market {
@@ -121,6 +151,20 @@ impl Market {
             .collect()
     }
 
+    /// Returns what the open holds reserve on both sides of `account`.
+    pub fn pending(&self, account: &str) -> [i64; 2] {
+        SIDES.map(|side| {
+            let postings = self
+                .used_ids
+                .values()
+                .flat_map(|used| used.receipt.iter().flatten());
+            postings
+                .filter(|hold| hold.kind == Kind::Hold && hold.accounts[side as usize] == account)
+                .map(|hold| self.left(hold))
+                .sum()
+        })
+    }
+
     /// Returns the payments that `order` is about, each followed by the parts that it has so far.
     pub fn payments(&self, order: &Order) -> Vec<Vec<Posting>> {
         let (id, name) = match &order.subject {
@@ -164,12 +208,10 @@ impl Market {
             Some(_) => return Err("exists_with_different_fields".to_owned()),
             None => {}
         }
-        let receipt = self.post(request);
-        if receipt
-            .as_ref()
-            .err()
-            .is_none_or(|code| REMEMBERED.contains(&code.as_str()))
-        {
+        let outcome = self.post(request);
+        let uses_id = outcome.as_ref().err().is_none_or(|why| why.is_remembered);
+        let receipt = outcome.map_err(|why| why.code.to_owned());
+        if uses_id {
             let used = Used {
                 request: request.clone(),
                 receipt: receipt.clone(),
@@ -181,7 +223,7 @@ impl Market {
     }
 
     /// No two orders of `request` may refer to the same posting.
-    fn post(&mut self, request: &Transaction) -> Receipt {
+    fn post(&mut self, request: &Transaction) -> Result<Vec<Posting>, Refusal> {
         let (mut excess, mut accepted) = (self.excess.clone(), Vec::new());
         for order in &request.orders {
             if order.sweep == Some(Sweep::Optional) && matches!(swept(order, &excess), Some(Err(_)))
@@ -207,13 +249,11 @@ impl Market {
     }
 
     /// Returns all that `order` posts, or its refusal.
-    fn group(
-        &self,
-        order: &Order,
-        date: &str,
-        excess: &Excess,
-    ) -> Result<Vec<Draft>, &'static str> {
+    fn group(&self, order: &Order, date: &str, excess: &Excess) -> Result<Vec<Draft>, Refusal> {
         let (payments, mut group) = (self.payments(order), Vec::new());
+        if order.kind == Kind::Adjust {
+            return self.adjustment(order, &payments[0][0], excess);
+        }
         payments
             .iter()
             .try_for_each(|payment| self.check_kind(order, &payment[0]))?;
@@ -222,7 +262,7 @@ impl Market {
             && payments.iter().filter(is_open).count() > 1
             && order.parts.iter().any(|part| part.fixed > 0)
         {
-            return Err("invalid_value");
+            return Err("invalid_value".into());
         }
         let (mut is_withheld, mut pays_payer) = (false, false);
         for payment in &payments {
@@ -243,17 +283,20 @@ impl Market {
             }
         }
         if is_withheld && !pays_payer {
-            return Err("exceeds_remaining");
+            return Err("exceeds_remaining".into());
         }
         if order.kind.moves() && date < self.first_open_date() {
-            return Err("date_closed");
+            return Err("date_closed".into());
         }
         let left = group.first().map_or(Some(0), |first| {
             first.earlier.as_ref().map(|earlier| self.left(earlier))
         });
         match left {
-            Some(0) if order.kind != Kind::Refund => return Err("hold_ended"),
-            Some(left) if left < order.amount.unwrap_or(1) => return Err("exceeds_remaining"),
+            _ if order.excess => {}
+            Some(0) if order.kind != Kind::Refund => return Err("hold_ended".into()),
+            Some(left) if left < order.amount.unwrap_or(1) => {
+                return Err(self.refusal_of(order.kind, "exceeds_remaining"));
+            }
             _ => {}
         }
         let swept = swept(order, excess);
@@ -265,6 +308,42 @@ impl Market {
         }
         swept.transpose()?;
         Ok(group)
+    }
+
+    /// Returns the adjustment that `order` makes of `hold`, or its refusal. No hold of the marketplace expires, so one has ended exactly
+    /// if nothing is left of it.
+    fn adjustment(
+        &self,
+        order: &Order,
+        hold: &Posting,
+        excess: &Excess,
+    ) -> Result<Vec<Draft>, Refusal> {
+        let (amount, before) = (order.amount.expect("it has an amount"), self.left(hold));
+        let after = match order.adjustment {
+            Adjustment::Raise => before + amount,
+            Adjustment::Lower => (before - amount).max(0),
+            Adjustment::To => amount,
+        };
+        if before == 0 && (after > 0 || order.adjustment == Adjustment::Raise) {
+            return Err("hold_ended".into());
+        }
+        let group = vec![Draft {
+            taken: before - after,
+            ..self.step(order, hold, amount)
+        }];
+        if after > before && !order.force {
+            self.check_accounts(&group, excess)?;
+        }
+        Ok(group)
+    }
+
+    /// Returns a refusal that uses up the id only if the posting of this `kind` is a hold or one of its steps.
+    fn refusal_of(&self, kind: Kind, code: &'static str) -> Refusal {
+        let is_of_hold = matches!(kind, Kind::Hold | Kind::Adjust | Kind::Capture);
+        Refusal {
+            code,
+            is_remembered: is_of_hold && self.rules == Rules::Newest,
+        }
     }
 
     /// Refuses an `order` whose reversal or statement does not fit the posting `earlier`.
@@ -334,7 +413,7 @@ impl Market {
                 self.taken.insert(id.clone(), amount);
             }
             self.origins.insert(id.clone(), earlier.id.clone());
-            *self.taken.entry(earlier.id.clone()).or_default() += amount;
+            *self.taken.entry(earlier.id.clone()).or_default() += draft.taken;
         }
         if draft.payment.is_some() {
             self.attached.insert(id.clone());
@@ -354,31 +433,39 @@ impl Market {
         posting.amount - self.taken.get(&posting.id).unwrap_or(&0)
     }
 
+    /// Returns the posting of `amount` that `order` makes of one posting of [`Market::payments`].
+    fn step(&self, order: &Order, earlier: &Posting, amount: i64) -> Draft {
+        let mut posting = Posting {
+            kind: order.kind,
+            amount,
+            forced: order.force,
+            reversal: order.reversal,
+            code: order.code.unwrap_or(earlier.code),
+            ..earlier.clone()
+        };
+        if order.kind == Kind::Refund {
+            posting.accounts.reverse();
+        }
+        let taken = if order.excess {
+            amount.min(self.left(earlier))
+        } else {
+            amount
+        };
+        let earlier = matches!(order.subject, Subject::Earlier(..)).then(|| earlier.clone());
+        Draft {
+            posting,
+            earlier,
+            taken,
+            payment: None,
+            statement: order.statement,
+        }
+    }
+
     /// Returns what `order` posts for one result of [`Market::payments`].
     fn drafts(&self, order: &Order, earlier: &[Posting]) -> Result<Vec<Draft>, &'static str> {
-        let step = |earlier: &Posting, amount| {
-            let mut posting = Posting {
-                kind: order.kind,
-                amount,
-                forced: order.force,
-                reversal: order.reversal,
-                code: order.code.unwrap_or(earlier.code),
-                ..earlier.clone()
-            };
-            if order.kind == Kind::Refund {
-                posting.accounts.reverse();
-            }
-            let earlier = matches!(order.subject, Subject::Earlier(..)).then(|| earlier.clone());
-            Draft {
-                posting,
-                earlier,
-                payment: None,
-                statement: order.statement,
-            }
-        };
         let (whole, left) = (earlier[0].amount, self.left(&earlier[0]));
         let amount = order.amount.unwrap_or(left);
-        let mut drafts = vec![step(&earlier[0], amount)];
+        let mut drafts = vec![self.step(order, &earlier[0], amount)];
         let payment = (amount > 0).then(|| drafts[0].posting.accounts.clone());
         // The last refund also takes a rest that the rounding of reversals can explain.
         let reversals = self.reversals.get(&earlier[0].id).unwrap_or(&0);
@@ -397,7 +484,7 @@ impl Market {
             let takes_all = self.left(part) - due <= slack as i64;
             drafts.push(Draft {
                 payment: payment.clone(),
-                ..step(part, if takes_all { self.left(part) } else { due })
+                ..self.step(order, part, if takes_all { self.left(part) } else { due })
             });
         }
         let parts = if amount > 0 {
@@ -418,6 +505,7 @@ impl Market {
             drafts.push(Draft {
                 posting,
                 earlier: None,
+                taken: 0,
                 statement: None,
                 payment: payment.clone(),
             });
@@ -427,11 +515,12 @@ impl Market {
     }
 
     /// Returns the refusal of the first posting in `group` that meets a closed account, a freeze or a limit.
-    fn check_accounts(&self, group: &[Draft], excess: &Excess) -> Result<(), &'static str> {
+    fn check_accounts(&self, group: &[Draft], excess: &Excess) -> Result<(), Refusal> {
         let is_burdened =
             |account: &str, side| burden(group, account, side) > relief(group, account, side);
         for (place, draft) in group.iter().enumerate() {
             let sides = || draft.posting.accounts.iter().zip(SIDES);
+            let is_held = draft.posting.kind == Kind::Capture && draft.burden() == 0;
             let passes_through = |account: &str, side| {
                 let shared = draft
                     .payment
@@ -440,10 +529,10 @@ impl Market {
                 shared == Some(account) && !is_burdened(account, side)
             };
             for (account, side) in sides() {
-                let is_exempt = draft.posting.kind == Kind::Capture
-                    || (self.rules != Rules::Version5 && passes_through(account, side));
+                let is_exempt =
+                    is_held || (self.rules != Rules::Version5 && passes_through(account, side));
                 if self.closed.contains(account) && !is_exempt {
-                    return Err("account_closed");
+                    return Err("account_closed".into());
                 }
             }
             for (account, side) in sides() {
@@ -452,18 +541,18 @@ impl Market {
                     .get(account)
                     .is_some_and(|frozen| frozen.contains(&side));
                 if is_frozen && !passes_through(account, side) {
-                    return Err("account_frozen");
+                    return Err(self.refusal_of(draft.posting.kind, "account_frozen"));
                 }
             }
             for (account, side) in sides() {
-                let room = relief(group, account, side)
+                let room = relief(group, account, side) + credit_limit(account).unwrap_or(0)
                     - excess.get(account).unwrap_or(&[0; 2])[side as usize];
-                if draft.posting.kind != Kind::Capture
+                if !is_held
                     && ACCOUNTS.contains(&(account.as_str(), Some(side)))
                     && is_burdened(account, side)
                     && burden(&group[..=place], account, side) > room
                 {
-                    return Err(EXCEEDS[side as usize]);
+                    return Err(EXCEEDS[side as usize].into());
                 }
             }
         }
@@ -478,13 +567,20 @@ fn swept(order: &Order, excess: &Excess) -> Option<Result<i64, &'static str>> {
     };
     // The debt of the payee is the amount by which its credits can grow until they equal its debits.
     let sides: &[Side] = match order.source {
-        Source::Available => &[Side::Debits],
+        Source::Available | Source::Spendable => &[Side::Debits],
         Source::Owed => &[Side::Credits],
-        Source::Both => &[Side::Credits, Side::Debits],
+        Source::Both | Source::SpendableAndOwed => &[Side::Credits, Side::Debits],
     };
+    let uses_credit = matches!(order.source, Source::Spendable | Source::SpendableAndOwed);
+    let credit = [
+        credit_limit(&accounts[0])
+            .filter(|_| uses_credit)
+            .unwrap_or(0),
+        0,
+    ];
     let bound = |amount: i64, side: &Side| {
         let side = *side as usize;
-        let room = -excess.get(&accounts[side]).unwrap_or(&[0; 2])[side];
+        let room = credit[side] - excess.get(&accounts[side]).unwrap_or(&[0; 2])[side];
         (room > 0).then_some(amount.min(room)).ok_or(EXCEEDS[side])
     };
     Some(
@@ -522,16 +618,12 @@ fn divide(paid: i64, parts: &[Part], rules: Rules) -> Result<Vec<i64>, &'static 
     Ok(amounts)
 }
 
-/// Returns what `drafts` add to one side of an account. Held money counts from its hold on.
+/// Returns what `drafts` add to one side of an account.
 fn burden(drafts: &[Draft], account: &str, side: Side) -> i64 {
-    let postings = drafts.iter().map(|draft| &draft.posting);
-    let own = postings.filter(|posting| posting.accounts[side as usize] == account);
-    own.map(|posting| match posting.kind {
-        Kind::Transfer | Kind::Hold | Kind::Refund => posting.amount,
-        Kind::Capture => 0,
-        Kind::Void => -posting.amount,
-    })
-    .sum()
+    let own = drafts
+        .iter()
+        .filter(|draft| draft.posting.accounts[side as usize] == account);
+    own.map(Draft::burden).sum()
 }
 
 /// Returns what `drafts` move on the side opposite to `side`.

@@ -380,7 +380,8 @@ fn item(item: &Item) -> Value {
         // The accounts are those of the earlier transfer.
         fields.retain(|name, _| !name.ends_with("_account"));
     }
-    if item.sweep || item.of.is_some() && item.amount == 0 {
+    let takes_rest = item.of.is_some() && item.amount == 0 && item.kind != Some(Kind::Adjust);
+    if item.sweep || takes_rest || item.change.is_some() {
         fields.remove("amount_minor");
     }
     // The id of a transaction stands for all postings. Its first posting has a name of its own.
@@ -391,12 +392,19 @@ fn item(item: &Item) -> Value {
     let more = json!({
         "linked": Some(true).filter(|_| item.linked), "kind": item.kind, "of": of,
         "keep": Some(true).filter(|_| item.keep), "expires_in": item.expires_in,
+        "excess": item.excess.then_some(true),
+        // An extension alone needs no change.
+        "change_minor": item.change.filter(|change| change.0 != 0 || item.expires_in.is_none()),
         "reversal": (item.kind == Some(Kind::Refund)).then_some(false),
     });
     let more = more.as_object().cloned().unwrap_or_default();
     fields.extend(more.into_iter().filter(|(_, value)| !value.is_null()));
     if item.sweep {
-        value["amount"] = json!("available");
+        value["amount"] = json!(if item.spendable {
+            "spendable"
+        } else {
+            "available"
+        });
         if item.amount > 0 {
             value["max_amount_minor"] = json!(item.amount.to_string());
         }
@@ -501,7 +509,7 @@ pub(super) fn written(write: &Write, response: &Response) -> Option<Answer> {
 /// Returns true if a posted transfer has the fields of the requested one.
 fn is_asked(row: &TransferRow, item: &Item) -> bool {
     let amount = match item.amount {
-        0 => row.item.amount,
+        0 if item.kind != Some(Kind::Adjust) => row.item.amount,
         maximum if item.sweep => row.item.amount.min(maximum),
         amount => amount,
     };
@@ -720,7 +728,10 @@ fn transfer(row: &Value) -> Option<TransferRow> {
     let status = row["status"].as_str()?;
     let is_posted = refusal.is_none() && (status == "posted") == kind.is_none_or(Kind::moves);
     (is_posted || refusal.is_some() && status == "refused").then_some(())?;
-    let left = text("remaining").unwrap_or_default();
+    let left = match text("held_before").zip(text("held_after")) {
+        Some((before, after)) => format!("{before} {after}"),
+        None => text("remaining").unwrap_or_default(),
+    };
     Some(TransferRow {
         item: Item {
             id: text("id")?,
@@ -730,6 +741,8 @@ fn transfer(row: &Value) -> Option<TransferRow> {
             code: u32::try_from(row["code"].as_u64()?).ok()?,
             linked: row["linked"].as_bool()?,
             metadata: metadata.collect::<Option<BTreeMap<String, String>>>()?,
+            change: Option::deserialize(&row["change"]).ok()?,
+            excess: row["excess"] == true,
             kind,
             of: text("of").map(|of| of.strip_suffix("/1").unwrap_or(&of).to_owned()),
             ..Item::default()

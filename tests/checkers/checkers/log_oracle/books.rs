@@ -3,7 +3,8 @@
 //! A transfer gets the first refusal of these that holds: `chain_open`, `chain_failed`, `amount_must_not_be_zero`, what its id
 //! stands for already, `accounts_must_differ`, `debit_account_not_found`, `credit_account_not_found`, `ledger_mismatch`,
 //! `wrong_kind`, `hold_ended`, `exceeds_remaining`, `amount_overflow`, `exceeds_credits`, `exceeds_debits`. A refusal that the state
-//! caused and can take back stays with the id for ever; the others leave the id free. A chain is posted whole or not at all. A
+//! caused and can take back stays with the id for ever; the others leave the id free. A hold can grow, so that includes
+//! `exceeds_remaining` of a capture. A chain is posted whole or not at all. A
 //! transaction is a chain that belongs together for ever: once its first id stands for something, nothing more of it is posted.
 //!
 //! The model also applies retries, because the rules themselves must leave them without effect.
@@ -12,7 +13,7 @@ mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::steps::Effect;
+use self::steps::{Effect, Remainder};
 use crate::history::books::{
     AccountRow, Accounts, CHANGED, CREATED, CREDITS_LIMITED, CreditLimit, DEBITS_LIMITED, EXISTS,
     Fate, Item, Kind, LedgerRow, Look, NewAccount, NewLedger, Seen, Sums, TransferRow, Transfers,
@@ -70,20 +71,18 @@ struct Account {
 #[derive(Clone, Debug, Default)]
 struct Posted {
     item: Item,
-    refusal: Option<&'static str>,
+    refusal: Option<String>,
+    /// The remainder that its refusal has named.
+    details: Vec<String>,
     ledger: Option<String>,
     debit: Sums,
     credit: Sums,
     created: u64,
     effect: Effect,
-    /// Amount of the transfer that later steps can use.
-    left: u128,
-    /// The way in which a hold ended.
-    ended: Option<&'static str>,
-    /// When a hold ends by itself, or 0.
-    ends_ns: u64,
-    /// Amount that was left of the earlier transfer before this one, and the way in which its hold had ended.
-    was: (u128, Option<&'static str>),
+    /// What is left of the transfer.
+    rest: Remainder,
+    /// What was left of the earlier transfer before this one.
+    was: Remainder,
 }
 
 impl Books {
@@ -208,9 +207,9 @@ impl Books {
                     *told = Fate::of(CHAIN_FAILED);
                 }
             }
-            let is_final = self.remember(item, &fate.result, index);
+            let is_final = self.remember(item, &fate, index);
             if is_final && is_transaction && at > 0 {
-                self.remember(&chain[0], CHAIN_FAILED, index);
+                self.remember(&chain[0], &Fate::of(CHAIN_FAILED), index);
             }
             fates.push(fate);
             fates.resize(chain.len(), Fate::of(CHAIN_FAILED));
@@ -262,25 +261,26 @@ impl Books {
         self.reserve(item, effect.held, effect.released);
         let earlier = item.of.as_ref().and_then(|of| self.transfers.get_mut(of));
         let was = earlier.map_or_else(Default::default, |earlier| {
-            let was = (earlier.left, earlier.ended);
-            (earlier.left, earlier.ended) = effect.rest;
-            was
+            std::mem::replace(&mut earlier.rest, effect.rest)
         });
-        let ends_ns = item.lasts_ns().map_or(0, |lasts| self.time_ns + lasts);
-        if ends_ns > 0 {
-            self.ends.insert((ends_ns, item.id.clone()));
-        }
+        let end_ns = item.lasts_ns().map(|lasts| self.time_ns + lasts);
+        let hold = item.of.as_ref().unwrap_or(&item.id);
+        self.ends
+            .extend(end_ns.map(|ends_ns| (ends_ns, hold.clone())));
         let posted = Posted {
             item: item.clone(),
             refusal: None,
+            details: Vec::new(),
             ledger: Some(ledger),
             debit,
             credit,
             created: index,
             effect,
-            left: effect.amount,
-            ended: None,
-            ends_ns,
+            rest: Remainder {
+                left: effect.amount,
+                ended: None,
+                ends_ns: end_ns.unwrap_or(0),
+            },
             was,
         };
         self.transfers.insert(item.id.clone(), posted);
@@ -301,7 +301,11 @@ impl Books {
         }
         let mut amount = item.amount;
         if item.sweep {
-            let available = from.sums.1.saturating_sub(from.sums.0 + from.pending.0);
+            let credit = from
+                .credit_limit
+                .filter(|_| item.spendable)
+                .unwrap_or_default();
+            let available = (from.sums.1 + credit.0).saturating_sub(from.sums.0 + from.pending.0);
             if available == 0 {
                 return Err(refusal("exceeds_credits", from.sums, to.sums));
             }
@@ -324,9 +328,10 @@ impl Books {
         };
         let debits = counted(debit.0, from.pending.0)?;
         let credits = counted(credit.1, to.pending.1)?;
-        // A hold was within the limits when it began, so a lowered credit limit does not stop its end.
+        // A hold was within the limits when it began, so a lowered credit limit stops only the steps that go beyond it.
         let is_too_much = |debt: u128, account: &Account| {
-            effect.released == 0 && debt > account.credit_limit.unwrap_or_default().0
+            effect.moved + effect.held > effect.released
+                && debt > account.credit_limit.unwrap_or_default().0
         };
         if from.new.limits & DEBITS_LIMITED != 0
             && is_too_much(debits.saturating_sub(debit.1), from)
@@ -353,7 +358,7 @@ impl Books {
         self.reserve(&posted.item, released, held);
         let earlier = posted.item.of.as_ref();
         if let Some(earlier) = earlier.and_then(|of| self.transfers.get_mut(of)) {
-            (earlier.left, earlier.ended) = posted.was;
+            earlier.rest = posted.was;
         }
         if let Some(ledger) = posted.ledger.and_then(|id| self.ledgers.get_mut(&id)) {
             ledger.totals = Sums(ledger.totals.0 - amount, ledger.totals.1 - amount);
@@ -371,9 +376,10 @@ impl Books {
     }
 
     /// Stores a refusal under the id if the state caused it. Returns true in that case.
-    fn remember(&mut self, item: &Item, code: &str, index: u64) -> bool {
-        let refusal = REMEMBERED.into_iter().find(|known| *known == code);
-        if refusal.is_none() || self.transfers.contains_key(&item.id) {
+    fn remember(&mut self, item: &Item, why: &Fate, index: u64) -> bool {
+        let exceeds_hold = item.kind == Some(Kind::Capture) && why.result == "exceeds_remaining";
+        let is_remembered = exceeds_hold || REMEMBERED.contains(&why.result.as_str());
+        if !is_remembered || self.transfers.contains_key(&item.id) {
             return false;
         }
         let of = |id: &str| self.accounts.get(id);
@@ -381,7 +387,8 @@ impl Books {
         let sums = |account: Option<&Account>| account.map(|a| a.sums).unwrap_or_default();
         let refused = Posted {
             item: item.clone(),
-            refusal,
+            refusal: Some(why.result.clone()),
+            details: why.fields.clone(),
             ledger: from.and(to).map(|account| account.new.ledger.clone()),
             debit: sums(from),
             credit: sums(to),
@@ -452,7 +459,7 @@ fn known(old: &Posted, new: &Item) -> Fate {
         ("credit_account", *to != new.to),
         (
             "amount",
-            *amount != new.amount || old.item.sweep != new.sweep,
+            (*amount, old.item.sweep, old.item.change) != (new.amount, new.sweep, new.change),
         ),
         ("metadata", *metadata != new.metadata),
         ("linked", *linked != new.linked),
@@ -462,8 +469,11 @@ fn known(old: &Posted, new: &Item) -> Fate {
         ("expires_in", old.item.expires_in != new.expires_in),
     ];
     let fate = existing(&odd, vec![old.debit, old.credit], old.created);
-    match old.refusal {
-        Some(code) if fate.is_done() => refusal(code, old.debit, old.credit),
+    match &old.refusal {
+        Some(code) if fate.is_done() => Fate {
+            fields: old.details.clone(),
+            ..refusal(code, old.debit, old.credit)
+        },
         _ => fate,
     }
 }
@@ -623,16 +633,20 @@ fn transfer(posted: &Posted) -> TransferRow {
             amount: posted.effect.amount,
             ..posted.item.shown()
         },
-        held: match (posted.refusal, posted.item.kind) {
+        held: match (&posted.refusal, posted.item.kind) {
             (None, Some(Kind::Hold)) => Some(format!(
                 "{} {}",
-                posted.ended.unwrap_or("held"),
-                posted.left
+                posted.rest.ended.unwrap_or("held"),
+                posted.rest.left
+            )),
+            (None, Some(Kind::Adjust)) => Some(format!(
+                "adjusted {} {}",
+                posted.was.left, posted.effect.rest.left
             )),
             (None, Some(Kind::Void)) => Some("voided ".to_owned()),
             _ => None,
         },
-        refusal: posted.refusal.map(str::to_owned),
+        refusal: posted.refusal.clone(),
         ledger: posted.ledger.clone(),
         debit: posted.debit,
         credit: posted.credit,

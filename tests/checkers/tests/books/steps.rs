@@ -18,7 +18,7 @@ fn item(id: &str, more: &str) -> String {
 fn script(steps: &[(u64, &str, &str)]) -> (String, String) {
     let (mut script, mut log) = (paid(), PAID_LOG.to_owned());
     for ((seconds, more, answer), number) in steps.iter().zip(7..) {
-        let kind = ["hold", "capture", "void", "refund"];
+        let kind = ["hold", "adjust", "capture", "void", "refund"];
         let kind = kind
             .into_iter()
             .find(|kind| more.contains(&format!(r#""kind":"{kind}""#)));
@@ -47,6 +47,20 @@ const HOLD: (u64, &str, &str) = (
 const PART: &str = r#""kind":"capture","of":"o7","amount":"3","keep":true"#;
 const REST: &str = r#""kind":"capture","of":"o7","amount":"0""#;
 const VOID: &str = r#""kind":"void","of":"o7","amount":"0""#;
+
+/// Checks that the oracle accepts the answers of `case`, and no other answer to its last step.
+fn assert_is_only_answer(case: &[(u64, &str, &str)]) {
+    let (told, log) = script(case);
+    green(&told, &log);
+    let mut other = case.to_vec();
+    let last = other.last_mut().expect("there are steps");
+    last.2 = match last.2 {
+        "created" => "exceeds_credits",
+        _ => "created",
+    };
+    let (told, log) = script(&other);
+    red(&told, &log, "the model says");
+}
 
 #[test]
 fn a_step_is_answered_as_the_rules_have_it() {
@@ -91,16 +105,7 @@ fn a_step_is_answered_as_the_rules_have_it() {
         ],
     ];
     for case in cases {
-        let (told, log) = script(case);
-        green(&told, &log);
-        let mut other = case.to_vec();
-        let last = other.last_mut().expect("there are steps");
-        last.2 = match last.2 {
-            "created" => "exceeds_credits",
-            _ => "created",
-        };
-        let (told, log) = script(&other);
-        red(&told, &log, "the model says");
+        assert_is_only_answer(case);
     }
     let (told, log) = script(&[
         HOLD,
@@ -108,6 +113,66 @@ fn a_step_is_answered_as_the_rules_have_it() {
         (10, PART, "exceeds_remaining 2"),
     ]);
     red(&told, &log, "the model says");
+}
+
+const RAISE: &str = r#""kind":"adjust","of":"o7","amount":"1","change":"1""#;
+const LOWER: &str = r#""kind":"adjust","of":"o7","amount":"9","change":"-9""#;
+const EXTEND: &str = r#""kind":"adjust","of":"o7","amount":"0","change":"0","expires_in":"5000ms""#;
+const TO_TWO: &str = r#""kind":"adjust","of":"o7","amount":"2""#;
+const TIP: &str = r#""kind":"capture","of":"o7","amount":"5","excess":true"#;
+
+#[test]
+fn a_hold_changes_and_is_exceeded_as_the_rules_have_it() {
+    let done = |seconds, step| (seconds, step, "created");
+    let cases: [&[(u64, &str, &str)]; 11] = [
+        &[HOLD, done(10, RAISE)],
+        &[HOLD, done(10, RAISE), (10, RAISE, "exceeds_credits")],
+        &[HOLD, done(10, TO_TWO), (10, PART, "exceeds_remaining 2")],
+        &[HOLD, done(10, LOWER), (10, RAISE, "hold_ended voided")],
+        &[HOLD, done(12, LOWER)],
+        &[HOLD, (12, EXTEND, "hold_ended expired")],
+        &[HOLD, done(11, EXTEND), done(15, REST)],
+        &[HOLD, done(11, EXTEND), (16, REST, "hold_ended expired")],
+        &[HOLD, done(10, TIP)],
+        &[HOLD, done(10, PART), (10, TIP, "exceeds_credits")],
+        &[HOLD, done(12, TIP), (12, REST, "hold_ended expired")],
+    ];
+    cases.into_iter().for_each(assert_is_only_answer);
+}
+
+#[test]
+fn a_capture_above_its_hold_stays_refused_after_a_raise() {
+    let five = r#""kind":"capture","of":"o7","amount":"5""#;
+    let (told, log) = script(&[
+        HOLD,
+        (10, five, "exceeds_remaining 4"),
+        (10, RAISE, "created"),
+    ]);
+    let again = |code: &str| {
+        (
+            format!("{told}1 > again o8\n1 ok =[{{\"result\":\"{code}\"}}] @11\n"),
+            format!("{log}11 o8 [\"{code}\"] dup ~10\n"),
+        )
+    };
+    let (told, log) = again("exceeds_remaining");
+    green(&told, &log);
+    let (told, log) = again("created");
+    red(&told, &log, "the model says");
+}
+
+#[test]
+fn only_a_raise_or_excess_lets_captures_exceed_their_hold() {
+    let of = r#""kind":"capture","of":"o7","#;
+    let paid = |more, amount| [("o6", "", "5"), ("x", more, amount)];
+    let (told, _) = script(&[HOLD, (10, RAISE, "created"), (10, LOWER, "created")]);
+    assert_green("shop", &listed(&told, &paid(of, "5")));
+    assert_red(
+        "shop",
+        &listed(&told, &paid(of, "6")),
+        "moved 6, but it is of 5",
+    );
+    let excess = format!(r#"{of}"excess":true,"#);
+    assert_green("shop", &listed(&told, &paid(&excess, "6")));
 }
 
 #[test]

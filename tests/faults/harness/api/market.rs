@@ -4,7 +4,8 @@ use quorate_checkers::history::Level;
 use quorate_checkers::history::reports::{Figures, Report};
 use quorate_checkers::market::model::Sums;
 use quorate_checkers::market::{
-    ACCOUNTS, Deal, Intent, Kind, LEDGER, Order, Posting, Receipt, Role, Source, Subject, Sweep,
+    ACCOUNTS, Adjustment, Deal, Intent, Kind, LEDGER, Order, Posting, Receipt, Role, Source,
+    Subject, Sweep,
 };
 use quorate_test_support::http::{Request, Response};
 use serde::Deserialize as _;
@@ -81,6 +82,14 @@ fn order(order: &Order) -> Value {
     let number = order.amount.map(|amount| amount.to_string());
     match order.sweep.as_ref().map(|_| order.source) {
         None if number.is_none() => {}
+        None if order.kind == Kind::Adjust && order.adjustment != Adjustment::To => {
+            let sign = if order.adjustment == Adjustment::Lower {
+                "-"
+            } else {
+                ""
+            };
+            body["change_minor"] = json!(number.map(|size| format!("{sign}{size}")));
+        }
         None => body["amount_minor"] = json!(number),
         Some(Source::Available) => {
             (body["amount"], body["max_amount_minor"]) = (json!("available"), json!(number))
@@ -90,6 +99,12 @@ fn order(order: &Order) -> Value {
         }
         Some(Source::Both) => {
             (body["amount"], body["max_amount"]) = (json!("available"), json!("owed"))
+        }
+        Some(Source::Spendable) => {
+            (body["amount"], body["max_amount_minor"]) = (json!("spendable"), json!(number))
+        }
+        Some(Source::SpendableAndOwed) => {
+            (body["amount"], body["max_amount"]) = (json!("spendable"), json!("owed"))
         }
     }
     match order.statement {
@@ -107,6 +122,7 @@ fn order(order: &Order) -> Value {
     let keep = order.kind == Kind::Capture && order.amount.is_some();
     for (flag, is_set) in [
         ("keep", keep),
+        ("excess", order.excess),
         ("force", order.force),
         ("keep_fee", order.keep_fee),
         ("optional", order.sweep == Some(Sweep::Optional)),

@@ -5,7 +5,7 @@ use quorate_checkers::history::Call;
 use quorate_checkers::history::export::DEALS;
 use quorate_checkers::history::reports::Report;
 use quorate_checkers::market::draw::date;
-use quorate_checkers::market::{ACCOUNTS, Deal, LEDGER, Side};
+use quorate_checkers::market::{ACCOUNTS, Deal, LEDGER, Side, credit_limit};
 use quorate_checkers::statistics::{MARKET_KINDS, again, refused};
 use quorate_test_support::random::Random;
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ impl Workload for Market {
     }
 
     fn says(&self) -> &'static str {
-        "payments with fees and splits, refunds of parts, reversals, disputes, codes, sweeps of what is available or owed, forced transfers, freezes, closes, and reports by date"
+        "payments with fees and splits, refunds of parts, reversals, disputes, codes, sweeps of what is available, spendable or owed, adjustments, captures with excess, forced transfers, freezes, closes, and reports by date"
     }
 
     fn setup(&self) -> Vec<(&'static str, Value)> {
@@ -35,10 +35,11 @@ impl Workload for Market {
                 "debits_must_not_exceed_credits": limit == Some(Side::Debits),
                 "credits_must_not_exceed_debits": limit == Some(Side::Credits),
             });
-            (
-                "/v1/accounts",
-                json!({"id": id, "ledger": LEDGER, "limits": limits}),
-            )
+            let mut account = json!({"id": id, "ledger": LEDGER, "limits": limits});
+            if let Some(credit_limit) = credit_limit(id) {
+                account["credit_limit_minor"] = json!(credit_limit.to_string());
+            }
+            ("/v1/accounts", account)
         }));
         requests
     }

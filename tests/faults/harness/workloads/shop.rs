@@ -1,13 +1,15 @@
-//! A shop: customers pay with holds. The shop ships in parts and captures the money, cancels, gives money back, or lets a hold end by
-//! itself. Transactions of 2 to 20 postings do all of this together, in several ledgers, and are now and then refunded as a whole.
+//! A shop: customers pay with holds. The shop adjusts them, ships in parts and captures the money or more, cancels, gives money back,
+//! or lets a hold end by itself.
+//! Transactions of 2 to 20 postings do all of this together, in several ledgers, and are now and then refunded as a whole.
 //! All clients also spend from two cards whose credit limits change, and sweep accounts.
 
 use quorate_checkers::history::Level;
 use quorate_checkers::history::books::{
-    CreditLimit, DEBITS_LIMITED, Item, Kind, NewAccount, NewLedger, SET_CREDIT, STEPS, What, Write,
+    Change, CreditLimit, DEBITS_LIMITED, Item, Kind, NewAccount, NewLedger, SET_CREDIT, STEPS,
+    What, Write,
 };
 use quorate_checkers::history::export::BOOKS;
-use quorate_checkers::statistics::{SWEPT, again, refused};
+use quorate_checkers::statistics::{EXCESS, SPENDABLE, SWEPT, again, refused};
 use quorate_test_support::random::Random;
 
 use crate::known::Known;
@@ -40,7 +42,7 @@ impl Workload for Shop {
     }
 
     fn says(&self) -> &'static str {
-        "holds that are captured in parts, voided, refunded or end by themselves, credit limits, sweeps, and transactions in several ledgers"
+        "holds that are adjusted, captured in parts or with excess, voided, refunded or end by themselves, credit limits, sweeps, and transactions in several ledgers"
     }
 
     fn resent(&self) -> u64 {
@@ -58,7 +60,7 @@ impl Workload for Shop {
             .chain(refusals)
             .chain(looks)
             .chain(sent_again)
-            .chain([SET_CREDIT, SWEPT].map(str::to_owned))
+            .chain([SET_CREDIT, SWEPT, SPENDABLE, EXCESS].map(str::to_owned))
             .collect()
     }
 
@@ -80,7 +82,7 @@ impl Workload for Shop {
         }
         let under = ledger::key(&name, random);
         let id = ledger::id(&name, under.is_some(), 0);
-        let mut items = match random.below(125) {
+        let mut items = match random.below(160) {
             0..12 => vec![pay(random)],
             12..38 => vec![hold(random)],
             38..72 => vec![step(&known, random)],
@@ -90,7 +92,12 @@ impl Workload for Shop {
             }
             90..100 => refund_all(&known, random),
             100..118 => vec![use_card(random)],
-            _ => vec![sweep(random)],
+            118..125 => vec![sweep(random)],
+            125..133 => vec![Item {
+                spendable: true,
+                ..sweep_of(use_card(random), random)
+            }],
+            _ => vec![change_hold(&known, random)],
         };
         let last = items.len() - 1;
         for (at, item) in items.iter_mut().enumerate() {
@@ -159,17 +166,22 @@ fn pay(random: &mut Random) -> Item {
     transfer(true, random, 200)
 }
 
-/// Returns a hold, mostly of less money than the customer has. Many holds end by themselves during the run.
-fn hold(random: &mut Random) -> Item {
+/// Draws the time until a hold ends. Many holds end by themselves during the run.
+fn expires_in(random: &mut Random) -> Option<String> {
     let millis = match random.below(10) {
         0..5 => Some(random.between(200, 4_000)),
         5 => Some(random.between(15_000, 25_000)),
         6 => Some(3_600_000),
         _ => None,
     };
+    millis.map(|millis| format!("{millis}ms"))
+}
+
+/// Returns a hold, mostly of less money than the customer has.
+fn hold(random: &mut Random) -> Item {
     Item {
         kind: Some(Kind::Hold),
-        expires_in: millis.map(|millis| format!("{millis}ms")),
+        expires_in: expires_in(random),
         ..transfer(false, random, 40)
     }
 }
@@ -199,13 +211,18 @@ fn use_card(random: &mut Random) -> Item {
     }
 }
 
-/// A transfer or a hold of all that is available. Half of them have a maximum.
+/// A transfer or a hold of all that is available.
 fn sweep(random: &mut Random) -> Item {
     let item = match random.below(5) {
         0 => use_card(random),
         1 => hold(random),
         _ => transfer(false, random, 200),
     };
+    sweep_of(item, random)
+}
+
+/// Turns `item` into a sweep. Half of them have a maximum.
+fn sweep_of(item: Item, random: &mut Random) -> Item {
     Item {
         sweep: true,
         amount: if random.percent(50) { item.amount } else { 0 },
@@ -261,6 +278,47 @@ fn step(known: &Known, random: &mut Random) -> Item {
     }
 }
 
+/// An adjustment or a capture with excess. Half of them are for the newest hold, because many others have ended.
+fn change_hold(known: &Known, random: &mut Random) -> Item {
+    let done = known.steps.iter().flatten();
+    let holds = Vec::from_iter(done.filter(|item| item.kind == Some(Kind::Hold)));
+    let earlier = match holds.last() {
+        None => return hold(random),
+        Some(newest) if random.percent(50) => *newest,
+        Some(_) => *random.pick(&holds),
+    };
+    let size = random.between(1, 40);
+    let step = Item {
+        kind: Some(Kind::Adjust),
+        of: Some(earlier.id.clone()),
+        from: earlier.from.clone(),
+        to: earlier.to.clone(),
+        amount: size.into(),
+        ..Item::default()
+    };
+    let (change, amount) = match random.below(16) {
+        0..4 => {
+            return Item {
+                kind: Some(Kind::Capture),
+                excess: true,
+                keep: random.percent(50),
+                ..step
+            };
+        }
+        4..8 => (Some(i128::from(size)), size),
+        8..11 => (Some(-i128::from(size)), size),
+        11..13 => (Some(0), 0),
+        13 => (None, 0),
+        _ => (None, size),
+    };
+    Item {
+        amount: amount.into(),
+        change: change.map(Change),
+        expires_in: expires_in(random),
+        ..step
+    }
+}
+
 /// Draws a posting. Most are valid, because one refusal fails the whole transaction.
 fn posting(known: &Known, random: &mut Random) -> Item {
     if random.percent(1) {
@@ -270,6 +328,7 @@ fn posting(known: &Known, random: &mut Random) -> Item {
         0..12 => transfer(true, random, 20),
         12..17 => transfer(false, random, 5),
         17..19 => hold(random),
+        _ if random.percent(50) => change_hold(known, random),
         _ => step(known, random),
     }
 }

@@ -15,8 +15,19 @@ pub(super) struct Effect {
     pub(super) held: u128,
     /// Amount that was reserved and becomes free.
     pub(super) released: u128,
-    /// Amount that is left of the earlier transfer, and the way in which a hold ended.
-    pub(super) rest: (u128, Option<&'static str>),
+    /// What is left of the earlier transfer.
+    pub(super) rest: Remainder,
+}
+
+/// The part of a transfer that its steps change.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Remainder {
+    /// Amount that later steps can use.
+    pub(super) left: u128,
+    /// The way in which a hold ended.
+    pub(super) ended: Option<&'static str>,
+    /// When a hold ends by itself, or 0.
+    pub(super) ends_ns: u64,
 }
 
 impl Books {
@@ -49,23 +60,23 @@ impl Books {
         let Some(earlier) = earlier else {
             return Err(Fate::of("wrong_kind"));
         };
-        let refuse = |code: &str, why: String| Fate {
-            fields: vec![why],
-            ..Fate::of(code)
-        };
-        if let Some(how) = earlier.ended {
+        let before = earlier.rest;
+        if item.kind == Some(Kind::Adjust) {
+            return self.adjustment(item, before);
+        }
+        if let (Some(how), false) = (before.ended, item.excess) {
             return Err(refuse("hold_ended", how.to_owned()));
         }
-        let left = earlier.left;
+        let left = before.left;
         let amount = match amount {
             0 => left,
             amount => amount,
         };
-        if amount == 0 || amount > left {
+        if amount == 0 || (amount > left && !item.excess) {
             return Err(refuse("exceeds_remaining", left.to_string()));
         }
         let rest = match is_refund || item.keep {
-            true => left - amount,
+            true => left.saturating_sub(amount),
             false => 0,
         };
         let ended = match item.kind {
@@ -78,7 +89,37 @@ impl Books {
             moved: if item.moves() { amount } else { 0 },
             held: 0,
             released: if is_refund { 0 } else { left - rest },
-            rest: (rest, ended),
+            rest: Remainder {
+                left: rest,
+                ended: before.ended.or(ended),
+                ..before
+            },
+        })
+    }
+
+    /// The effect of an adjustment on a hold, or why it is refused.
+    fn adjustment(&self, item: &Item, before: Remainder) -> Result<Effect, Fate> {
+        let left = item.change.map_or(item.amount, |change| {
+            before.left.saturating_add_signed(change.0)
+        });
+        let only_releases = item.change.map_or(item.amount == 0, |change| change.0 < 0);
+        let rest = match before.ended {
+            Some(_) if only_releases => before,
+            Some(how) => return Err(refuse("hold_ended", how.to_owned())),
+            None => Remainder {
+                left,
+                ended: (left == 0).then_some("voided"),
+                ends_ns: item
+                    .lasts_ns()
+                    .map_or(before.ends_ns, |lasts| self.time_ns + lasts),
+            },
+        };
+        Ok(Effect {
+            amount: item.amount,
+            moved: 0,
+            held: rest.left.saturating_sub(before.left),
+            released: before.left.saturating_sub(rest.left),
+            rest,
         })
     }
 
@@ -98,14 +139,15 @@ impl Books {
             let Some((ends_ns, id)) = self.ends.pop_first() else {
                 return;
             };
-            // It may have ended before, and a chain that failed has left no hold.
+            // It may have ended before or have another end by now, and a chain that failed has left no hold.
             let hold = self.transfers.get_mut(&id);
-            let Some(hold) = hold.filter(|hold| hold.ended.is_none() && hold.ends_ns == ends_ns)
+            let Some(hold) =
+                hold.filter(|hold| hold.rest.ended.is_none() && hold.rest.ends_ns == ends_ns)
             else {
                 continue;
             };
-            let (item, left) = (hold.item.clone(), hold.left);
-            (hold.left, hold.ended) = (0, Some("expired"));
+            let (item, left) = (hold.item.clone(), hold.rest.left);
+            (hold.rest.left, hold.rest.ended) = (0, Some("expired"));
             self.reserve(&item, 0, left);
         }
     }
@@ -113,6 +155,13 @@ impl Books {
     /// When the next hold ends by itself, if it is still open.
     pub(crate) fn next_end(&self) -> Option<u64> {
         self.ends.first().map(|(ends_ns, _)| *ends_ns)
+    }
+}
+
+fn refuse(code: &str, why: String) -> Fate {
+    Fate {
+        fields: vec![why],
+        ..Fate::of(code)
     }
 }
 
