@@ -243,7 +243,11 @@ impl<S: Store> Planner<'_, S> {
             return Err(Refusal::HoldEnded { how: ending }.into());
         }
         let held = hold.left.amount;
-        let left = how.applied(amount, held).ok_or(Refusal::AmountOverflow)?;
+        let Some(left) = how.applied(amount, held) else {
+            // As for a new hold, a closed or frozen account comes before the overflow.
+            self.transfer(amount)?;
+            return Err(Refusal::AmountOverflow.into());
+        };
         let plan = match left.checked_sub(held) {
             Some(raise @ 1..) => self.transfer(raise).and_then(|plan| self.hold(plan, 0))?,
             Some(0) | None => self.reduce(&hold, amount, left)?,

@@ -57,7 +57,9 @@ fn compare(state: &State, memory: &mut Memory, seen: &mut BTreeSet<Position>) {
         let hold = record.transfer().unwrap();
         let found = view.simple_holds(&["missing", hold.id]).unwrap().remove(1);
         let is_whole = memory.row(&left_key(at)).unwrap().is_none();
-        let is_simple = at.index > UPGRADE_INDEX && is_whole && !hold.linked;
+        let left = memory.referred(at).unwrap().left;
+        let is_adjusted = left.ended.is_none() && left.adjusted_end_ns.is_some();
+        let is_simple = at.index > UPGRADE_INDEX && (is_whole || is_adjusted) && !hold.linked;
         let accounts = [hold.debit, hold.credit].map(|number| memory.account_id(number).unwrap());
         assert_eq!(
             found.map(|found| (found.position, found.accounts, found.amount, found.code)),
