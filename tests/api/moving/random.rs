@@ -489,7 +489,8 @@ async fn assert_same(source: &Cluster, target: &Cluster) {
         let void = format!("{}.expired", id.replace('/', "."));
         if !originals.contains_key(&void) && copies.remove(&void).is_some() {
             let steps = || originals.values().filter(|step| step["of_id"] == id);
-            assert!(steps().any(|step| step["kind"] == "capture"), "{id}");
+            let events = timeline(source, &id).await;
+            assert_eq!(events[events.len() - 2][0], "capture", "{id}");
             let stays_expired =
                 steps().any(|step| step["kind"] == "adjust" || step["excess"] == true);
             assert_eq!(
