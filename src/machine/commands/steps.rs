@@ -151,7 +151,10 @@ fn lasting<S: Store>(store: &mut S, step: Step, refusal: Refusal) -> Result<Refu
         step.recorded(),
         Step::Hold { .. } | Step::Adjust { .. } | Step::Capture { .. }
     );
-    if !is_about_hold || cluster_version::of(store)? < since::FINAL_HOLD_REFUSALS {
+    if !is_about_hold
+        || cluster_version::of(store)? < since::FINAL_HOLD_REFUSALS
+        || !refusals_of_holds_last()
+    {
         return Ok(refusal);
     }
     Ok(if let Refusal::ExceedsRemaining { remaining } = refusal {
@@ -240,7 +243,11 @@ impl<S: Store> Planner<'_, S> {
             return Err(Refusal::HoldEnded { how: ending }.into());
         }
         let held = hold.left.amount;
-        let left = how.applied(amount, held).ok_or(Refusal::AmountOverflow)?;
+        let Some(left) = how.applied(amount, held) else {
+            // As for a new hold, a closed or frozen account comes before the overflow.
+            self.transfer(amount)?;
+            return Err(Refusal::AmountOverflow.into());
+        };
         let plan = match left.checked_sub(held) {
             Some(raise @ 1..) => self.transfer(raise).and_then(|plan| self.hold(plan, 0))?,
             Some(0) | None => self.reduce(&hold, amount, left)?,
@@ -289,7 +296,7 @@ impl<S: Store> Planner<'_, S> {
         let Some(excess @ 1..) = amount.checked_sub(held) else {
             return self.capture(of, amount, keep);
         };
-        let debt_max = self.transfer(excess)?.debt_max;
+        let debt_max = limits_of_excess(self.transfer(excess)?.debt_max);
         let covered = if held == 0 {
             self.without_hold()?
         } else {
@@ -448,6 +455,18 @@ fn closing_stops_debits() -> bool {
 
 fn freezes_stop_captures() -> bool {
     !mutants::on(Mutant::FrozenHoldCaptured)
+}
+
+fn refusals_of_holds_last() -> bool {
+    !mutants::on(Mutant::HoldRefusalForgotten)
+}
+
+/// The excess of a capture may cause only the debts that a transfer may.
+fn limits_of_excess(debt_max: [u128; 2]) -> [u128; 2] {
+    if mutants::on(Mutant::ExcessUnlimited) {
+        return [u128::MAX; 2];
+    }
+    debt_max
 }
 
 fn voids_release() -> bool {
