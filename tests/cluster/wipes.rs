@@ -187,7 +187,18 @@ fn no_file_has_an_erased_value_once_the_status_says_so() {
     assert_eq!(metric(&cluster, leader, "quorate_wipe_late"), Some(1.0));
     assert_eq!(folders_with(&cluster.data_dir(absent), ERASED).len(), 3);
 
-    // The absent node gets a snapshot that calls itself clean, but still has its own log.
+    // The absent node gets a snapshot that calls itself clean, but still has its own log. The snapshot of a wipe
+    // precedes its record, so the others need a later one.
+    for id in cluster.running() {
+        cluster.kill(id);
+        cluster.set(id, vec![("QUORATE_SNAPSHOT_EVERY", "1s".to_owned())]);
+        cluster.start(id);
+    }
+    for id in cluster.running() {
+        wait_for("a later snapshot", PATIENCE, || {
+            metric(&cluster, id, "quorate_snapshots_made_total").filter(|made| *made > 0.0)
+        });
+    }
     cluster.start(absent);
     watch_wipes(&cluster, target.path(), |status| status["clean"] == true);
     assert_eq!(
