@@ -307,7 +307,7 @@ area 'old books' 'moving' 'docs/from-postgresql.md tests/postgres/moving.* tests
 area webhooks 'webhooks' 'docs/webhooks.md tests/clients/webhook.* src/client/python'
 area guides 'guides' 'docs/accounts.md docs/api.md docs/backups.md docs/consistency.md docs/deployment.md docs/etcd.md docs/keys.md
   docs/migration.md docs/operations.md docs/payments.md docs/retention.md docs/security.md docs/troubleshooting.md docs/undo.md docs/upgrades.md
-  docs/bookkeeping.md docs/changes.md docs/console.md docs/erasure.md docs/journals.md docs/sizing.md'
+  docs/audit.md docs/bookkeeping.md docs/changes.md docs/console.md docs/erasure.md docs/journals.md docs/sizing.md'
 area 'kit for tests' 'kit' 'docs/application-tests.md tests/install/kit.* src/cli/dev*
   src/http/admin/clock.rs src/storage/clock* src/raft/write/ticks.rs'
 area site 'site' 'README.md CHANGELOG.md docs benches/README.md src/client/README.md scripts/site scripts/site.sh tests/openapi.json'

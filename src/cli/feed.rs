@@ -84,7 +84,10 @@ impl Feed {
         let source = sql::Source::read(&client, ledger, since).await;
         let source = source.map_err(|error| Failure::of(error, &client))?;
         print(&source.check());
-        let events = client.feed(ledger, source.start.as_deref()).with_closes();
+        let events = client
+            .feed(ledger, source.start.as_deref())
+            .with_closes()
+            .with_digests();
         let mut changes = Following::new(global, events.within(source.session));
         // A feed that the node refuses must not claim the tables.
         let mut claim = Some(source.claim());

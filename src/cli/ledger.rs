@@ -1,6 +1,7 @@
 //! The commands `quorate ledger`, `quorate account`, `quorate transfer` and `quorate transaction`.
 
 mod close;
+mod close_file;
 mod create;
 mod erase;
 mod filters;
@@ -30,10 +31,11 @@ use super::history::HistoryOptions;
 use super::import::CreateAll;
 use super::list::{Length, list, list_with};
 use super::output::{Result, hint};
-use super::past::{ClosedDays, PastFlags, zone};
+use super::past::{PastFlags, read_close, zone};
 use super::statement::Statement;
 use super::unit::{account_unit, ledger_unit};
 use close::Close;
+use close_file::CloseFile;
 use create::create;
 use erase::Erase;
 use sum::Sum;
@@ -82,6 +84,7 @@ The token needs the scope ledger:freeze.")]
         amount: Length,
     },
     Close(Close),
+    CloseFile(CloseFile),
     /// Show a ledger with its totals and its close.
     #[command(
         visible_alias = "get",
@@ -128,16 +131,17 @@ impl Ledger {
                 list(global, &global.read("/v1/ledgers"), layout::LEDGERS, amount).await?;
             }
             Ledger::Close(close) => close.run(global).await?,
+            Ledger::CloseFile(file) => file.run(global).await?,
             Ledger::Show { id } => {
                 let ask = global.read(&format!("/v1/ledgers/{id}"));
                 let answer = global.ask(&ask).await?;
-                let closed = if global.output == Format::Table {
-                    ClosedDays::read(global, &id).await?
+                let close = if global.output == Format::Table {
+                    read_close(global, &id).await?
                 } else {
                     None
                 };
                 print_record(global.output, &answer, |ledger| {
-                    layout::ledger(ledger, closed)
+                    layout::ledger(ledger, close.as_ref())
                 });
                 footer(&answer);
             }

@@ -5,7 +5,8 @@ use serde::Serialize;
 use super::Client;
 use super::answer::{Error, Read, Unknown, Written};
 use super::paths::path;
-use super::request::{Ask, Repeat};
+use super::request::{Ask, Repeat, escaped};
+use super::save::Download;
 use super::time::{Time, period};
 pub use crate::api::sums::{CodeSums, LedgerClose, Turnover};
 
@@ -81,6 +82,15 @@ pub fn close_ask(ledger: &str, before: &str, time_zone: Option<&str>) -> Ask {
     )
 }
 
+/// Returns the path of the file of a close.
+pub fn close_file_path(ledger: &str, before: &str) -> String {
+    path(
+        "ledgers",
+        ledger,
+        &format!("/closes/{}", escaped(before, "")),
+    )
+}
+
 /// Builds the request that gives a ledger its time zone.
 pub fn time_zone_ask(ledger: &str, time_zone: &str) -> Ask {
     #[derive(Serialize)]
@@ -129,7 +139,7 @@ impl Client {
         self.find(&ask, "ledger_not_found").await
     }
 
-    /// Closes all days before the day `before` for ever, and waits until their sums are stored. A
+    /// Closes all days before the day `before` for ever, and waits until their sums and their digest are stored. A
     /// ledger without a time zone needs `time_zone`, and keeps it. The timeout applies to each repetition of
     /// the request, so the call lasts as long as the cluster answers.
     ///
@@ -163,6 +173,15 @@ impl Client {
     pub async fn get_close(&self, ledger: &str) -> Result<Option<Read<LedgerClose>>, Error> {
         let ask = Ask::read(path("ledgers", ledger, "/close"), self.options().level);
         self.find(&ask, "ledger_not_found").await
+    }
+
+    /// Downloads the file of the close that has left the day `before` open. Its SHA-256 is the digest of that close.
+    ///
+    /// # Errors
+    /// See [`Error`]. The code `close_not_found` means that there is no such close, or that it has no digest.
+    pub async fn close_file(&self, ledger: &str, before: &str) -> Result<Download, Error> {
+        let ask = Ask::read(close_file_path(ledger, before), self.options().level);
+        self.download(&ask).await
     }
 }
 

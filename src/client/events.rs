@@ -22,7 +22,7 @@ use crate::api::events::{EventBody, EventPage};
 use crate::api::history::ObjectChange;
 use crate::api::kv::Record;
 use crate::api::ledgers::Ledger;
-use crate::api::sums::CloseEvent;
+use crate::api::sums::{CloseEvent, DigestEvent};
 use crate::api::text;
 
 /// A node sends an event at least every five seconds. After this time without data, the client asks another one.
@@ -104,6 +104,8 @@ pub enum EventKind {
     TransferChanged(TransferState),
     /// Days of a ledger were closed, which can change the dates of transfers: see [`Events::with_closes`].
     Close(CloseEvent),
+    /// A close has got its digest: see [`Events::with_digests`].
+    Digest(DigestEvent),
     /// No change. It follows the changes of whole log entries, and is repeated while nothing changes.
     #[non_exhaustive]
     Progress {
@@ -147,6 +149,7 @@ impl Event {
             "expired" => EventKind::Expired(self.object()?),
             "transfer_changed" => EventKind::TransferChanged(self.object()?),
             "close" => EventKind::Close(self.object()?),
+            "digest" => EventKind::Digest(self.object()?),
             "progress" => EventKind::Progress {
                 index: self.object::<Progress>()?.index,
             },
@@ -254,6 +257,8 @@ impl Parser {
 pub struct Events {
     client: Client,
     ask: Ask,
+    /// The kinds of events that a feed has only on request.
+    preferred: Vec<&'static str>,
     since: Option<String>,
     /// The address of the node that sends the events, and its answer.
     stream: Option<(String, Incoming)>,
@@ -292,6 +297,7 @@ impl Client {
         Events {
             client: self.clone(),
             ask: ask.header("accept", "text/event-stream"),
+            preferred: Vec::new(),
             since: since.map(str::to_owned),
             stream: None,
             parser: Parser::default(),
@@ -309,8 +315,20 @@ impl Events {
     }
 
     /// Adds the events `close` and `time_zone` to a feed. Call it before the first [`Events::next`].
-    pub fn with_closes(mut self) -> Events {
-        self.ask = self.ask.header("prefer", "changes, closes");
+    pub fn with_closes(self) -> Events {
+        self.preferring("closes")
+    }
+
+    /// Adds the events `digest` to a feed. Call it before the first [`Events::next`].
+    pub fn with_digests(self) -> Events {
+        self.preferring("digests")
+    }
+
+    /// A header replaces an earlier one with its name, so the new one repeats all preferences.
+    fn preferring(mut self, events: &'static str) -> Events {
+        self.preferred.push(events);
+        let all = format!("changes, {}", self.preferred.join(", "));
+        self.ask = self.ask.header("prefer", all);
         self
     }
 

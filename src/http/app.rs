@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorate_client::api::cluster::Joining;
+use quorate_machine::day::Day;
 use quorate_net::laboratory::Laboratory;
 use quorate_net::tls::NodeTls;
 use quorate_raft::Consensus;
@@ -15,7 +16,7 @@ use tokio::sync::watch;
 use crate::access::AccessRules;
 use crate::core::peers::{Addressee, Peers};
 use crate::core::{
-    ApiError, Budget, ClientRequest, Limits, Permitted, Positions, ReadTerms, Result, StateAccess,
+    Budget, ClientRequest, Limits, Permitted, Positions, ReadTerms, Result, StateAccess,
 };
 use crate::listener::{ConnectionLimits, Phase};
 use crate::meter::Meter;
@@ -83,8 +84,8 @@ pub struct Served {
     pub access_changes: tokio::sync::Mutex<()>,
     /// See [`Served::turn_for_large_write`].
     pub large_writes: tokio::sync::Mutex<()>,
-    /// Held while this node adds up a close. It has the errors that no client has got yet, by ledger.
-    pub closing: Arc<tokio::sync::Mutex<BTreeMap<String, ApiError>>>,
+    /// Held while this node adds up a close. It has the results that no client has got yet, by ledger: the day of the last close, or an error.
+    pub closing: Arc<tokio::sync::Mutex<BTreeMap<String, Result<Day>>>>,
     /// The newest changes of keys, for the clients that follow them.
     pub key_changes: Hub,
     /// The same for the ledger.

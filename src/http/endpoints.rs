@@ -7,8 +7,8 @@ use crate::admin::{
 use crate::core::Limits;
 use crate::kv::{keys, revision, txn};
 use crate::ledger::{
-    account_reads, batch, changes, closes, disputes, freezes, history, ledgers, statement, sums,
-    transaction_list, transactions, transfer_list, transfers, turnover,
+    account_reads, batch, changes, close_file, closes, disputes, freezes, history, ledgers,
+    statement, sums, transaction_list, transactions, transfer_list, transfers, turnover,
 };
 use crate::routes::Routes;
 use crate::watch::events;
@@ -32,6 +32,7 @@ pub fn routes(limits: &Limits) -> Routes {
         .merge(disputes::routes())
         .merge(freezes::routes())
         .merge(closes::routes())
+        .merge(close_file::routes())
         .merge(keys::routes(limits))
         .merge(txn::routes())
         .merge(revision::routes())

@@ -129,6 +129,11 @@ impl Day {
     pub(crate) fn key(self) -> [u8; 4] {
         self.0.to_be_bytes()
     }
+
+    /// Reverses [`Day::key`].
+    pub(crate) fn from_key(key: [u8; 4]) -> Day {
+        Day(u32::from_be_bytes(key))
+    }
 }
 
 impl fmt::Display for Day {

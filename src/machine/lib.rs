@@ -29,6 +29,7 @@ pub mod authors;
 pub mod bound;
 mod bytes;
 pub mod calendar;
+pub mod close_file;
 pub mod commands;
 pub mod dating;
 pub mod day;

@@ -103,5 +103,7 @@ pub const ADDED_LIMITS: u8 = 8;
 pub const WHOLE_STEPS: u8 = 8;
 /// The values of [personal](crate::personal) metadata are kept out of the records, and can be erased.
 pub const PERSONAL_VALUES: u8 = 8;
+/// A close gets a digest, and fixes all metadata of its transfers.
+pub const CLOSE_DIGESTS: u8 = 8;
 /// The positions and cursors of a restored cluster begin with their [epoch](crate::position::Epoch). No entry depends on this.
 pub const NAMED_EPOCHS: u8 = 8;

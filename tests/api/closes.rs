@@ -102,7 +102,7 @@ fn closed_figures_never_change_and_need_no_period_file() {
             ("late", json!({ "date": "2020-02-02" }), 422),
             ("late", json!({ "date": null }), 422),
             ("feb", json!({ "date": "2020-01-31" }), 422),
-            ("late", json!({ "invoice": "7" }), 200),
+            ("late", json!({ "invoice": "7" }), 422),
             ("feb", json!({ "date": "2020-02-29" }), 200),
         ] {
             assert_eq!(

@@ -32,7 +32,8 @@ async fn lines(market: &Market, path: &str) -> Vec<Value> {
 fn a_statement_by_date_is_sorted_in_every_form_and_final_after_the_close() {
     const STATEMENT: &str = "accounts/bob/statement?by=date&from=2020-01-03&to=2020-01-07";
     run(async {
-        let (mut market, mut random) = (Market::open().await, Random::new(1));
+        // Only up to this cluster version can the metadata of a closed transfer change.
+        let (mut market, mut random) = (Market::open_at(7).await, Random::new(1));
         let mut dated = Vec::from_iter((10..70).map(|number| {
             (
                 format!("2020-01-0{}", random.pick(&[1, 2, 3, 4, 6, 7])),

@@ -17,6 +17,7 @@ mod changes;
 mod chargebacks;
 mod cli;
 mod client;
+mod close_files;
 mod closes;
 mod cluster;
 mod confinement;

@@ -645,6 +645,7 @@ def test_month(browser):
     expect(page.locator("#close")).to_contain_text("2019-12-31 are closed, in the time zone Pacific/Auckland")
     button(page, "Store the sums").click()
     expect(page.locator("#close .notice")).to_have_count(0)
+    expect(page.locator("#digest")).to_have_text(ask("GET", "/v1/ledgers/month/close")["digest"])
     expect(page.locator("h2 .badge")).to_have_text("Final")
     tab.shoot("month")
     tab.end()

@@ -1,5 +1,6 @@
 """Tests of splits, disputes, freezes, lists for support, dates and closes. check.py runs them for each client."""
 
+import hashlib
 import json
 
 from operations import ids, new
@@ -189,6 +190,8 @@ class Payments:
         zone, february = "Pacific/Auckland", {"time": "2020-02-01"}
         closes = [self.q.close_ledger(self.name, february, time_zone=zone), self.q.get_close(self.name)]
         self.assertEqual(fields(closes, "before", "time_zone", "complete"), [("2020-02-01", zone, True)] * 2)
+        digest = hashlib.sha256(bytes.fromhex(self.q.close_file(self.name, february))).hexdigest()
+        self.assertEqual(fields(closes, "digest"), [(digest,)] * 2)
         january = {"from_": "2020-01-01", "to": february, "by": "date", "time_zone": zone}
         turnover = self.q.turnover(self.name, self.wallet, **january)
         self.assertEqual(fields([turnover], "debits_posted", "balance", "final"), [("5.00", "-5.00", True)])
@@ -227,12 +230,15 @@ class Payments:
 
     def test_the_feed_has_closes_only_on_request(self):
         since = self.q.account_index(self.wallet)
-        self.q.close_ledger(self.name, "2020-02-01", time_zone="Europe/Berlin")
+        digest = self.q.close_ledger(self.name, "2020-02-01", time_zone="Europe/Berlin")["digest"]
         self.q.transfer(self.tid, self.wallet, self.bank, "1.00", metadata={"date": "2020-02-03"})
-        plain, with_closes = (self.q.feed(ledger=self.name, since=since, **options) for options in ({}, {"closes": True}))
+        wishes = ({}, {"closes": True}, {"digests": True})
+        plain, with_closes, with_digests = (self.q.feed(ledger=self.name, since=since, **options) for options in wishes)
         close = with_closes.next()
         self.assertEqual((close["kind"], close["transfer"], close["data"].get("before")), ("close", None, "2020-02-01"))
-        for feed in (plain, with_closes):
+        event = with_digests.next()
+        self.assertEqual((event["kind"], event["data"]["digest"]), ("digest", digest))
+        for feed in (plain, with_closes, with_digests):
             self.assertEqual(fields([feed.next()["transfer"]], "id", "date"), [(self.tid, "2020-02-03")])
             feed.stop()
 

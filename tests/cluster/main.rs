@@ -2,6 +2,7 @@
 
 mod backup;
 mod client;
+mod close_files;
 mod dev;
 mod distance;
 mod encrypted;

@@ -23,7 +23,7 @@ case ${1:-} in
   help | --help | -h) usage && exit ;;
   release) IS_RELEASE=yes && shift ;;
   guides)
-    set -- docs/{accounts,api,payments,bookkeeping,journals,changes,history,erasure,console,consistency,keys,etcd}.md \
+    set -- docs/{accounts,api,payments,bookkeeping,audit,journals,changes,history,erasure,console,consistency,keys,etcd}.md \
       docs/{deployment,sizing,security,backups,undo,operations,upgrades,retention,troubleshooting,migration}.md
     ;;
 esac

@@ -2,6 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use quorate_machine::close_file::FileDigest;
 use quorate_machine::closes::{Boundary, CloseCommand, ClosedRow, DaySum, Opening};
 use quorate_machine::day::{Day, DayStart};
 use quorate_machine::disputes::{Claim, DisputeCommand};
@@ -296,7 +297,17 @@ fn close(time_zone: &str, numbers: &Numbers) -> CloseCommand {
         },
         time_zone.to_owned(),
     );
-    match numbers.small[7] % 5 {
+    match numbers.small[7] % 6 {
+        5 => CloseCommand::Digest {
+            ledger: code,
+            before,
+            from: (code % 2 == 0).then(|| before.previous()),
+            previous: (code % 3 == 0).then_some([7; 32]),
+            file: FileDigest {
+                sha256: [code.to_le_bytes()[0]; 32],
+                len: index,
+            },
+        },
         4 => CloseCommand::FixZone {
             ledger: code,
             time_zone,

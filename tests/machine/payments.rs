@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use quorate_machine::closes::{Boundary, CloseCommand};
+use quorate_machine::close_file::FileDigest;
+use quorate_machine::closes::{Boundary, CloseCommand, CloseDigest, digest_key};
 use quorate_machine::day::Day;
 use quorate_machine::disputes::DisputeCommand;
 use quorate_machine::entry::{self, Entry};
@@ -488,7 +489,8 @@ fn a_transfer_without_a_date_has_the_day_of_its_entry() {
     });
     for (id, metadata, due) in [
         ("closed", r#"{"date":"1971-02-01"}"#, &refused),
-        ("closed", r#"{"note":"late"}"#, &Reply::Changed),
+        ("closed", r#"{"note":"late"}"#, &refused),
+        ("open", r#"{"note":"late"}"#, &Reply::Changed),
         ("open", r#"{"date":"1971-01-31"}"#, &refused),
         ("open", r#"{"date":"1971-02-01"}"#, &Reply::Changed),
         ("open", r#"{"date":null}"#, &Reply::Changed),
@@ -499,6 +501,54 @@ fn a_transfer_without_a_date_has_the_day_of_its_entry() {
             "{id} {metadata}"
         );
     }
+}
+
+#[test]
+fn a_late_digest_of_a_former_leader_breaks_no_chain() {
+    let days = ["1971-02-01", "1971-03-01", "1971-04-01"];
+    let day = |place: usize| Day::parse(days[place]).expect("a date");
+    let digest = |place: usize, previous: Option<u8>, own: u8| {
+        Command::Close(CloseCommand::Digest {
+            ledger: 1,
+            before: day(place),
+            from: place.checked_sub(1).map(day),
+            previous: previous.map(|byte| [byte; 32]),
+            file: FileDigest {
+                sha256: [own; 32],
+                len: 1,
+            },
+        })
+    };
+    let (mut store, refused) = (open(Rules::Newest), Reply::Refused(Refusal::WrongKind));
+    for (place, date) in days.into_iter().enumerate() {
+        execute(&mut store, close(date, 0));
+        assert_eq!(execute(&mut store, digest(place, None, 9)), refused);
+        let complete = CloseCommand::Complete {
+            ledger: 1,
+            before: day(place),
+            open_from: quorate_machine::position::end_of(0),
+        };
+        execute(&mut store, Command::Close(complete));
+    }
+    for (command, due) in [
+        (digest(1, None, 2), &Reply::Changed),
+        (digest(1, None, 9), &Reply::Changed),
+        (digest(0, None, 9), &Reply::Changed),
+        (digest(2, None, 9), &refused),
+        (digest(2, Some(2), 3), &Reply::Changed),
+    ] {
+        assert_eq!(&execute(&mut store, command), due);
+    }
+    let stored = [0, 1, 2].map(|place| {
+        let row = store.row(&digest_key(1, day(place))).expect("a row")?;
+        Some(
+            parse_row::<CloseDigest>(&row)
+                .expect("a digest")
+                .file
+                .sha256[0],
+        )
+    });
+    assert_eq!(stored, [None, Some(2), Some(3)]);
 }
 
 /// Returns a transaction with one order.

@@ -298,6 +298,9 @@ class ClosedMonth(unittest.TestCase):
             copy.catch_up()
             quorate(f"ledger close eur --before {month.end} --time-zone {ZONE}")
             saved[month] = figures(month, copy)
+            copy.catch_up()
+            digests = copy.rows(f"select ledger, digest from quorate_digests where before = '{month.end}'")
+            self.assertEqual(digests, [{"ledger": "eur", "digest": get("/v1/ledgers/eur/close")["digest"]}])
             self.assert_agreement(month, saved[month])
             self.assert_same_transfers(copy)
 

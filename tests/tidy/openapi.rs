@@ -230,8 +230,15 @@ fn the_document_has_all_members_of_problems() {
 
 #[test]
 fn the_oracle_judges_every_read_of_the_api() {
-    // The first three show the log or the files of one node, and the test of the oracle has no tokens.
-    const INCOMPARABLE: [&str; 4] = ["getAppliedLog", "getBackup", "getHistory", "listTokens"];
+    // The first three show the log or the files of one node, and the test of the oracle has no tokens. The file of a close is
+    // the same in every state.
+    const INCOMPARABLE: [&str; 5] = [
+        "getAppliedLog",
+        "getBackup",
+        "getHistory",
+        "listTokens",
+        "getCloseFile",
+    ];
     let document = document();
     let operations = members(&document["paths"]).map(|(_, path)| &path["get"]);
     let reads = operations.filter(|get| get["parameters"].to_string().contains("MaxStaleness"));

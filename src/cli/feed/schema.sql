@@ -19,6 +19,7 @@ create index if not exists quorate_expiries on quorate_events ((data->>'created_
 create index if not exists quorate_refunds on quorate_events ((regexp_replace(data->>'of', '/1$', ''))) where event = 'refund';
 create index if not exists quorate_days on quorate_events (log_index) where event in ('close', 'time_zone');
 create index if not exists quorate_releases on quorate_events ((fact->'changes'->1->>'id')) where fact->'changes'->1 is not null;
+create index if not exists quorate_digest_events on quorate_events (log_index) where event = 'digest';
 -- An amount times `minor_unit` has exactly the decimal places of the asset. A division would round.
 create or replace view quorate_ledgers as
   select data->>'id' as id, data->>'asset' as asset, (data->>'scale')::int as scale,
@@ -28,6 +29,9 @@ create or replace view quorate_ledgers as
       where days.event in ('close', 'time_zone') and days.data->>'ledger' = created.data->>'id' limit 1
     )) as time_zone
   from quorate_events created where event = 'ledger';
+create or replace view quorate_digests as
+  select data->>'ledger' as ledger, (data->>'before')::date as before, data->>'digest' as digest, (fact->>'time')::timestamptz as time
+  from quorate_events where event = 'digest';
 -- The days of all closes and new time zones as one object, so that a query builds it once. A key is a ledger and a day in UTC, which these days overlap.
 create or replace view quorate_calendar as
   select jsonb_object_agg(key, days) as days from (
@@ -177,7 +181,7 @@ create or replace view quorate_history as
     coalesce(change->>'ledger', data->>'ledger', id) as ledger, (change->>'scale')::int as scale, change->'before' as before, change->'after' as after,
     case when fact is null then '["time", "author", "changes"]' else fact->'unknown' end as unknown
   from (
-    select *, data->>'id' as id, fact->'changes'->0 as change from quorate_events where event not in ('close', 'time_zone')
-    union all select *, data->>'ledger', fact->'changes'->0 from quorate_events where event in ('close', 'time_zone')
+    select *, data->>'id' as id, fact->'changes'->0 as change from quorate_events where event not in ('close', 'time_zone', 'digest')
+    union all select *, data->>'ledger', fact->'changes'->0 from quorate_events where event in ('close', 'time_zone', 'digest')
     union all select *, fact->'changes'->1->>'id', fact->'changes'->1 from quorate_events where fact->'changes'->1 is not null
   ) changes;

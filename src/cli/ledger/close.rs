@@ -8,17 +8,20 @@ use serde_json::json;
 use crate::cli::Global;
 use crate::cli::arguments::checked_id;
 use crate::cli::format::{optional, record_lines, tell};
-use crate::cli::output::{Failure, Result, hint};
+use crate::cli::output::{Failure, Result, hint, warn_once};
 use crate::cli::past::{ClosedDays, ZoneOption, read_close};
+
+const NO_DIGEST: &str = "the close has no digest: the cluster version is below 8, or the leader lacks a period file, which its log names. \
+    Repair that, and repeat this command before the next close";
 
 /// Close a ledger up to a day. This cannot be undone.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:
   quorate ledger close usd --before 2026-02-01
 
-No money moves with an earlier date any more. The command waits until the sums of the closed days are stored, which can take longer
-than --timeout. If it is interrupted, repeat it. A ledger without a time zone needs --time-zone, and keeps it for ever.
-The token needs the scope ledger:freeze.")]
+No money moves with an earlier date any more. The command waits until the sums of the closed days and the digest for an auditor
+are stored, which can take longer than --timeout. If it is interrupted, repeat it. A ledger without a time zone needs --time-zone, and
+keeps it for ever. The token needs the scope ledger:freeze.")]
 pub struct Close {
     /// Id of the ledger.
     #[arg(value_parser = checked_id)]
@@ -69,8 +72,12 @@ impl Close {
             ("ledger", close.ledger.clone()),
             ("closed before", optional(close.before.as_ref())),
             ("time zone", close.time_zone.clone()),
+            ("digest", optional(close.digest.as_ref())),
         ]);
         tell(global.output, &text, &json!(close.value));
+        if close.digest.is_none() {
+            warn_once(NO_DIGEST);
+        }
         Ok(())
     }
 }

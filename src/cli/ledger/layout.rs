@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use quorate_client::answer::{Created, Existence};
 use quorate_client::api::ledgers::{AccountState, Ledger, LedgerBody, Limits, NormalSide};
 use quorate_client::api::transfers::{LAST_COLUMNS, SkippedPosting, TransactionBody, TransferBody};
+use quorate_client::books::LedgerClose;
 use quorate_machine::decimal;
 use quorate_machine::id::transaction_of;
 use quorate_machine::kinds::Kind;
 use serde_json::json;
 
 use crate::cli::format::{Cells, Column, cells_of, nonzero, optional, record_lines, seconds};
-use crate::cli::past::ClosedDays;
 use crate::cli::unit::Unit;
 
 /// Columns of `quorate ledger list`.
@@ -29,8 +29,11 @@ pub const LEDGERS: &[Column<Ledger>] = &[
 ];
 
 /// Describes a ledger.
-pub fn ledger(LedgerBody { ledger, time_zone }: &LedgerBody, closed: Option<ClosedDays>) -> String {
-    let is_unfinished = closed.is_some_and(|closed| !closed.is_complete);
+pub fn ledger(
+    LedgerBody { ledger, time_zone }: &LedgerBody,
+    close: Option<&LedgerClose>,
+) -> String {
+    let is_unfinished = close.is_some_and(|close| close.before.is_some() && !close.complete);
     let unit = Unit::of_ledger(ledger);
     record_lines(&[
         ("ledger", ledger.id.clone()),
@@ -41,9 +44,13 @@ pub fn ledger(LedgerBody { ledger, time_zone }: &LedgerBody, closed: Option<Clos
         ("created", seconds(&ledger.created_at)),
         (
             "closed before",
-            optional(closed.map(|closed| closed.before)),
+            optional(close.and_then(|close| close.before.as_ref())),
         ),
         ("time zone", optional(time_zone.as_ref())),
+        (
+            "digest",
+            optional(close.and_then(|close| close.digest.as_ref())),
+        ),
         (
             "close",
             optional(is_unfinished.then_some("not complete: repeat `quorate ledger close`")),

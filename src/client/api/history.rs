@@ -83,6 +83,10 @@ pub struct FieldValues {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closed_before: Option<String>,
+    /// The digest that a close of a ledger has got.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub digest: Option<String>,
     /// The normal side of an account.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -174,8 +174,12 @@ pub struct LedgerClose {
     pub time_zone: String,
     /// True once the ledger has its time zone for ever. Until then, its days are in UTC.
     pub has_time_zone: bool,
-    /// True once the sums of all closed days are stored, so that reports need none of their transfers.
+    /// True once the sums of all closed days are stored, so that reports need none of their transfers. The response to a close also
+    /// waits for the digest.
     pub complete: bool,
+    /// The SHA-256 of the file of this close, as 64 hexadecimal digits. Null until the leader has stored it, for which it needs cluster
+    /// version 8 and the period files of the closed transfers.
+    pub digest: Option<String>,
 }
 
 /// The data of the event `close`.
@@ -187,6 +191,16 @@ pub struct CloseEvent {
     pub time_zone: String,
     /// The days that were open until the close.
     pub days: Vec<DayTimes>,
+}
+
+/// The data of the event `digest`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DigestEvent {
+    pub ledger: String,
+    /// The first day that the close has left open.
+    pub before: String,
+    /// The SHA-256 of the file of the close, as 64 hexadecimal digits.
+    pub digest: String,
 }
 
 /// The data of the event `time_zone`.

@@ -95,6 +95,10 @@ codes! {
         "There is no such ledger"
         "No ledger has this id at the index in the answer."
         "Create the ledger. If it was created a moment ago, read at level leader.";
+    CloseNotFound "close_not_found" NOT_FOUND false
+        "There is no such file of a close"
+        "No close of the ledger has left this day as the first open one, or that close has no digest."
+        "Name the `before` of a close. If it has no digest, repeat the request for the last close.";
     AccountNotFound "account_not_found" NOT_FOUND false
         "There is no such account"
         "No account has this id at the index in the answer."
@@ -286,7 +290,8 @@ codes! {
         "Send the same request again after the freeze. Its id stays free.";
     DateClosed "date_closed" UNPROCESSABLE_ENTITY false
         "The date is closed"
-        "The ledger is closed up to the day `closed_before`. No transfer can get or lose an earlier date."
+        "The ledger is closed up to the day `closed_before`. No transfer can get or lose an earlier date. One that has moved money on such \
+         a day keeps all its metadata, apart from erasure."
         "Post a correction with an open date. The id stays free.";
     MetadataTooLarge "metadata_too_large" UNPROCESSABLE_ENTITY false
         "The metadata would be too large"

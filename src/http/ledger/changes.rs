@@ -272,6 +272,10 @@ async fn change(
         Reply::Refused(Refusal::WrongKind) => {
             "The transfer was refused, so its metadata cannot be changed".to_owned()
         }
+        Reply::Refused(Refusal::DateClosed { before }) => format!(
+            "The ledger is closed for dates before {before}. No transfer can get such a date. One that has it keeps its metadata, \
+             except that null erases a personal value"
+        ),
         Reply::Refused(Refusal::MetadataTooLarge) => format!(
             "Metadata can have at most {METADATA_PAIRS_MAX} pairs and {}, and {} in all postings of a transaction together",
             schema::size(METADATA_LEN_MAX),

@@ -10,14 +10,15 @@ use axum::http::StatusCode;
 use quorate_client::api::answer::Indexed;
 use quorate_client::api::schema;
 use quorate_client::api::sums::LedgerClose;
+use quorate_machine::close_file::FileDigest;
 use quorate_machine::closes::{Boundary, Close, CloseCommand};
 use quorate_machine::dating::Dating;
 use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
 use quorate_machine::zone::Zone;
-use quorate_machine::{Command, Reply};
-use quorate_raft::{ReadLevel, WriteError};
-use quorate_storage::state::{At, Closes};
+use quorate_machine::{Command, Fault, Reply, since};
+use quorate_raft::{ReadLevel, WriteError, Written};
+use quorate_storage::state::{At, CloseFile, Closes, View};
 use serde_json::json;
 use tokio::time::timeout_at;
 
@@ -75,13 +76,13 @@ pub fn routes() -> Routes {
                 "closeLedger",
                 "Close a ledger up to a day",
                 "No money moves with an earlier date any more, and this cannot be undone. The leader then stores the sums of the closed \
-                 days. Repeat the request until `complete` is true. A day that is closed already changes nothing.",
+                 days, and the digest of their file. Repeat the request until `complete` is true. A day that is closed already changes nothing.",
             )
             .waits()
             .sends(&["Quorate-Index"])
             .takes(describe(read), json!({ "before": "2020-02-01", "time_zone": "Europe/Berlin" }))
             .answers::<Indexed<LedgerClose>>(200, "The close is complete.")
-            .answers::<Indexed<LedgerClose>>(202, "The days are closed, but their sums are not stored yet."),
+            .answers::<Indexed<LedgerClose>>(202, "The days are closed, but their sums or their digest are not stored yet."),
         )
         .route(
             "GET /v1/ledgers/{id}/close",
@@ -130,7 +131,8 @@ async fn fix_zone(app: &Shared, call: &ClientRequest) -> Result {
     if written.reply != Reply::Changed {
         return Err(ApiError::refused(&written).explained(other_zone(&id, &closes)));
     }
-    Ok(Response::at(closes.index, body(&id, &closes)).index(closes.index))
+    let body = body_of(app, &id, &closes).await?;
+    Ok(Response::at(closes.index, body).index(closes.index))
 }
 
 /// Explains why the ledger `id` refuses another time zone.
@@ -151,32 +153,41 @@ async fn closes_of(app: &Shared, id: &str) -> Result<Closes> {
     closes.ok_or_else(|| ApiError::new(Code::LedgerNotFound, format!("{id:?} does not exist")))
 }
 
-fn body(id: &str, closes: &Closes) -> LedgerClose {
+async fn body_of(app: &Shared, id: &str, closes: &Closes) -> Result<LedgerClose> {
+    let (reader, id, closes) = (app.state.reader(), id.to_owned(), closes.clone());
+    let read = reader.read(Cost::Short, move |view| Ok(body(view, &id, &closes)?));
+    read.await
+}
+
+fn body(view: &View, id: &str, closes: &Closes) -> Result<LedgerClose, Fault> {
     let mut body = LedgerClose::default();
     id.clone_into(&mut body.ledger);
     closes.days.zone().name().clone_into(&mut body.time_zone);
     body.has_time_zone = closes.zone_since.is_some();
-    body.before = closes.all.last().map(|last| last.before.to_string());
-    body.complete = closes
-        .all
-        .last()
-        .is_some_and(|last| last.open_from.is_some());
-    body
+    if let Some(last) = closes.all.last() {
+        body.before = Some(last.before.to_string());
+        body.complete = last.open_from.is_some();
+        let digest = view.close_digest(closes, last.before)?;
+        body.digest = digest.map(|digest| hex::encode(digest.sha256));
+    }
+    Ok(body)
 }
 
 async fn show(app: &Shared, call: &ClientRequest) -> Result {
     let id = call.path_id(LEDGERS)?;
     let permit = app.permit(call, call.only_read_terms()?).await?;
     let wanted = id.to_string();
-    let (closes, shown) = permit
+    let (body, shown) = permit
         .single(Cost::Short, move |view| {
             // Ledgers are never removed, so an absence also holds for an earlier index.
-            let (before, value) = (view.index(), view.closes(&wanted)?);
-            let index = value.as_ref().map_or(before, |closes| closes.index);
+            let (before, closes) = (view.index(), view.closes(&wanted)?);
+            let index = closes.as_ref().map_or(before, |closes| closes.index);
+            let value = closes
+                .map(|closes| body(view, &wanted, &closes))
+                .transpose()?;
             Ok(At { index, value })
         })
         .await?;
-    let body = closes.map(|closes| body(&id, &closes));
     Response::found(body, Code::LedgerNotFound, &id, &shown)
 }
 
@@ -244,11 +255,13 @@ async fn close(app: &Shared, call: &ClientRequest) -> Result {
     }
 
     // The response must reach the client before its deadline.
-    timeout_at(halfway_to(deadline).into(), complete_in_task(app, &id))
+    let finished = timeout_at(halfway_to(deadline).into(), complete_in_task(app, &id))
         .await
-        .unwrap_or(Ok(()))?;
+        .unwrap_or(Ok(None))?;
     let closes = closes_of(app, &id).await?;
-    let (index, body) = (closes.index, body(&id, &closes));
+    let (index, mut body) = (closes.index, body_of(app, &id, &closes).await?);
+    // A client stops at `complete`, so it must not get that while the digest can still come.
+    body.complete &= body.digest.is_some() || finished == closes.all.last().map(|last| last.before);
     let status = if body.complete {
         StatusCode::OK
     } else {
@@ -275,45 +288,127 @@ async fn check_files(app: &Shared, closes: Closes, before: Day, until: Instant) 
     }
 }
 
-/// Runs [`complete`] in a task that outlasts the request, unless an earlier task has left an error to
-/// report.
-async fn complete_in_task(app: &Shared, id: &str) -> Result<()> {
-    let mut failures = app.closing.clone().lock_owned().await;
-    if let Some(error) = failures.remove(id) {
-        return Err(error);
+/// Runs [`complete`] in a task that outlasts the request, unless an earlier task has left a result to
+/// report. Returns the day of the last close for which the task has done all that it can.
+async fn complete_in_task(app: &Shared, id: &str) -> Result<Option<Day>> {
+    let mut results = app.closing.clone().lock_owned().await;
+    if let Some(result) = results.remove(id) {
+        return result.map(Some);
     }
     let (node, ledger) = (app.clone(), id.to_owned());
     tokio::spawn(async move {
-        // After a passing failure, the close is merely not complete, and the next request continues it.
-        if let Err(ApiError::Problem(mut problem)) = complete(&node, &ledger).await
-            && !problem.code.retryable()
-        {
-            problem.detail = format!(
-                "the days are closed, but their sums are not stored: {}",
-                problem.detail
-            );
-            failures.insert(ledger, ApiError::Problem(problem));
-        }
+        let result = match complete(&node, &ledger).await {
+            Ok(Some(before)) => Ok(before),
+            Err(ApiError::Problem(mut problem)) if !problem.code.retryable() => {
+                problem.detail = format!(
+                    "the days are closed, but their sums or their digest are not stored: {}",
+                    problem.detail
+                );
+                Err(ApiError::Problem(problem))
+            }
+            // After a passing failure, the close is merely not complete, and the next request continues it.
+            Ok(None) | Err(_) => return,
+        };
+        results.insert(ledger, result);
     });
-    app.closing.lock().await.remove(id).map_or(Ok(()), Err)
+    app.closing.lock().await.remove(id).transpose()
 }
 
-/// Completes all closes of the ledger `id`, the earliest first.
-async fn complete(app: &Shared, id: &str) -> Result<()> {
+/// Completes all closes of the ledger `id`, the earliest first. Returns the day of the last one, unless another leader has interfered.
+async fn complete(app: &Shared, id: &str) -> Result<Option<Day>> {
     let closes = closes_of(app, id).await?;
     for close in &*closes.all {
         if close.open_from.is_none() {
             add_up(app, &closes, close).await?;
         }
     }
+    // Below this version, the metadata of a closed transfer can still change.
+    if app.raft.cluster_version() >= since::CLOSE_DIGESTS {
+        for place in first_without_digest(app, &closes).await?..closes.all.len() {
+            match digest(app, id, place).await {
+                Ok(step) => {
+                    if propose(app, step).await?.reply != Reply::Changed {
+                        return Ok(None);
+                    }
+                }
+                // The file may be gone for good, and the later days must be closed all the same.
+                Err(ApiError::Problem(problem))
+                    if matches!(problem.code, Code::HistoryArchived) =>
+                {
+                    let (before, why) = (closes.all[place].before, problem.detail);
+                    tracing::warn!("the close of {id} before {before} gets no digest: {why}");
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok(closes.all.last().map(|last| last.before))
+}
+
+/// Returns the place among `closes` from which on none has a digest.
+async fn first_without_digest(app: &Shared, closes: &Closes) -> Result<usize> {
+    let (reader, closes) = (app.state.reader(), closes.clone());
+    let read = reader.read(Cost::Short, move |view| {
+        for (place, close) in closes.all.iter().enumerate().rev() {
+            if view.close_digest(&closes, close.before)?.is_some() {
+                return Ok(place + 1);
+            }
+        }
+        Ok(0)
+    });
+    read.await
+}
+
+/// Reads the file of the close at `place`, and returns the step that stores its digest.
+async fn digest(app: &Shared, id: &str, place: usize) -> Result<CloseCommand> {
+    // The previous close has just got its digest.
+    let closes = closes_of(app, id).await?;
+    let (ledger, before) = (closes.ledger, closes.all[place].before);
+    let from = closes.all[..place].last().map(|earlier| earlier.before);
+    let reader = app.state.reader();
+    let begun = reader.ledger(Cost::Short, move |reading| {
+        Ok(reading.close_file(&closes, &closes.all[place])?)
+    });
+    let file = begun.await?;
+    Ok(CloseCommand::Digest {
+        ledger,
+        before,
+        from,
+        previous: file.previous(),
+        file: read_to_end(app, file).await?,
+    })
+}
+
+async fn read_to_end(app: &Shared, mut file: CloseFile) -> Result<FileDigest> {
+    loop {
+        if let Some(digest) = file.digest() {
+            return Ok(digest);
+        }
+        check_running(app)?;
+        let reader = app.state.reader();
+        let part = reader.ledger(Cost::Short, move |reading| {
+            let mut rest = file.clone();
+            rest.next(reading)?;
+            Ok(rest)
+        });
+        file = part.await?;
+    }
+}
+
+/// Ends the work of the task if the node is stopping.
+fn check_running(app: &Shared) -> Result<()> {
+    if app.phase() > Phase::Serving {
+        return Err(WriteError::NotReady("the node is stopping".to_owned()).into());
+    }
     Ok(())
 }
 
+async fn propose(app: &Shared, step: CloseCommand) -> Result<Written> {
+    let (command, deadline) = (Command::Close(step), Instant::now() + WRITE_TIMEOUT);
+    Ok(app.raft.write(&command, deadline).await?)
+}
+
 async fn add_up(app: &Shared, closes: &Closes, close: &Close) -> Result<()> {
-    let propose = |command| {
-        app.raft
-            .write(&Command::Close(command), Instant::now() + WRITE_TIMEOUT)
-    };
     let (mut after, mut open_from) = (None, end_of(close.index));
     loop {
         let (node, closes, close) = (app.clone(), closes.clone(), close.clone());
@@ -321,18 +416,11 @@ async fn add_up(app: &Shared, closes: &Closes, close: &Close) -> Result<()> {
         let reader = app.state.reader();
         let part = reader
             .read(Cost::Short, move |view| {
-                let proceed = || {
-                    (node.phase() <= Phase::Serving)
-                        .then_some(())
-                        .ok_or_else(|| {
-                            ApiError::from(WriteError::NotReady("the node is stopping".to_owned()))
-                        })
-                };
-                view.add_up_close(&closes, &close, after.as_ref(), &proceed)
+                view.add_up_close(&closes, &close, after.as_ref(), &|| check_running(&node))
             })
             .await?;
         for rows in part.rows.chunks(ROWS_AT_ONCE) {
-            propose(CloseCommand::Store(rows.to_vec())).await?;
+            propose(app, CloseCommand::Store(rows.to_vec())).await?;
         }
         open_from = part
             .first_open
@@ -342,11 +430,11 @@ async fn add_up(app: &Shared, closes: &Closes, close: &Close) -> Result<()> {
             break;
         }
     }
-    propose(CloseCommand::Complete {
+    let step = CloseCommand::Complete {
         ledger: closes.ledger,
         before: close.before,
         open_from,
-    })
-    .await?;
+    };
+    propose(app, step).await?;
     Ok(())
 }

@@ -16,6 +16,8 @@ use crate::ledger::transfer_row::transfer_body;
 
 /// Name of the event for a close.
 pub const CLOSE: &str = "close";
+/// Name of the event for the digest of a close.
+pub const DIGEST: &str = "digest";
 /// Name of the event for the time zone that an existing ledger gets.
 pub const TIME_ZONE: &str = "time_zone";
 
@@ -51,6 +53,7 @@ pub fn event_name(fact: &Fact) -> &'static str {
         Effect::NewLedger { .. } => LEDGER,
         Effect::TimeZone(_) => TIME_ZONE,
         Effect::Close { .. } => CLOSE,
+        Effect::Digest(_) => DIGEST,
         Effect::NewAccount { .. } => ACCOUNT,
         Effect::Archived(_) if fact.at == fact.object.origin => ACCOUNT,
         Effect::AccountChanged { .. }
@@ -97,6 +100,10 @@ impl Draft {
             } => {
                 before.closed_before = earlier.map(|day| day.to_string());
                 (after.closed_before, after.time_zone) = (Some(day.to_string()), time_zone);
+                LEDGER
+            }
+            Effect::Digest(sha256) => {
+                after.digest = Some(hex::encode(sha256));
                 LEDGER
             }
             Effect::NewAccount {

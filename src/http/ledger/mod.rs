@@ -16,6 +16,7 @@
 //! | [`disputes`] | end a dispute as lost |
 //! | [`freezes`] | freeze an account |
 //! | [`closes`] | fix the time zone of a ledger; close it up to a day |
+//! | [`close_file`] | the file of a close, for an auditor |
 //! | [`statement`] | the statement of an account |
 //!
 //! | File | Shared by the endpoints |
@@ -37,6 +38,7 @@
 pub mod account_reads;
 pub mod batch;
 pub mod changes;
+pub mod close_file;
 pub mod closes;
 pub mod dates;
 pub mod disputes;

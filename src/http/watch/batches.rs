@@ -2,10 +2,10 @@
 
 use std::sync::OnceLock;
 
-use quorate_client::api::sums::{CloseEvent, DayTimes, ZoneEvent};
+use quorate_client::api::sums::{CloseEvent, DayTimes, DigestEvent, ZoneEvent};
 use quorate_machine::calendar::rfc3339;
 use quorate_machine::{KeyRange, Position};
-use quorate_storage::state::{At, KeyChange, NewClose, ReadFault, Reading, StateChange};
+use quorate_storage::state::{At, KeyChange, NewClose, NewDigest, ReadFault, Reading, StateChange};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -81,6 +81,7 @@ fn batch(reading: &Reading<'_>, after: u64, subjects: &Subjects) -> Result<Batch
                 let body = bodies.next().expect("each transfer has a body");
                 (json(&body), body.author)
             }
+            StateChange::Digest(new) => (digest_data(new), None),
         };
         objects.push((at, data, author));
         match change {
@@ -162,6 +163,14 @@ fn close_data(close: NewClose) -> Box<RawValue> {
             days,
         }),
     }
+}
+
+fn digest_data(new: &NewDigest) -> Box<RawValue> {
+    json(&DigestEvent {
+        ledger: new.ledger.clone(),
+        before: new.before.to_string(),
+        digest: hex::encode(new.sha256),
+    })
 }
 
 fn json(value: &impl Serialize) -> Box<RawValue> {

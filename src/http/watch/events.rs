@@ -33,7 +33,7 @@ use crate::core::{
     Result, Rules, choose_media,
 };
 use crate::kv::form::{ESCAPED, KeyForm};
-use crate::ledger::fact_body::{CLOSE, TIME_ZONE};
+use crate::ledger::fact_body::{CLOSE, DIGEST, TIME_ZONE};
 use crate::listener::{Endless, Phase};
 use crate::openapi::Operation;
 use crate::routes::Routes;
@@ -105,8 +105,8 @@ pub fn routes() -> Routes {
             .reads_header(
                 "Prefer",
                 "With `closes`, each close has the event `close`, and the time zone that an existing ledger gets has the event `time_zone`. \
-                 Their `days` give the dates of the earlier transfers without an own one. With `changes`, the data of a server-sent \
-                 event is the whole event, as in a page.",
+                 Their `days` give the dates of the earlier transfers without an own one. With `digests`, the digest of a close has the \
+                 event `digest`. With `changes`, the data of a server-sent event is the whole event, as in a page.",
                 schema::text(),
             )
             .query("ledger", "Only changes of this ledger.", schema::id())
@@ -151,6 +151,7 @@ async fn watch(app: &Shared, call: &ClientRequest) -> Result {
         Wishes {
             author: None,
             has_closes: false,
+            has_digests: false,
             has_whole_events: false,
             form,
             epoch: Epoch::Unnamed,
@@ -165,6 +166,7 @@ async fn feed(app: &Shared, call: &ClientRequest) -> Result {
     let wishes = Wishes {
         author: params.get("author").map(Into::into),
         has_closes: call.prefers("closes"),
+        has_digests: call.prefers("digests"),
         has_whole_events: call.prefers("changes"),
         form: KeyForm::Text,
         epoch: Epoch::Unnamed,
@@ -180,6 +182,8 @@ struct Wishes {
     author: Option<Arc<str>>,
     /// A client must ask for closes, because a program can fail at an event that it does not expect.
     has_closes: bool,
+    /// The same for their digests.
+    has_digests: bool,
     /// A server-sent event has only one field for data, which has only the object unless the client asks for more.
     has_whole_events: bool,
     form: KeyForm,
@@ -374,11 +378,15 @@ impl<T: Send + 'static> Form for AsJson<T> {
         let Wishes {
             author,
             has_closes,
+            has_digests,
             form,
             ..
         } = &self.wishes;
         if [CLOSE, TIME_ZONE].contains(&event.name) {
             return *has_closes;
+        }
+        if event.name == DIGEST {
+            return *has_digests;
         }
         (author.is_none() || author.as_deref() == event.author.as_deref())
             && event.key().is_none_or(|key| form.shows(key))

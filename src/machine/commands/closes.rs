@@ -1,15 +1,17 @@
 //! Closes of a ledger. A close fixes the set of transfers whose dates are before a day: no money
-//! moves with such a date any more, and no change of metadata gives or takes such a date. The refusal
-//! is `date_closed`. It holds for ever, so it need not be remembered.
+//! moves with such a date any more, and no change of metadata gives or takes such a date. From
+//! [`since::CLOSE_DIGESTS`] on, such a transfer keeps all its metadata, apart from erasure. The refusal is `date_closed`. It holds for ever, so it need not be remembered.
 //!
 //! The days are those of the time zone of the ledger, which is fixed once: at its creation, by
 //! [`CloseCommand::FixZone`], or by its first close.
 //!
-//! A close has three steps, because adding up a ledger would hold up the log for too long:
+//! A close has four steps, because adding up a ledger would hold up the log for too long:
 //! 1. [`CloseCommand::BeginWithDays`] fixes the set.
 //! 2. The leader adds it up, and stores the results with [`CloseCommand::Store`]. They follow from
 //!    the set alone, so any later leader can repeat or continue this step.
 //! 3. [`CloseCommand::Complete`] lets reports use the results instead of the transfers.
+//! 4. The leader reads the [file of the close](crate::close_file), and stores its digest with [`CloseCommand::Digest`]. This step
+//!    needs period files, so it can be left out, and made up for until a later close has its digest.
 //!
 //! Numbers in keys are big-endian, and values are encoded with `postcard`.
 //!
@@ -20,6 +22,7 @@
 //! | `D`, ledger u32, day of a close | the [`Close`] |
 //! | `I`, ledger u32, day of a close | its [`Boundary`], if the next close has replaced that at cluster version 6 or later |
 //! | `J`, ledger u32, day of a close | the beginnings of its days: see [`crate::dating`] |
+//! | `U`, ledger u32, day of a close | its [`CloseDigest`] |
 //! | `S`, account u64, day, code u32 | a [`DaySum`] |
 //! | `B`, account u64, day of a close | the [`Opening`], if the close has added transfers of the account |
 //! | `K`, account u64, day of a close, page u32 | positions: see [`Opening::pages`] |
@@ -32,10 +35,12 @@ use serde::{Deserialize, Serialize};
 use super::cluster_version;
 use super::lookup::account;
 use crate::bytes::to_postcard;
+use crate::close_file::FileDigest;
 use crate::day::{Day, DayStart};
 use crate::fault::Fault;
 use crate::id::{AccountNumber, LedgerNumber};
 use crate::mutants::{self, Mutant};
+use crate::personal;
 use crate::position::Position;
 use crate::record::accounts::{Account, Balance};
 use crate::reply::{Refusal, Reply};
@@ -72,6 +77,15 @@ pub struct Close {
     pub index: u64,
     /// Set once the close is complete: no transfer before this position has an open date.
     pub open_from: Option<Position>,
+}
+
+/// The digest of a close.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CloseDigest {
+    /// That of its file.
+    pub file: FileDigest,
+    /// Log index of the entry that stored it.
+    pub index: u64,
 }
 
 /// The transfers of one account with one closed date and one code.
@@ -159,6 +173,20 @@ pub enum CloseCommand {
         /// Name of the time zone.
         time_zone: String,
     },
+    /// Stores the digest of a close, unless this close or a later one has a digest. It is refused with `wrong_kind` if the close
+    /// is not complete, or if `previous` is out of date.
+    Digest {
+        /// Number of the ledger.
+        ledger: LedgerNumber,
+        /// The day of the close.
+        before: Day,
+        /// The day of the previous close.
+        from: Option<Day>,
+        /// The digest of that close, as the file has it.
+        previous: Option<[u8; 32]>,
+        /// The digest of the file.
+        file: FileDigest,
+    },
 }
 
 /// Returns the key of a [`LedgerZone`].
@@ -198,6 +226,18 @@ pub fn boundary_key(ledger: LedgerNumber) -> Vec<u8> {
 /// Returns the key of a [`Close`].
 pub fn close_key(ledger: LedgerNumber, before: Day) -> Vec<u8> {
     [b"D", &ledger.to_be_bytes()[..], &before.key()].concat()
+}
+
+/// Returns the key of a [`CloseDigest`].
+pub fn digest_key(ledger: LedgerNumber, before: Day) -> Vec<u8> {
+    [b"U", &ledger.to_be_bytes()[..], &before.key()].concat()
+}
+
+/// Returns the ledger and the day of the close if `key` is that of a [`CloseDigest`].
+pub fn parse_digest_key(key: &[u8]) -> Option<(LedgerNumber, Day)> {
+    let (ledger, day) = key.strip_prefix(b"U")?.split_first_chunk()?;
+    let before = Day::from_key(day.try_into().ok()?);
+    Some((LedgerNumber::from_be_bytes(*ledger), before))
 }
 
 /// Returns the key of a [`DaySum`].
@@ -249,6 +289,16 @@ fn close<S: Store>(
         .as_deref()
         .map(parse_row)
         .transpose()
+}
+
+fn digest<S: Store>(
+    store: &mut S,
+    ledger: LedgerNumber,
+    before: Day,
+) -> Result<Option<[u8; 32]>, Fault> {
+    let row = store.row(&digest_key(ledger, before))?;
+    let stored = row.as_deref().map(parse_row::<CloseDigest>).transpose()?;
+    Ok(stored.map(|stored| stored.file.sha256))
 }
 
 /// Returns the name of the time zone of a ledger, if that is fixed.
@@ -322,6 +372,27 @@ impl CloseCommand {
                     close.open_from.get_or_insert(open_from);
                     set(store, &close_key(ledger, before), &close)?;
                 }
+            }
+            CloseCommand::Digest {
+                ledger,
+                before,
+                from,
+                previous,
+                file,
+            } => {
+                // The file of a later close says whether this one has a digest, and someone may have noted either.
+                let [own, end] = [before, Day::LAST].map(|day| digest_key(ledger, day));
+                if !store.rows(&own, &end, 1)?.is_empty() {
+                    return Ok(Reply::Changed);
+                }
+                let is_complete =
+                    close(store, ledger, before)?.is_some_and(|close| close.open_from.is_some());
+                // Another leader can have given the previous close its digest since the file was read.
+                let stored = from.map(|from| digest(store, ledger, from));
+                if !is_complete || stored.transpose()?.flatten() != previous {
+                    return Ok(Reply::Refused(Refusal::WrongKind));
+                }
+                set(store, &own, &CloseDigest { file, index })?;
             }
         }
         Ok(Reply::Changed)
@@ -440,7 +511,7 @@ pub(super) fn refusal<S: Store>(
 }
 
 /// Returns the refusal of a change from the metadata `old` to `new`, if it gives or takes a closed
-/// date. The transfer is at `at`, and debits the account `debit`.
+/// date, or if it would change the file of a close. The transfer is at `at`, and debits the account `debit`.
 pub(super) fn refusal_of_change<S: Store>(
     store: &mut S,
     at: Position,
@@ -448,8 +519,9 @@ pub(super) fn refusal_of_change<S: Store>(
     old: &str,
     new: &str,
 ) -> Result<Option<Refusal>, Fault> {
-    let [old, new] = [old, new].map(Day::in_metadata);
-    if old == new {
+    let [old_day, new_day] = [old, new].map(Day::in_metadata);
+    let keeps_day = old_day == new_day;
+    if keeps_day && cluster_version::of(store)? < since::CLOSE_DIGESTS {
         return Ok(None);
     }
     let Some(Boundary { before, last_entry }) =
@@ -459,5 +531,11 @@ pub(super) fn refusal_of_change<S: Store>(
     };
     // The machine knows no rules of time zones, so the log index tells whether the day of an entry is closed.
     let is_closed = |day: Option<Day>| day.map_or(at.index <= last_entry, |day| day < before);
-    Ok((is_closed(old) || is_closed(new)).then_some(Refusal::DateClosed { before }))
+    let is_refused = if keeps_day {
+        // A hold is in no file, and can stay open long after its day is closed.
+        is_closed(old_day) && !personal::is_erasure(old, new) && store.stub(at)?.is_posted()
+    } else {
+        is_closed(old_day) || is_closed(new_day)
+    };
+    Ok(is_refused.then_some(Refusal::DateClosed { before }))
 }

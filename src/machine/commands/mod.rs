@@ -459,6 +459,7 @@ impl<'a> Command<'a> {
                 since::LEDGER_ZONES
             }
             Command::Dispute(_) => since::DISPUTES,
+            Command::Close(CloseCommand::Digest { .. }) => since::CLOSE_DIGESTS,
             Command::Close(_) => since::CLOSES,
             Command::Keys(command) => command.cluster_version(),
             Command::KvPut(KvPut { key, .. }) | Command::KvDelete(KvDelete { key, .. })

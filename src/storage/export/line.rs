@@ -597,6 +597,17 @@ fn close_step(step: &CloseCommand) -> Value {
         CloseCommand::Complete { ledger, before, .. } => {
             json!({ "step": "complete", "ledger_number": ledger, "before": before.to_string() })
         }
+        CloseCommand::Digest {
+            ledger,
+            before,
+            file,
+            ..
+        } => json!({
+            "step": "digest",
+            "ledger_number": ledger,
+            "before": before.to_string(),
+            "digest": hex::encode(file.sha256),
+        }),
     }
 }
 

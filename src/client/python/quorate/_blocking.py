@@ -81,6 +81,7 @@ class Client:
     close_ledger = call(AsyncClient.close_ledger)
     set_time_zone = call(AsyncClient.set_time_zone)
     get_close = call(AsyncClient.get_close)
+    close_file = call(AsyncClient.close_file)
     create_account = call(AsyncClient.create_account)
     account = call(AsyncClient.account)
     get_account = call(AsyncClient.get_account)

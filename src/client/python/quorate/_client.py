@@ -103,7 +103,7 @@ class AsyncClient:
         return to_turnover(await self._read(f"/v1/ledgers/{segment(ledger)}/turnover", query))
 
     async def close_ledger(self, ledger: str, before: date | str, *, time_zone: Zone | None = None) -> LedgerClose:
-        """Closes all days before `before`, and waits until their sums are stored. This cannot be undone."""
+        """Closes all days before `before`, and waits until their sums and their digest are stored. This cannot be undone."""
         path = f"/v1/ledgers/{segment(ledger)}/close"
         body = present({"before": to_time(before), "time_zone": None if time_zone is None else str(time_zone)})
         answer = await self._caller.call("PUT", path, body=body)
@@ -123,6 +123,10 @@ class AsyncClient:
         """Reads the last close of a ledger. Returns None if the ledger does not exist."""
         row = await self._find(f"/v1/ledgers/{segment(ledger)}/close", "ledger_not_found")
         return None if row is None else to_close(row)
+
+    async def close_file(self, ledger: str, before: date | str) -> bytes:
+        """Reads the file of a close into memory. Its SHA-256 is the digest of that close. For a large one, use the command line."""
+        return (await self.request("GET", f"/v1/ledgers/{segment(ledger)}/closes/{segment(to_time(before) or '')}")).body
 
     async def create_account(
         self, id: str, ledger: str, *, debits_must_not_exceed_credits: bool = False, credits_must_not_exceed_debits: bool = False,
@@ -354,16 +358,18 @@ class AsyncClient:
 
     async def feed(
         self, *, ledger: str | None = None, author: str | None = None, since: Time | None = None, closes: bool = False,
+        digests: bool = False,
     ) -> AsyncGenerator[Event, None]:
         """Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes.
 
         An id from before a restore is refused with the code `history_changed`. Compare what you have received with the books then.
 
-        `closes` adds the events of the kinds `close` and `time_zone`, which can change the dates of earlier transfers.
+        `closes` adds the events of the kinds `close` and `time_zone`, which can change the dates of earlier transfers. `digests` adds
+        those of the kind `digest`.
         """
         if is_day(start := to_time(since)):
             raise ValueError(f"the feed begins at a moment, and not on a day: write a time such as {start}T00:00:00Z")
-        headers = {"prefer": "changes,closes" if closes else "changes"}
+        headers = {"prefer": "changes" + (",closes" if closes else "") + (",digests" if digests else "")}
         async for id, kind, sent in self._caller.events("/v1/feed", {"ledger": ledger, "author": author}, start, headers):
             if kind != "progress":
                 data, fact = sent["data"], to_fact({**sent, "kind": kind})

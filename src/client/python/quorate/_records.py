@@ -167,6 +167,8 @@ class LedgerClose:
     before: str | None
     time_zone: str
     complete: bool
+    #: The SHA-256 of the file of this close, for an auditor. None until it is stored.
+    digest: str | None = None
 
 
 @dataclass(frozen=True)
@@ -398,7 +400,7 @@ def to_turnover(row: Json) -> Turnover:
 
 
 def to_close(row: Json) -> LedgerClose:
-    return LedgerClose(row["ledger"], row["before"], row["time_zone"], row["complete"])
+    return LedgerClose(row["ledger"], row["before"], row["time_zone"], row["complete"], row.get("digest"))
 
 
 def scale_of(account: Json) -> int:

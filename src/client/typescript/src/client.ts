@@ -125,7 +125,7 @@ export class Client {
     return toTurnover(await this.#read(`/v1/ledgers/${segment(ledger)}/turnover`, { prefix, depth, ...turnoverQuery(filter) }));
   }
 
-  /** Closes all days before `before`, such as "2026-02-01", and waits until their sums are stored. This cannot be undone. */
+  /** Closes all days before `before`, such as "2026-02-01", and waits until their sums and digest are stored. This cannot be undone. */
   async closeLedger(ledger: string, before: Time, { timeZone, ...rest }: { timeZone?: string } = {}): Promise<LedgerClose> {
     only(rest);
     const [path, body] = [`/v1/ledgers/${segment(ledger)}/close`, { before: toTime(before, "date"), time_zone: timeZone }];
@@ -148,6 +148,11 @@ export class Client {
   async getClose(ledger: string): Promise<LedgerClose | null> {
     const row = await this.#find(`/v1/ledgers/${segment(ledger)}/close`, "ledger_not_found");
     return row && toClose(row);
+  }
+
+  /** Reads the file of a close into memory. Its SHA-256 is the digest of that close. For a large one, use the command line. */
+  async closeFile(ledger: string, before: Time): Promise<Uint8Array> {
+    return (await this.request("GET", `/v1/ledgers/${segment(ledger)}/closes/${segment(toTime(before, "date") ?? "")}`)).body;
   }
 
   /** Creates an account, or finds the existing one with the same fields. Its balance may go below zero by `creditLimit`. */
@@ -369,13 +374,16 @@ export class Client {
   /**
    * Follows the changes of one ledger or of all. `since` is the id of an event, a time, or "0" for all changes.
    * An id from before a restore is refused with the code `history_changed`. Compare what you have received with the books then.
-   * `closes` adds the events of the kind `close`, which can change the dates of earlier transfers.
+   * `closes` adds the events of the kind `close`, which can change the dates of earlier transfers. `digests` adds those of the
+   * kind `digest`.
    */
-  async *feed(options: Following<Time> & { ledger?: string; author?: string; closes?: boolean } = {}): AsyncGenerator<Event, void> {
-    const { ledger, author, since, closes, signal, ...rest } = options;
+  async *feed(
+    options: Following<Time> & { ledger?: string; author?: string; closes?: boolean; digests?: boolean } = {},
+  ): AsyncGenerator<Event, void> {
+    const { ledger, author, since, closes, digests, signal, ...rest } = options;
     only(rest);
     if (isDay(since)) throw new TypeError(`the feed begins at a moment, and not on a day: write a time such as ${since}T00:00:00Z`);
-    const headers = { prefer: closes ? "changes,closes" : "changes" };
+    const headers = { prefer: `changes${closes ? ",closes" : ""}${digests ? ",digests" : ""}` };
     for await (const { id, kind, data: sent } of this.#caller.events("/v1/feed", { ledger, author }, toTime(since), signal, headers)) {
       if (kind === "progress") continue;
       const [data, fact] = [sent.data, toFact({ ...sent, kind })];

@@ -11,6 +11,8 @@ export interface FieldValues {
   timeZone?: string;
   /** The first open day of a ledger. */
   closedBefore?: string;
+  /** The digest that a close of a ledger has got. */
+  digest?: string;
   limits?: { debitsMustNotExceedCredits: boolean; creditsMustNotExceedDebits: boolean };
   normalSide?: "debit" | "credit";
   creditLimit?: Amount;

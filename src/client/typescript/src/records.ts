@@ -141,6 +141,8 @@ export interface LedgerClose {
   before: string | null;
   timeZone: string;
   complete: boolean;
+  /** The SHA-256 of the file of this close, for an auditor. Null until it is stored. */
+  digest: string | null;
 }
 
 /** An account. `available` is the balance without the held money, and null for a past balance. */
@@ -332,8 +334,8 @@ export function toTurnover(row: Json): Turnover {
   return { ...toSums(row), codes };
 }
 
-export function toClose({ ledger, before, time_zone, complete }: Json): LedgerClose {
-  return { ledger, before, timeZone: time_zone, complete };
+export function toClose({ ledger, before, time_zone, complete, digest }: Json): LedgerClose {
+  return { ledger, before, timeZone: time_zone, complete, digest: digest ?? null };
 }
 
 function scaleOf(account: Json): number {

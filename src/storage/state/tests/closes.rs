@@ -1,6 +1,6 @@
-//! Sums by date with closes, against the same sums from the transfers.
+//! Sums by date with closes, and the files of closes, against the same sums from the transfers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::closes::{Boundary, CloseCommand, ClosedRow};
 use quorate_machine::dating::Dating;
@@ -8,6 +8,7 @@ use quorate_machine::day::Day;
 use quorate_machine::position::end_of;
 use quorate_machine::zone::Zone;
 use quorate_machine::{Balance, Command, entry};
+use serde_json::Value;
 
 use super::archiving::{archive_all, small};
 use super::workload::Workload;
@@ -136,6 +137,99 @@ fn a_close_changes_no_sum_even_if_it_is_interrupted_or_stored_again() {
     }
     std::fs::remove_dir_all(dir.path().join("periods")).unwrap();
     assert_eq!(reports(&state), wanted);
+}
+
+/// Closes the days before each of `days`, and returns their files.
+fn close_files(state: &State, days: [Day; 4]) -> [String; 4] {
+    let view = state.view();
+    days.map(|before| {
+        let boundary = Boundary {
+            before,
+            last_entry: 0,
+        };
+        let begin = CloseCommand::BeginWithDays {
+            days: Zone::default().starts(day(1).through(before)),
+            ledger: 1,
+            boundary,
+            time_zone: "UTC".to_owned(),
+        };
+        apply(state, begin);
+        let closes = view.closes(LEDGER).unwrap().unwrap();
+        let close = closes.all.last().unwrap();
+        let (mut after, mut open_from) = (None, end_of(close.index));
+        loop {
+            let part = view.add_up_close::<ReadFault>(&closes, close, after.as_ref(), &|| Ok(()));
+            let part = part.unwrap();
+            apply(state, CloseCommand::Store(part.rows));
+            open_from = open_from.min(part.first_open.unwrap_or(open_from));
+            after = part.more;
+            if after.is_none() {
+                break;
+            }
+        }
+        let complete = CloseCommand::Complete {
+            ledger: 1,
+            before,
+            open_from,
+        };
+        apply(state, complete);
+        let read = view.read(None, |reading| {
+            let (mut file, mut text) = (reading.close_file(&closes, close)?, Vec::new());
+            while file.digest().is_none() {
+                text.extend(file.next(reading)?);
+            }
+            Ok::<_, ReadFault>(text)
+        });
+        String::from_utf8(read.unwrap().value).unwrap()
+    })
+}
+
+#[test]
+fn the_transfers_in_the_file_of_a_close_add_up_to_its_sums_before_and_after_archiving() {
+    for seed in 1..=4 {
+        let entries = Workload::for_reports(seed).entries(70);
+        let [recent, archived] = [false, true].map(|is_archived| {
+            let dir = unsynced_dir();
+            let state = open(&dir.path().join("state"), small(false), None);
+            state.apply(&entries).unwrap();
+            if is_archived {
+                archive_all(&state).unwrap();
+                assert!(!state.view().periods().is_empty());
+            }
+            close_files(&state, [2, 4, 7, 20].map(day))
+        });
+        assert_eq!(recent, archived);
+        let (mut sums, mut transfers) = (BTreeMap::new(), 0);
+        for file in recent {
+            let mut unlisted = BTreeSet::new();
+            let mut earlier = sums.clone();
+            for line in file.lines().skip(1) {
+                let row: Value = serde_json::from_str(line).unwrap();
+                let text = |value: &Value| value.as_str().unwrap().to_owned();
+                let number = |value: &Value| text(value).parse::<u128>().unwrap();
+                for (side, name) in [("debit", "debits"), ("credit", "credits")] {
+                    if row["transfer"].is_string() {
+                        *sums.entry((text(&row[side]), name)).or_default() +=
+                            number(&row["amount"]);
+                        unlisted.insert(text(&row[side]));
+                        continue;
+                    }
+                    let key = (text(&row["account"]), name);
+                    unlisted.remove(&key.0);
+                    let wanted = [earlier.remove(&key), sums.get(&key).copied()];
+                    let stated = ["opening", "closing"].map(|when| number(&row[when][name]));
+                    assert_eq!(
+                        stated,
+                        wanted.map(Option::unwrap_or_default),
+                        "{seed}: {line}"
+                    );
+                }
+                transfers += usize::from(row["transfer"].is_string());
+            }
+            assert_eq!(unlisted, BTreeSet::new());
+        }
+        assert!(transfers > 20, "{seed}: {transfers}");
+    }
 }
 
 #[test]

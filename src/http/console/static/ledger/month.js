@@ -84,17 +84,22 @@ function Close({ ledger, close, month, zone }) {
   const lastDay = dayBefore(month < thisMonth() ? endOf(month) : `${thisMonth()}-01`);
   const hasZone = close.has_time_zone;
   const lacksSums = close.before && !close.complete;
+  const lacksDigest = close.complete && !close.digest;
   return html`<section class="card" id="close"><h2>Close</h2>
     <p>${close.before
       ? html`All days up to and including <b>${dayBefore(close.before)}</b> are closed, in the time zone ${close.time_zone}.`
       : 'No day is closed. A transfer with an earlier date can still change a past month.'}</p>
     ${!hasZone && html`<p class="notice">The ledger has no time zone. Its days are in UTC until it gets one, which can move dates.</p>`}
     ${lacksSums && html`<p class="notice">The sums of the closed days are not stored yet.</p>`}
+    ${close.digest && html`<p>Its digest, for an auditor: <code id="digest">${close.digest}</code></p>`}
+    ${lacksDigest && html`<p class="notice">This close has no digest yet. It needs cluster version 8 and the period files of its transfers.</p>`}
     ${may('ledger:freeze') && html`<div class="actions">${lacksSums && html`<${Act} act=${complete}>Store the sums<//>`}
+      ${lacksDigest && html`<${Act} act=${complete}>Store the digest<//>`}
       ${!hasZone && html`<${SetZone} ledger=${ledger} />`}
       <${Dialog} title="Close the books" label="Close for ever" plan=${plan}>
         <p class="notice"><b>A close cannot be undone.</b> All accounts of ${ledger.id} will refuse every transfer, capture and
-          ${' '}refund that is dated on this day or earlier.${!hasZone && ' This close also fixes the time zone.'}</p>
+          ${' '}refund that is dated on this day or earlier, and the transfers of these days keep their metadata.
+          ${!hasZone && ' This close also fixes the time zone.'}</p>
         <${Field} label="Last day to close" name="until" type="date" defaultValue=${lastDay} required />
         <${Zone} defaultValue=${hasZone ? close.time_zone : zone} readOnly=${hasZone} />
         <div class="wide"><${Field} label=${`Type ${ledger.id} to confirm`} name="confirmation" autocapitalize="off" required /></div>

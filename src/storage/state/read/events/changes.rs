@@ -7,7 +7,9 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::ops;
 
-use quorate_machine::closes::{Boundary, parse_boundary_key, parse_zone_key};
+use quorate_machine::closes::{
+    Boundary, CloseDigest, parse_boundary_key, parse_digest_key, parse_zone_key,
+};
 use quorate_machine::day::Day;
 use quorate_machine::id::LedgerNumber;
 use quorate_machine::notes::ByPosition;
@@ -38,6 +40,19 @@ pub enum StateChange {
     TransferChanged(TransferRow),
     /// A hold has expired.
     Expired(TransferRow),
+    /// A close has got its digest.
+    Digest(NewDigest),
+}
+
+/// The digest that a close has got.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewDigest {
+    /// Id of the ledger.
+    pub ledger: String,
+    /// The first day that the close has left open.
+    pub before: Day,
+    /// The SHA-256 of its file.
+    pub sha256: [u8; 32],
 }
 
 /// The changes of consecutive entries with the positions of their records. The log index is that of the last of these entries.
@@ -171,6 +186,20 @@ impl Reading<'_> {
         })
     }
 
+    fn new_digest(&self, key: &[u8], row: &[u8]) -> Result<Option<NewDigest>, ReadFault> {
+        let (sha256, live) = (
+            parse_row::<CloseDigest>(row)?.file.sha256,
+            self.core.read()?,
+        );
+        Ok(parse_digest_key(key).and_then(|(ledger, before)| {
+            Some(NewDigest {
+                ledger: live.ledger(ledger)?.fixed.id.clone(),
+                before,
+                sha256,
+            })
+        }))
+    }
+
     /// Returns the change of the ledger in a record that is not a transfer.
     fn ledger_change(&self, record: &Record<'_>) -> Result<Option<StateChange>, ReadFault> {
         let transfer = |at| self.transfers_at(&[at]).map(|mut rows| rows.pop());
@@ -186,6 +215,9 @@ impl Reading<'_> {
             Record::LedgerRow(key @ [kind, ..], _) if *kind == ByPosition::Disputes as u8 => {
                 let chargeback = ByPosition::position(key).map(transfer).transpose()?;
                 chargeback.flatten().map(StateChange::TransferChanged)
+            }
+            Record::LedgerRow(key, Some(row)) if parse_digest_key(key).is_some() => {
+                self.new_digest(key, row)?.map(StateChange::Digest)
             }
             Record::LedgerRow(key, _) => match parse_mark(key) {
                 Some((number, FROZEN | HAS_ADDED_LIMITS)) => {

@@ -4,7 +4,9 @@
 //! drops, even while a node still has that. Otherwise, two nodes would disagree.
 
 use quorate_machine::change_index::{IndexedChange, Subject};
-use quorate_machine::closes::{Boundary, parse_boundary_key, parse_zone_key};
+use quorate_machine::closes::{
+    Boundary, CloseDigest, parse_boundary_key, parse_digest_key, parse_zone_key,
+};
 use quorate_machine::day::Day;
 use quorate_machine::id::{AccountNumber, LedgerNumber};
 use quorate_machine::kinds::Dispute;
@@ -72,6 +74,8 @@ pub enum Effect {
         /// Set if the close has fixed the time zone.
         time_zone: Option<String>,
     },
+    /// A close has got this digest.
+    Digest([u8; 32]),
     /// An account was created.
     NewAccount {
         /// Its kind, chosen by the client.
@@ -397,6 +401,10 @@ impl Reading<'_> {
         if let Some(ledger) = parse_zone_key(key) {
             let zone = self.zone_fixed_at(ledger, at)?.map(Effect::TimeZone);
             return Ok(Some(self.ledger_object(ledger)?).zip(zone));
+        }
+        if let Some((ledger, _)) = parse_digest_key(key) {
+            let effect = Effect::Digest(parse_row::<CloseDigest>(value)?.file.sha256);
+            return Ok(Some((self.ledger_object(ledger)?, effect)));
         }
         if let Some(ledger) = parse_boundary_key(key) {
             let before = parse_row::<Boundary>(value)?.before;

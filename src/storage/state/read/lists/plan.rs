@@ -110,7 +110,8 @@ impl ListPlan {
         }
     }
 
-    fn positions(
+    /// Does the same as [`ListPlan::candidates`] without reading the transfers. The part can be short although more follow.
+    pub fn positions(
         &self,
         reading: &Reading<'_>,
         query: &TransferQuery,
