@@ -18,6 +18,7 @@ mod changes;
 mod chargebacks;
 mod cli;
 mod client;
+mod close_files;
 mod closes;
 mod cluster;
 mod confinement;
