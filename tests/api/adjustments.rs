@@ -487,6 +487,36 @@ fn a_limit_counts_the_excess_of_a_capture_with_a_fee_or_a_name() {
 }
 
 #[test]
+fn a_transaction_that_ends_its_own_hold_is_not_refused_for_ever() {
+    run(async {
+        let market = Market::open().await;
+        market.transfer("h", hold("ann", "10.00")).await;
+        let part = with(
+            step("capture", "h"),
+            json!({ "amount": "10.00", "keep": true }),
+        );
+        let twice = json!({ "id": "twice", "postings": [part, part] });
+        let refused = market
+            .ask("POST", "transactions", twice.clone())
+            .await
+            .json();
+        assert_eq!(line(&refused, "code final"), "hold_ended false");
+        market
+            .transfer("more", adjust("h", json!({ "change": "10.00" })))
+            .await;
+        assert_eq!(
+            market.must("POST", "transactions", twice).await["result"],
+            "created"
+        );
+        assert_eq!(
+            line(&market.problem("third", part).await, "code final"),
+            "hold_ended true"
+        );
+        market.nodes.end().await;
+    });
+}
+
+#[test]
 fn the_scope_for_refunds_adjusts_nothing_and_force_needs_its_scope() {
     run(async {
         let mut market = Market::open().await;

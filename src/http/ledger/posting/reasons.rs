@@ -211,7 +211,21 @@ impl Prepared<'_> {
             .as_ref()
             .is_some_and(|it| it.posting.is_some());
         let is_optional = self.resolved.label().is_some_and(|label| label.is_optional);
+        // An earlier step of the request may have ended the hold, which it need not do once that hold has been raised.
+        let follows_own_step = self
+            .resolved
+            .earlier
+            .as_ref()
+            .is_some_and(|it| it.is_shared);
         match refusal.permanence() {
+            _ if follows_own_step
+                && matches!(
+                    refusal,
+                    Refusal::HoldEnded { .. } | Refusal::LedgerLeftOut { .. }
+                ) =>
+            {
+                false
+            }
             Permanence::Passing => false,
             Permanence::OfPosting => {
                 !is_one_of_several && !is_optional && self.resolved.tie() != Tie::Part
