@@ -93,11 +93,13 @@ impl Problem {
         self
     }
 
-    /// Marks the refusal as one that every copy of the request gets, if `is_final` is set.
+    /// Says whether every copy of the request gets this refusal. It replaces an earlier verdict, so call it before [`Problem::written`].
     pub fn final_if(mut self, is_final: bool) -> Problem {
-        if is_final {
-            self.finality = Finality::Final;
-        }
+        self.finality = if is_final {
+            Finality::Final
+        } else {
+            Finality::Open
+        };
         self
     }
 
