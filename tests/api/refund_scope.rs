@@ -109,6 +109,7 @@ fn forbidden() -> Vec<(Value, &'static str)> {
     let (write, force) = ("ledger:write", "ledger:force");
     let plain = |more| with(pay("ann", "bob", "1.00"), more);
     let refund = |of, more| with(with(step("refund", of), json!({ "amount": "0.01" })), more);
+    let adjust = |more| with(step("adjust", "hold"), more);
     let bank_fee = json!({ "account": "fees", "amount": "0.01" });
     vec![
         (pay("ann", "bob", "1"), write),
@@ -159,6 +160,15 @@ fn forbidden() -> Vec<(Value, &'static str)> {
             ),
             write,
         ),
+        (
+            with(
+                step("capture", "hold"),
+                json!({ "amount": "0.01", "keep": true, "excess": true }),
+            ),
+            write,
+        ),
+        (adjust(json!({ "change": "-0.01" })), write),
+        (adjust(json!({ "change_minor": "1" })), write),
         (refund("back", json!({ "reversal": false })), write),
         (refund("back", json!({ "reversal": true })), write),
         (
