@@ -20,7 +20,7 @@ const OWN: [&str; 7] = [
 const SHARED: [&str; 4] = ["driver", "fees", "platform", "bank"];
 
 /// The balances of [`OWN`] and of [`SHARED`] after each recipe.
-const BALANCES: [[&str; 2]; 8] = [
+const BALANCES: [[&str; 2]; 9] = [
     [
         "-15.00 0.00 0.00 0.00 0.00 0.00 0.00",
         "0.00 3.00 -8.00 20.00",
@@ -50,8 +50,12 @@ const BALANCES: [[&str; 2]; 8] = [
         "7.00 4.50 -15.00 20.00",
     ],
     [
-        "-23.50 0.00 0.00 0.00 0.00 0.00 0.00",
-        "7.00 11.50 -15.00 20.00",
+        "-22.45 0.00 0.00 0.00 0.00 0.00 0.00",
+        "7.00 4.50 -10.00 20.00",
+    ],
+    [
+        "-29.45 0.00 0.00 0.00 0.00 0.00 0.00",
+        "7.00 11.50 -10.00 20.00",
     ],
 ];
 
@@ -138,6 +142,9 @@ impl Shop {
                 self.create(&account).await;
                 posting[side] = json!(account);
             }
+            for split in posting["splits"].as_array().into_iter().flatten() {
+                self.create(split["account"].as_str().unwrap()).await;
+            }
         }
         request
     }
@@ -211,6 +218,7 @@ fn the_recipes_of_the_manual_give_their_balances() {
         assert_eq!(results, BALANCES);
 
         let market = shop.market;
+        assert_eq!(market.balance("tax:vat:19").await, "0.95");
         let close = json!({ "before": "2026-01-01", "time_zone": "UTC" });
         while market.must("PUT", "ledgers/usd/close", close.clone()).await["complete"] != true {}
         let (_, path) = recipes().split_once("`GET /v1/").unwrap();
