@@ -426,6 +426,10 @@ fn without_log(mut value: Value) -> Value {
             ] {
                 fields.remove(name);
             }
+            // A digest covers the times of posting, so only its presence stays.
+            if let Some(digest) = fields.get_mut("digest") {
+                *digest = Value::Bool(digest.is_string());
+            }
             if let Some(Value::Object(mut pairs)) = fields.remove("metadata") {
                 pairs.retain(|name, _| name != "date" && name != "created_at");
                 fields.extend(
