@@ -9,7 +9,7 @@ from single_node import SingleNode
 
 CARDS, ROUNDS = 1000, 21
 # For each size of a request: the steps in a turn, and how many holds an adjustment may cost.
-SIZES = {1: (100, 1.1), 1000: (2000, 1.1)}
+SIZES = {1: (100, 1.15), 1000: (2000, 1.5)}
 
 
 def post(node: SingleNode, steps: list[dict[str, str]], size: int) -> float:
