@@ -458,7 +458,7 @@ pub struct TransferState {
     pub minor_units: u128,
     /// The difference that an adjustment has requested, unless it has named an amount.
     pub change: Option<Difference>,
-    /// What the hold reserved before an adjustment. Absent after a refusal, and with a `missing_file`.
+    /// The amount that the hold reserved before this adjustment. Absent if the adjustment was refused, or if its period file is missing.
     pub held_before: Option<u128>,
     /// What the hold reserved after an adjustment.
     pub held_after: Option<u128>,

@@ -174,7 +174,7 @@ pub(crate) struct Taken {
     pub(crate) transfer: Transfer,
     /// Why it was refused for ever; `None` if it was accepted.
     pub(crate) refused: Option<u16>,
-    /// What its hold had, if it was refused because it is more.
+    /// For a capture that was refused for exceeding its hold: the amount that the hold had then, because a repetition reports it again.
     pub(crate) remaining: u128,
     /// Balances at the time, of accounts that existed: as they stood *before* it if it was refused, after it otherwise.
     pub(crate) balances: [Balance; 2],

@@ -177,7 +177,7 @@ The token needs the scope ledger:force. Repeating the command is harmless.")]
     },
 }
 
-/// A hold, and what changes in it.
+/// The arguments of `quorate transfer adjust`: the hold, and its new amount or end.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("changes").args(["change", "amount", "minor_units", "expires_in"]).required(true).multiple(true)))]
 pub struct AdjustOptions {

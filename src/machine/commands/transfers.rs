@@ -334,9 +334,10 @@ pub(super) fn remember<S: Store>(
     } else {
         0
     };
-    store.append(&match is_plain {
-        true => Record::Transfer(record),
-        false => Record::Step(transfer.step_record(record, (FoundHold::Plain, 0), left, pending)),
+    store.append(&if is_plain {
+        Record::Transfer(record)
+    } else {
+        Record::Step(transfer.step_record(record, (FoundHold::Plain, 0), left, pending))
     })?;
     Ok(())
 }

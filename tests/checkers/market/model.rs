@@ -21,7 +21,7 @@ const REMEMBERED: [&str; 3] = [EXCEEDS[0], EXCEEDS[1], "account_closed"];
 /// The reason why a transaction is not posted.
 struct Refusal {
     code: &'static str,
-    /// Whether it uses up the id.
+    /// Whether the ledger stores the refusal under the id of the transfer, so that a repetition is refused too.
     is_remembered: bool,
 }
 

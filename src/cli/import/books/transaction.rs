@@ -106,7 +106,7 @@ pub struct BookPosting {
     pub expires_ns: Option<u64>,
     /// Set for a hold or an adjustment whose end must leave time for further steps.
     pub awaits_steps: bool,
-    /// What the row says that its hold reserved before it and after it.
+    /// The columns `held_before` and `held_after`. The rehearsal must find the same amounts, or the import is refused.
     pub held: [Option<u128>; 2],
     /// Set for a step that has found its hold ended, and for that hold.
     pub has_late_step: bool,

@@ -21,8 +21,9 @@ use crate::testing::commands;
 /// The log times at which the holds are placed and adjusted.
 const PLACED_NS: u64 = 1000;
 const ADJUSTED_NS: u64 = 2000;
-/// The first amount of each hold, and what its adjustment adds.
+/// The amount with which each hold is placed.
 const AMOUNT: u128 = 10;
+/// The amount by which an adjustment raises a hold.
 const RAISE: u128 = 5;
 
 /// Each hold has an id, its first end, and the end that an adjustment gives it. A hold without an end has 0. Holds with the same

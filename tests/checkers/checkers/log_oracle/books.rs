@@ -79,7 +79,7 @@ struct Posted {
     credit: Sums,
     created: u64,
     effect: Effect,
-    /// What is left of the transfer.
+    /// The part of this transfer that later steps can still capture or refund.
     rest: Remainder,
     /// What was left of the earlier transfer before this one.
     was: Remainder,

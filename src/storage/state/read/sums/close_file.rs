@@ -42,7 +42,7 @@ pub struct CloseFile {
     hasher: FileHasher,
 }
 
-/// What selects the lines of a file.
+/// The ledger and the days whose transfers belong in the file of a close.
 struct Content {
     ledger: LedgerNumber,
     days: Arc<Dating>,
