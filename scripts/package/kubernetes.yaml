@@ -84,7 +84,7 @@ spec:
             matchLabels: {app: quorate}
       containers:
         - name: quorate
-          image: quorate:0.1.7
+          image: quorate:0.2.0
           args: [serve]
           # QUORATE_BACKUP_TARGET, QUORATE_BACKUP_KEY_FILE and the credentials of the bucket: see docs/backups.md.
           envFrom:

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http::StatusCode;
 use http_body_util::{BodyExt as _, StreamBody};
+use jiff::fmt::friendly::SpanParser;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
     HttpResponseBody, HttpService,
@@ -89,7 +90,8 @@ fn is_on(options: &ClientOptions, key: Key) -> bool {
 }
 
 fn time(options: &ClientOptions, key: Key) -> Result<Duration, String> {
-    humantime::parse_duration(&options.get_config_value(&key).unwrap_or_default())
+    SpanParser::new()
+        .parse_unsigned_duration(options.get_config_value(&key).unwrap_or_default())
         .map_err(|why| format!("AWS_{}: {why}", key.as_ref().to_ascii_uppercase()))
 }
 
