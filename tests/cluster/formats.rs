@@ -3,13 +3,15 @@
 //! copy of the directory, and after a restore of the backup. From 0.1.4 on, there is a target of
 //! continuous backups too. From 0.1.5 on, both backups are encrypted.
 //!
-//! To add a release, list it in `formats/fixture.rs`, and let `formats/writer.rs` send the commands of its
-//! cluster version. Then run the test `the_data_of_every_release_can_be_read` with its number in
+//! To add a release, list it in `formats/fixture.rs`, and let `formats/writer.rs` and `formats/upgraded.rs`
+//! send the commands of its cluster version. Then run the test `the_data_of_every_release_can_be_read` with its number in
 //! `QUORATE_FORMATS` and its program in `QUORATE_BIN`. A folder is never written again: that would only
 //! prove that a version can read its own files.
 
 mod adjustments;
+mod audits;
 mod basics;
+mod cards;
 mod disputes;
 mod encrypted;
 mod fixture;
@@ -17,6 +19,7 @@ mod logs;
 mod marketplace;
 mod responses;
 mod reversals;
+mod upgraded;
 mod writer;
 
 use std::thread;
@@ -85,6 +88,10 @@ fn check_effects(cluster: &Cluster, cluster_version: u8, expected: &Value) {
     }
     if cluster_version >= 7 {
         disputes::check_effects(cluster);
+    }
+    if cluster_version >= 8 {
+        cards::check_effects(cluster);
+        audits::check_effects(cluster);
     }
 }
 

@@ -115,10 +115,15 @@ impl Cluster {
 
     /// A cluster without nodes. [`Cluster::start_listed`] adds them.
     pub fn empty() -> Cluster {
-        Cluster::spawn(0, Style::Elections, &[], None)
+        Cluster::empty_with(&[])
     }
 
-    /// The same, but no node is elected after the first leader.
+    /// The same, but its nodes are started with more flags.
+    pub fn empty_with(flags: &[&'static str]) -> Cluster {
+        Cluster::spawn(0, Style::Elections, flags, None)
+    }
+
+    /// A cluster without nodes, in which no node is elected after the first leader.
     pub fn empty_without_elections() -> Cluster {
         Cluster::spawn(0, Style::NoElections, &[], None)
     }

@@ -78,7 +78,7 @@ pub(super) fn open(cluster: &Cluster, tokens: &Tokens) {
     for id in ["seller", "wallet"] {
         write(
             "POST accounts",
-            json!({ "id": id, "ledger": "gbp", "credit_limit": "0" }),
+            json!({ "id": id, "ledger": "gbp", "credit_limit": "0.00" }),
         );
     }
     for id in ["desk", "traveller"] {

@@ -12,7 +12,7 @@ use serde_json::Value;
 pub(super) const CENTURY: &str = "876000h";
 
 /// Each release with its cluster version.
-const RELEASES: [(&str, u8); 7] = [
+const RELEASES: [(&str, u8); 8] = [
     ("0.1.1", 2),
     ("0.1.2", 2),
     ("0.1.3", 3),
@@ -20,6 +20,7 @@ const RELEASES: [(&str, u8); 7] = [
     ("0.1.5", 5),
     ("0.1.6", 6),
     ("0.1.7", 7),
+    ("0.2.0", 8),
 ];
 
 /// The files that one release has written.
@@ -41,6 +42,13 @@ impl Fixture {
 
     pub(super) fn all() -> [Fixture; RELEASES.len()] {
         RELEASES.map(|(release, _)| Fixture::of(release))
+    }
+
+    /// The release before this one.
+    pub(super) fn previous(&self) -> Fixture {
+        let earlier = Fixture::all().into_iter();
+        let earlier = earlier.take_while(|other| other.dir != self.dir);
+        earlier.last().expect("an earlier release")
     }
 
     /// A second node of the release, with commands that the first one lacks. Only its log is kept.
@@ -81,13 +89,18 @@ impl Fixture {
     }
 
     /// The file with the responses and the outputs of the release.
-    pub(super) fn expected_file(&self) -> PathBuf {
+    fn expected_file(&self) -> PathBuf {
         self.dir.join("expected.json")
     }
 
     pub(super) fn expected(&self) -> Value {
         let text = fs::read_to_string(self.expected_file()).expect("what to expect");
         serde_json::from_str(&text).expect("JSON")
+    }
+
+    pub(super) fn keep_expected(&self, expected: &Value) {
+        let text = serde_json::to_string_pretty(expected).expect("JSON");
+        fs::write(self.expected_file(), text + "\n").expect("written");
     }
 
     fn backup(&self, name: &str) -> Backup {
@@ -114,6 +127,12 @@ impl Backup {
             command.arg("--backup-key-file").arg(key_file);
         }
         command
+    }
+
+    /// Saves the state of the only node of `cluster` as this backup.
+    pub(super) fn save(&self, cluster: &Cluster) {
+        let endpoint = format!("--endpoint=http://{}", cluster.addr(1));
+        run(&mut self.command(&["backup", "save", "--output", "json", &endpoint]));
     }
 
     /// Runs `quorate backup verify`.
@@ -191,6 +210,15 @@ pub(super) fn files(dir: &Path) -> Vec<PathBuf> {
     }
     found.sort();
     found
+}
+
+/// Removes all from a data directory that its log can give again.
+pub(super) fn remove_derived(node: &Path) {
+    for derived in ["state", "snapshots", "periods"].map(|name| node.join(name)) {
+        if derived.exists() {
+            fs::remove_dir_all(derived).expect("removed");
+        }
+    }
 }
 
 /// Every file and folder below `from`, except for locks and the log files of RocksDB.

@@ -9,7 +9,7 @@ use quorate_test_support::wait::wait_for;
 use serde_json::{Value, json};
 
 use super::encrypted::full_backups;
-use super::fixture::{Fixture, copy, files, quorate, start, verified};
+use super::fixture::{Fixture, copy, files, quorate, remove_derived, start, verified};
 use super::responses::{amounts, check_repeated, check_responses, post, post_step, response};
 
 fn period_files(node: &Path) -> Vec<Vec<u8>> {
@@ -71,11 +71,7 @@ fn try_replay(fixture: &Fixture) -> Option<Cluster> {
     let mut cluster = Cluster::empty();
     let own = cluster.data_dir(1);
     copy(&fixture.node(), &own);
-    for derived in ["state", "snapshots", "periods"].map(|name| own.join(name)) {
-        if derived.exists() {
-            fs::remove_dir_all(derived).expect("removed");
-        }
-    }
+    remove_derived(&own);
     start(&mut cluster);
     check_result(&mut cluster, fixture);
 
@@ -201,4 +197,14 @@ fn the_log_of_cluster_version_7_gives_the_same_results() {
 #[test]
 fn the_log_of_an_upgrade_to_cluster_version_7_gives_the_same_results() {
     replay_extra(&Fixture::of("0.1.7"));
+}
+
+#[test]
+fn the_log_of_cluster_version_8_gives_the_same_results() {
+    replay_target(&Fixture::of("0.2.0"));
+}
+
+#[test]
+fn the_log_of_an_upgrade_to_cluster_version_8_gives_the_same_results() {
+    replay_extra(&Fixture::of("0.2.0"));
 }

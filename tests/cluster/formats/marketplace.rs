@@ -106,7 +106,7 @@ fn order(age: Age) -> Vec<Value> {
         // The fee stays, so the seller gets into debt.
         (
             "chargeback",
-            json!([{ "kind": "refund", "of": age.id("deposit"), "force": true, "keep_fee": true }]),
+            json!([{ "kind": "refund", "of": age.id("deposit"), "force": true, "chargeback": true, "keep_fee": true }]),
         ),
     ];
     let metadata = json!({ "date": age.date(), "cart": age.id("cart") });

@@ -7,8 +7,7 @@ use quorate_test_support::cluster::Cluster;
 use quorate_test_support::http::{Connection, Response};
 use serde_json::{Value, json};
 
-/// The preferences that add fields or events to a response.
-const ALL_FIELDS: &str = "refunds, disputes, dates, authors, closes";
+use crate::write_until_done;
 
 /// Sends a request with one more header.
 fn ask_with(cluster: &Cluster, header: &str, method: &str, path: &str, body: &str) -> Response {
@@ -38,6 +37,18 @@ pub(super) fn ask_as(
 pub(super) fn post(cluster: &Cluster, list: &str, body: &Value) -> Response {
     let response = cluster.ask(1, "POST", &format!("/v1/{list}"), &body.to_string());
     response.expect("a response")
+}
+
+/// Sends a `request` such as `POST ledgers`, which must succeed.
+pub(super) fn write(cluster: &Cluster, request: &str, body: &Value) -> Response {
+    let (method, path) = request.split_once(' ').expect("a method");
+    let response = write_until_done(cluster, method, &format!("/v1/{path}"), &body.to_string());
+    assert!(
+        response.status < 300,
+        "{request} {body}: {}",
+        response.text()
+    );
+    response
 }
 
 /// Returns a transaction of a release in which each step of a dispute says what it has meant.
@@ -116,11 +127,7 @@ pub(super) fn response(cluster: &Cluster, path: &str) -> Value {
     kept(path, &cluster.ask(1, "GET", path, "").expect("a response"))
 }
 
-/// The same with all optional fields.
-pub(super) fn full_response(cluster: &Cluster, path: &str) -> Value {
-    preferred_response(cluster, path, ALL_FIELDS)
-}
-
+/// The same with the header `Prefer`, without which the releases up to 0.1.7 left out some fields.
 fn preferred_response(cluster: &Cluster, path: &str, prefer: &str) -> Value {
     let mut found = kept(
         path,
@@ -138,6 +145,13 @@ fn kept(path: &str, response: &Response) -> Value {
         for volatile in ["request_id", "raft", "index", "left"] {
             body.remove(volatile);
         }
+        if path == "/v1/kv" {
+            body.remove("since");
+        }
+    }
+    // The file of a close is kept byte for byte.
+    if path.contains("/closes/") {
+        body = response.text().into();
     }
     if path.starts_with("/v1/transactions?") {
         let rows = body["data"].as_array_mut().expect("transactions");

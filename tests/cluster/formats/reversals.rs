@@ -52,11 +52,11 @@ fn sale(age: Age) -> Vec<Value> {
         ),
         (
             age.id("disputed"),
-            json!([{ "kind": "refund", "of": goods, "force": true, "keep_fee": true }]),
+            json!([{ "kind": "refund", "of": goods, "force": true, "chargeback": true, "keep_fee": true }]),
         ),
         (
             age.id("won"),
-            json!([{ "kind": "refund", "of": age.id("disputed"), "force": true, "reversal": true }]),
+            json!([{ "kind": "refund", "of": age.id("disputed"), "dispute": "won" }]),
         ),
         (
             long_id(age),

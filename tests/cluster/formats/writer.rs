@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::fixture::{Fixture, copy, quorate, run, verified};
 use super::marketplace::{self, Age};
-use super::responses::full_response;
-use super::{basics, disputes, encrypted, reversals};
+use super::responses::response;
+use super::{audits, basics, cards, disputes, encrypted, reversals, upgraded};
 use crate::write_until_done;
 
 /// Small and few files, and a truncation soon.
@@ -106,27 +106,29 @@ pub(super) fn write(fixture: &Fixture) {
     let lease = basics::add_early(&cluster);
     let token = marketplace::open(&cluster);
     let tokens = disputes::Tokens::create(&cluster, &token);
-    // Some releases record authors only if they require tokens.
-    let with_authors = with(&[("QUORATE_REQUIRE_TOKENS", "true")]);
-    restart(&mut cluster, &with_authors);
-    marketplace::add_order(&cluster, &token, Age::Archived);
     disputes::open(&cluster, &tokens);
-    disputes::add_cases(&cluster, &tokens, Age::Archived);
-    restart(&mut cluster, &settings);
     reversals::open(&cluster);
-    reversals::add_sale(&cluster, Age::Archived);
+    cards::open(&cluster);
+    audits::open(&cluster);
+    let add = |cluster: &Cluster, age: Age| {
+        marketplace::add_order(cluster, &token, age);
+        reversals::add_sale(cluster, age);
+        disputes::add_cases(cluster, &tokens, age);
+        cards::add_trip(cluster, age);
+        audits::add_member(cluster, age);
+    };
+    add(&cluster, Age::Archived);
     archive(&cluster);
-    reversals::add_sale(&cluster, Age::Flushed);
-    marketplace::add_order(&cluster, &token, Age::Flushed);
+    add(&cluster, Age::Flushed);
     marketplace::add_restrictions(&cluster);
-    restart(&mut cluster, &with_authors);
-    disputes::add_cases(&cluster, &tokens, Age::Flushed);
     let eager = [
+        ("QUORATE_WIPE_EVERY", "1s"),
         ("QUORATE_SNAPSHOT_EVERY", "1s"),
         ("QUORATE_SEAL_JOURNAL_BYTES", "16KiB"),
     ];
     restart(&mut cluster, &with(&eager));
     flush_index(&cluster);
+    audits::wait_wiped(&cluster);
     wait_snapshot(&cluster, marketplace::add_keys(&cluster));
     restart(&mut cluster, &settings);
     wait_backed_up(&cluster);
@@ -137,16 +139,16 @@ pub(super) fn write(fixture: &Fixture) {
         (encrypted::full_backups(target.path()).len() == 2).then_some(())
     });
     basics::add_recent(&cluster);
-    marketplace::add_order(&cluster, &token, Age::Recent);
-    reversals::add_sale(&cluster, Age::Recent);
-    disputes::add_cases(&cluster, &tokens, Age::Recent);
+    add(&cluster, Age::Recent);
     wait_backed_up(&cluster);
     let paths = basics::QUESTIONS.iter().map(|path| (*path).to_owned());
     let paths = paths.chain([lease]).chain(marketplace::questions());
     let paths = paths
         .chain(reversals::questions())
-        .chain(disputes::questions());
-    let answers: Vec<Value> = paths.map(|path| full_response(&cluster, &path)).collect();
+        .chain(disputes::questions())
+        .chain(cards::questions())
+        .chain(audits::questions());
+    let answers: Vec<Value> = paths.map(|path| response(&cluster, &path)).collect();
     cluster.kill(1);
     copy(&cluster.data_dir(1), &fixture.node());
     copy(target.path(), &fixture.target().path);
@@ -154,26 +156,16 @@ pub(super) fn write(fixture: &Fixture) {
     // A backup would have flushed the state, so it comes after the copy.
     cluster.start(1);
     cluster.wait_ready(1);
-    let endpoint = format!("http://{}", cluster.addr(1));
-    let save = [
-        "backup",
-        "save",
-        "--output",
-        "json",
-        "--endpoint",
-        &endpoint,
-    ];
-    run(&mut fixture.saved().command(&save));
+    fixture.saved().save(&cluster);
     assert!(cluster.terminate(1).success());
     let state = verified(&cluster.data_dir(1))["state"].clone();
-    let expected = json!({
+    fixture.keep_expected(&json!({
         "answers": answers,
         "transfers": state["transfers"],
         "keys": state["keys"],
         "refund_token": tokens.support,
         "backup": fixture.saved().verified(),
         "target": fixture.target().verified(),
-    });
-    let text = serde_json::to_string_pretty(&expected).expect("JSON");
-    fs::write(fixture.expected_file(), text + "\n").expect("written");
+    }));
+    upgraded::write_extra(fixture);
 }
