@@ -185,6 +185,36 @@ fn a_stalled_download_keeps_its_memory_until_its_client_leaves() {
 }
 
 #[test]
+fn the_postings_that_a_short_request_refers_to_count_for_the_budget() {
+    run(async {
+        let nodes = node_with_budget(4 << 20).await;
+        let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
+        nodes.post(1, "/v1/ledgers", &ledger).await;
+        for id in ["a", "b"] {
+            let account = json!({ "id": id, "ledger": "usd" });
+            nodes.post(1, "/v1/accounts", &account).await;
+        }
+        let posting = json!({ "debit_account": "a", "credit_account": "b", "amount": "0.01" });
+        let order = json!({ "id": "order", "postings": vec![posting; 1000] });
+        assert_eq!(nodes.post(1, "/v1/transactions", &order).await.status, 201);
+
+        let refund = |number| json!({ "path": "/v1/transfers", "body": { "id": format!("r{number}"), "kind": "refund", "of": "order" } });
+        let joined = json!({ "requests": Vec::from_iter((0..32).map(refund)) });
+        let answer = nodes.post(1, "/v1/requests", &joined).await.json();
+        let responses = answer["responses"].as_array().unwrap();
+        let count =
+            |is_meant: fn(&Value) -> bool| responses.iter().filter(|it| is_meant(it)).count();
+        assert_eq!(count(|response| response["status"] == 201), 1);
+        assert!(
+            count(|response| response["status"] == 429
+                && response["body"]["setting"] == "bodies_bytes_max")
+                > 0
+        );
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn a_transaction_that_reads_too_much_of_the_past_changes_nothing() {
     run(async {
         let (nodes, mut range) = (narrow_node().await, stored_keys());

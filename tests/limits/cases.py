@@ -8,15 +8,17 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 
 from harness import KIB, MIB, Grpc, Http, compact, proto
+from testbed import wait_for
 
 VALUES, OPS, POSTINGS, BATCH, PAGE, TXN_KEYS = 20_000, 128, 1000, 8190, 1000, 100_000
-GROUPS, DEPTH = 10_000, 16
+GROUPS, DEPTH, JOINED = 10_000, 16, 256
 DONE = (200, 201, 207, "OK")
 REFUSED = (400, 413, 414, 422, 431, "INVALID_ARGUMENT", "OUT_OF_RANGE", "RESOURCE_EXHAUSTED")
 VALUE = 3 * MIB // 2
 LARGE_BODIES = ("/v1/kv-txn", "/v1/transactions", "/v1/transactions/batch", "/v1/transfers/batch")
 # 16 KiB, the most that an account or a transfer can have.
 METADATA = {f"k{number:02}": "v" * 500 for number in range(32)}
+PERSONAL = {f"personal.{name}": value[:490] for name, value in METADATA.items()}
 POSTING = {"debit_account": "a", "credit_account": "b", "amount": "0.01"}
 
 
@@ -156,6 +158,19 @@ class Data:
             self.node.must("POST", "/v1/transfers/batch", {"transfers": transfers})
         return "busy"
 
+    @cached_property
+    def close_file(self):
+        """The path of the file of a close, which has 19 MiB."""
+        self.node.must("POST", "/v1/ledgers", {"id": "old", "asset": "USD", "scale": 2, "time_zone": "UTC"})
+        for account in ["old:a", "old:b"]:
+            self.node.must("POST", "/v1/accounts", {"id": account, "ledger": "old"})
+        metadata = {**dict(list(METADATA.items())[1:]), "date": "2025-01-01"}
+        for _ in range(6):
+            transfers = [self.transfer(debit_account="old:a", credit_account="old:b", metadata=metadata) for _ in range(200)]
+            self.node.must("POST", "/v1/transfers/batch", {"transfers": transfers})
+        wait_for("the digest of a close", lambda: self.node.must("PUT", "/v1/ledgers/old/close", {"before": "2025-02-01"}).get("digest"))
+        return "/v1/ledgers/old/closes/2025-02-01"
+
     def posted_transfer(self):
         return self.node.must("POST", "/v1/transfers", self.transfer(metadata=METADATA))["id"]
 
@@ -175,6 +190,7 @@ class Cases:
         self.pages_and_cluster()
         self.ledger_reads()
         self.ledger_writes()
+        self.joined_writes()
         self.native_keys()
         self.etcd_keys()
         self.etcd_others()
@@ -218,6 +234,8 @@ class Cases:
         else:
             above("the body", lambda: b"{}".ljust((8 * MIB if path in LARGE_BODIES else MIB) + 1), "body_bytes_max")
         parses_nothing = re.search("^GET|^DELETE|/v1/kv/|renew|lease/leases|status|defragment|health", target)
+        # Each joined request is parsed alone, with the limits of its own route.
+        parses_nothing = parses_nothing or path == "/v1/requests"
         if not parses_nothing:
             above("the depth", lambda: b'{"x":' + b"[" * 127 + b"]" * 127 + b"}", "127 levels")
         if not parses_nothing and not is_public:
@@ -279,6 +297,7 @@ class Cases:
         add(target, "by date", lambda: f"/v1/ledgers/{data.ledger}/turnover?prefix={data.busy_account}&by=date")
         self.excessive(target, "the groups", lambda: f"/v1/ledgers/{data.deep_ledger}/turnover?depth={DEPTH}", "10000 groups")
         add("GET /v1/ledgers/{id}/close", "plain", lambda: f"/v1/ledgers/{data.ledger}/close")
+        add("GET /v1/ledgers/{id}/closes/{before}", "most metadata", lambda: data.close_file)
         add("GET /v1/transfers/{id}", "most metadata", lambda: f"/v1/transfers/{data.posted_transfer()}")
         add("GET /v1/transactions/{id}", "most postings", lambda: f"/v1/transactions/{data.posted_transaction()['id']}")
         add("GET /v1/feed", "largest entry", lambda: f"/v1/feed?since={int(data.posted_transaction()['index']) - 1}")
@@ -325,11 +344,32 @@ class Cases:
         target = "POST /v1/transfers/batch"
         add(target, "most bytes", lambda: compact({"transfers": [data.transfer(metadata={"k": "v" * 430}) for _ in range(BATCH)]}).ljust(8 * MIB))
         add(target, "most steps", refunds)
+        add(target, "most personal values", lambda: {"transfers": [data.transfer(metadata=PERSONAL) for _ in range(200)]}, is_fresh=True)
         add(target, "most rows", lambda: table(BATCH))
         above(target, "the transfers", lambda: {"transfers": [data.transfer() for _ in range(BATCH + 1)]}, "batch_transfers_max")
         above(target, "the rows", lambda: table(BATCH + 1), "batch_transfers_max")
         above(target, "the lines", lambda: table(100_000), "100000 lines")
         above(target, "the separators", lambda: file("application/jsonl", b"{" + b'"":0,' * 1_000_000), "1000000 separators")
+
+    def joined_writes(self):
+        data, target = self.data, "POST /v1/requests"
+
+        def joined(path, make, count=JOINED):
+            return {"requests": [{"path": path, "body": make()} for _ in range(count)]}
+
+        def add(label, make):
+            # Among many, the node may refuse single requests for want of room.
+            self.permitted(target, label, make, text='"status":(20[01]|422|429)', is_fresh=True)
+
+        def refunds():
+            earlier = data.posted_transaction()["id"]
+            return joined("/v1/transfers", lambda: {"id": data.new_id(), "kind": "refund", "of": earlier})
+
+        add("most requests", lambda: joined("/v1/transfers", data.transfer))
+        add("largest entries", lambda: joined("/v1/transactions", data.transaction, 16))
+        add("most steps", refunds)
+        self.excessive(target, "the requests", lambda: joined("/v1/transfers", data.transfer, JOINED + 1), "at most 256")
+        self.excessive(target, "the requests by far", lambda: repeated(b"requests", b"{}", 340_000), "at most 256|20000 JSON values")
 
     def native_keys(self):
         data, add, above = self.data, self.permitted, self.excessive

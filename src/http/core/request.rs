@@ -132,7 +132,7 @@ impl ClientRequest {
         }
     }
 
-    /// Counts `bytes` that are parsed from the body, until the request is answered.
+    /// Counts `bytes` that are parsed from the body or read for it, until the request is answered.
     pub fn draw(&self, bytes: usize) -> Result<()> {
         if let Some(share) = &mut self.drawn.lock().request
             && !share.grow(bytes)

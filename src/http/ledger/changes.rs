@@ -211,8 +211,14 @@ async fn find_writable(
     terms: &WriteTerms<'_>,
     name: &str,
 ) -> Result<Vec<TransferRow>> {
-    let mut found =
-        read_named(app, vec![name.to_owned()], terms.deadline, RowDetail::Whole).await?;
+    let mut found = read_named(
+        app,
+        call,
+        vec![name.to_owned()],
+        terms.deadline,
+        RowDetail::Whole,
+    )
+    .await?;
     let found = Vec::from_iter(found.pop().into_iter().flatten().map(|found| found.row));
     if found.is_empty() {
         let detail = format!("{name:?} does not exist");

@@ -61,7 +61,7 @@ async fn lose(app: &Shared, call: &ClientRequest) -> Result {
     let deadline = terms.deadline;
     read_object(&call.body, read)?;
     let found = FixedData::new(app, deadline)
-        .transactions(vec![name.to_string()])
+        .transactions(call, vec![name.to_string()])
         .await?
         .concat();
     if found.is_empty() {

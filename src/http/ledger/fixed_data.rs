@@ -93,8 +93,12 @@ impl<'a> FixedData<'a> {
     }
 
     /// Returns for each of `names` the transfer or all postings of the transaction, or nothing if it does not exist.
-    pub async fn transactions(self, names: Vec<String>) -> Result<Vec<Vec<Recorded>>> {
-        let found = read_named(self.app, names, self.deadline, RowDetail::ForStep).await?;
+    pub async fn transactions(
+        self,
+        call: &ClientRequest,
+        names: Vec<String>,
+    ) -> Result<Vec<Vec<Recorded>>> {
+        let found = read_named(self.app, call, names, self.deadline, RowDetail::ForStep).await?;
         if found.iter().map(Vec::len).sum::<usize>() > READ_MAX {
             let detail = format!(
                 "the steps refer to transactions with more than {READ_MAX} postings in all"

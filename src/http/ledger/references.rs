@@ -11,12 +11,14 @@ use quorate_raft::ReadLevel;
 use quorate_storage::state::{ReadFault, Reading, SimpleHold, TransferRow, View};
 
 use crate::app::Shared;
-use crate::core::{Cost, Result};
+use crate::core::{ClientRequest, Cost, Result};
 
 /// Maximum number of postings of one name that are read without a turn.
 const LIGHT_MAX: usize = 32;
 /// Maximum number of postings in all transactions that one request refers to.
 pub const READ_MAX: usize = 20_000;
+/// Memory that a write needs for each of these postings beside its metadata, in bytes: its row, and the step that is made from it.
+const POSTING_BYTES: usize = 2 << 10;
 
 /// How much of each transfer a caller needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,8 +49,11 @@ pub async fn read_simple_holds(app: &Shared, ids: Vec<String>) -> Result<Vec<Opt
 
 /// Reads the transfers that a write refers to by `names`. The result has an element for each name, which is empty if the transfer does not
 /// exist. If the name is that of a transaction, the element contains all postings. The result ends beyond [`READ_MAX`] postings.
+///
+/// A short body can name thousands of postings, so they count for the memory of `call`.
 pub async fn read_named(
     app: &Shared,
+    call: &ClientRequest,
     names: Vec<String>,
     deadline: Instant,
     detail: RowDetail,
@@ -57,18 +62,19 @@ pub async fn read_named(
         return Ok(Vec::new());
     }
     let names: Arc<[String]> = names.into();
-    let found = look_up(app, names.clone(), detail).await?;
+    let found = look_up(app, call, names.clone(), detail).await?;
     if !found.iter().any(Vec::is_empty) {
         return Ok(found);
     }
     // This node may not have applied the latest writes yet.
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    look_up(app, names, detail).await
+    look_up(app, call, names, detail).await
 }
 
 /// Calls [`rows_of`]. The cost also depends on the size of the transactions, so a cheap attempt can have to give up.
 async fn look_up(
     app: &Shared,
+    call: &ClientRequest,
     names: Arc<[String]>,
     detail: RowDetail,
 ) -> Result<Vec<Vec<Referable>>> {
@@ -90,14 +96,23 @@ async fn look_up(
             Ok(Some(rows_of(reading, &names, detail)?))
         };
         if let Some(found) = reader.ledger(cost, unless_long).await? {
-            return Ok(found);
+            return counted(call, found);
         }
     }
-    reader
-        .ledger(Cost::Long, move |reading| {
-            Ok(rows_of(reading, &names, detail)?)
-        })
-        .await
+    let read = move |reading: &Reading<'_>| Ok(rows_of(reading, &names, detail)?);
+    let long = async { counted(call, reader.ledger(Cost::Long, read).await?) };
+    // The turn lasts until the rows are counted, or they could pile up in a task that is busy with joined requests.
+    Box::pin(app.budget.turn().await.run(long)).await
+}
+
+fn counted(call: &ClientRequest, found: Vec<Vec<Referable>>) -> Result<Vec<Vec<Referable>>> {
+    let postings = found.iter().flatten();
+    call.draw(
+        postings
+            .map(|it| POSTING_BYTES + it.row.metadata.len())
+            .sum(),
+    )?;
+    Ok(found)
 }
 
 /// Returns the result of [`read_named`] as far as this node has applied the log.

@@ -69,7 +69,7 @@ pub async fn resolve<'s>(
 ) -> Result<Vec<Resolved<'s>>> {
     let steps = requested(sent, chains).filter(|it| matches!(it.sent.action, Action::Later { .. }));
     let steps = Vec::from_iter(steps.filter_map(|requested| resolve_alone(requested).err()));
-    let (findings, transactions) = look_up(fixed, &steps).await?;
+    let (findings, transactions) = look_up(fixed, call, &steps).await?;
     let mut findings = findings.into_iter();
     let (mut all, mut parts) = (Vec::with_capacity(sent.len()), 0);
     for requested in requested(sent, chains) {
@@ -120,6 +120,7 @@ enum Finding {
 /// Returns a finding for each of the `steps`, and the transactions that these name. All steps share two reads.
 async fn look_up(
     fixed: FixedData<'_>,
+    call: &ClientRequest,
     steps: &[Selector<'_>],
 ) -> Result<(Vec<Finding>, Vec<Vec<Recorded>>)> {
     let of_holds = steps.iter().filter(|step| step.may_name_simple_hold());
@@ -140,7 +141,7 @@ async fn look_up(
             }
         });
     }
-    Ok((findings, fixed.transactions(ids).await?))
+    Ok((findings, fixed.transactions(call, ids).await?))
 }
 
 /// Checks that the `group` for one row of a batch of transfers is a single transfer, because that row has one id and one result.
