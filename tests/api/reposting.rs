@@ -245,6 +245,7 @@ fn a_copy_of_accounts_refuses_the_states_that_it_would_lack() {
                 .err
         };
         copy(0, "csv").await;
+        let without_freezes = ok("account list -o spreadsheet").await;
         ok("account close bank").await;
         ok("account freeze users:alice --side credits").await;
         for format in ["csv", "jsonl"] {
@@ -256,6 +257,7 @@ fn a_copy_of_accounts_refuses_the_states_that_it_would_lack() {
         }
         let sheet = ok("account list -o spreadsheet").await;
         assert!(sheet.out.contains(",final,frozen,other_"), "{sheet:?}");
+        assert_eq!(sheet.out.lines().next(), without_freezes.out.lines().next());
         assert!(sheet.out.ends_with(",credits,\r\n"), "{sheet:?}");
         nodes.end().await;
     });

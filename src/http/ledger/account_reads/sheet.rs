@@ -53,7 +53,7 @@ pub(super) async fn answer(permit: Permitted<'_>, report: Report, needs_length: 
     });
     let mut download = begin.await?;
     let (shown, length) = (download.shown.clone(), download.scan.length);
-    let text = download.scan.columns.header() + &download.part(Sheet::next).await?;
+    let text = download.scan.header() + &download.part(Sheet::next).await?;
     if download.scan.more.is_none() {
         return Ok(Response::bytes(CSV_WITH_HEADER, text.into()).read(&shown));
     }
@@ -73,37 +73,19 @@ pub(super) async fn answer(permit: Permitted<'_>, report: Report, needs_length: 
     })
 }
 
-/// The columns that follow [`COLUMNS`].
-#[derive(Default)]
-struct OptionalColumns {
-    has_frozen: bool,
-    metadata: MetadataColumns,
-}
-
-impl OptionalColumns {
-    fn header(&self) -> String {
-        let frozen = self.has_frozen.then_some("frozen");
-        self.metadata
-            .header(&Vec::from_iter(COLUMNS.into_iter().chain(frozen)))
-    }
-}
-
-/// Chooses the columns that the list may need.
-fn survey(reading: &Reading<'_>, report: &Report) -> Result<OptionalColumns, ReadFault> {
-    let (mut columns, mut after) = (OptionalColumns::default(), None);
+/// Chooses the names of metadata that get a column.
+fn survey(reading: &Reading<'_>, report: &Report) -> Result<MetadataColumns, ReadFault> {
+    let (mut columns, mut after) = (MetadataColumns::default(), None);
     for _ in 0..SURVEYED_ROWS / CHUNK {
         let found = reading.accounts(&report.query, after, CHUNK)?;
         for row in &found.rows {
-            columns.metadata.add(row.metadata());
+            columns.add(row.metadata());
         }
-        columns.has_frozen |= !reading.freezes(&found.rows)?.is_empty();
         after = found.more;
         if after.is_none() {
             break;
         }
     }
-    // The freezes of the past are not known.
-    columns.has_frozen = report.past.is_none() && (columns.has_frozen || after.is_some());
     Ok(columns)
 }
 
@@ -112,7 +94,7 @@ struct Sheet {
     report: Arc<Report>,
     /// All balances are those of one log index, however long the download takes.
     balances: BalanceReader,
-    columns: Arc<OptionalColumns>,
+    columns: Arc<MetadataColumns>,
     /// The place after which the next part begins.
     more: Option<String>,
     /// Number of bytes of the whole list, if it was measured.
@@ -132,9 +114,20 @@ impl Scan for Sheet {
 }
 
 impl Sheet {
+    /// The freezes of the past are not known.
+    fn has_freezes(&self) -> bool {
+        self.report.past.is_none()
+    }
+
+    fn header(&self) -> String {
+        let frozen = self.has_freezes().then_some("frozen");
+        self.columns
+            .header(&Vec::from_iter(COLUMNS.into_iter().chain(frozen)))
+    }
+
     /// Reads the whole list, and returns the number of its bytes.
     fn measure(mut self, reading: &Reading<'_>) -> Result<usize> {
-        let mut length = self.columns.header().len();
+        let mut length = self.header().len();
         loop {
             length += Sheet::next(reading, &mut self)?.len();
             if self.more.is_none() {
@@ -186,11 +179,9 @@ impl Sheet {
             is_final.map_or_else(String::new, |is_final| is_final.to_string()),
         ];
         let mut cells = Vec::from(cells);
-        if self.columns.has_frozen {
+        if self.has_freezes() {
             cells.push(freeze.map_or("", Freeze::name).to_owned());
         }
-        self.columns
-            .metadata
-            .push(text, &cells, metadata_pairs(&metadata));
+        self.columns.push(text, &cells, metadata_pairs(&metadata));
     }
 }
