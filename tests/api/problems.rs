@@ -199,6 +199,27 @@ fn all_that_is_wrong_with_a_body_is_listed() {
 }
 
 #[test]
+fn an_invalid_amount_is_not_also_called_missing() {
+    run(async {
+        let nodes = Nodes::formed(1).await;
+        for name in ["amount", "amount_minor", "decimal_amount"] {
+            let fee = json!({ "account": "fees", "amount_minor": 1 });
+            let transfer = json!({ "id": "t", "debit_account": "a", "credit_account": "b", name: 12, "fee": fee });
+            let refused = nodes
+                .ask(1, "POST", "/v1/transfers", &JSON, transfer.to_string())
+                .await
+                .json();
+            let errors = refused["errors"].as_array().unwrap().iter();
+            let mut pointers =
+                Vec::from_iter(errors.map(|error| error["pointer"].as_str().unwrap()));
+            pointers.sort_by_key(|pointer| pointer.contains("fee"));
+            assert_eq!(pointers, [&format!("/{name}"), "/fee/amount_minor"]);
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn bodies_have_limits() {
     run(async {
         let nodes = Nodes::formed(1).await;

@@ -120,6 +120,14 @@ impl<'a> Fields<'_, 'a> {
         )
     }
 
+    /// Records that the field `name` is missing for want of an amount, unless an invalid amount was sent in any form.
+    pub fn missing_amount(&mut self, name: &str) {
+        let forms = ["amount", "amount_minor", "decimal_amount"];
+        if !forms.into_iter().any(|form| self.is_wrong(form)) {
+            self.missing(name);
+        }
+    }
+
     /// Converts `text`, the value of the field `name`, or else takes the field with its minor units.
     #[inline]
     fn fixed_amount(&mut self, name: &str, text: Option<Value<'a>>) -> Option<SentAmount> {

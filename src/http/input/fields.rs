@@ -247,11 +247,16 @@ impl<'v, 'a> Fields<'v, 'a> {
             self.problems.add_unlisted(1);
             return;
         }
-        let place = Place::Pointer(self.path.pointer(name));
-        if !self.problems.has(&place) {
+        if !self.is_wrong(name) {
+            let place = Place::Pointer(self.path.pointer(name));
             let detail = format!("{name:?} is missing");
             self.problems.add(place, Code::MissingField, detail);
         }
+    }
+
+    /// Returns whether an error about the field `name` is recorded.
+    pub(super) fn is_wrong(&self, name: &str) -> bool {
+        self.problems.has(&Place::Pointer(self.path.pointer(name)))
     }
 
     /// Takes a required string. Records an error if `good` returns false for the string. `wanted` describes the valid strings in

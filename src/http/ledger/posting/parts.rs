@@ -74,7 +74,7 @@ pub fn read_bank_fee<'a>(fields: &mut Fields<'_, 'a>) -> Part<'a> {
         .about("The amount, such as `15.00`. It is required, and above zero.")
         .amount("amount");
     match amount {
-        None => fields.missing("amount"),
+        None => fields.missing_amount("amount"),
         Some(amount) if amount.is_zero() => fields.wrong("amount", "\"amount\" must be above zero"),
         Some(_) => {}
     }
@@ -111,7 +111,7 @@ fn read_part<'a>(fields: &mut Fields<'_, 'a>, role: Role) -> Part<'a> {
         .about("A share of the payment, such as `2.9%`. It is added to `amount`.")
         .parsed("share", schema, wanted, parse_share);
     if amount.is_none() && share.is_none() {
-        fields.missing("share");
+        fields.missing_amount("share");
     }
     Part {
         role,

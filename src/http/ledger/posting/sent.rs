@@ -350,7 +350,7 @@ fn read_action<'a>(
     [debit, credit]: [Cow<'a, str>; 2],
     amount: Option<TransferAmount>,
 ) -> (Action<'a>, Option<TransferAmount>) {
-    let given = [!debit.is_empty(), !credit.is_empty(), amount.is_some()];
+    let given = [!debit.is_empty(), !credit.is_empty()];
     let kind = fields
         .about(
             "`hold` reserves the amount, and `adjust` changes a hold. `capture` moves held money, `void` releases it, and \
@@ -394,13 +394,13 @@ fn read_action<'a>(
     };
     let refers = later.is_some();
     let is_sweep = !matches!(amount, None | Some(TransferAmount::Fixed(_)));
-    for (name, is_given) in ["debit_account", "credit_account", "amount"]
-        .into_iter()
-        .zip(given)
-    {
+    for (name, is_given) in ["debit_account", "credit_account"].into_iter().zip(given) {
         if !refers && !is_given {
             fields.missing(name);
         }
+    }
+    if !refers && amount.is_none() {
+        fields.missing_amount("amount");
     }
     if refers && of.is_none() {
         fields.missing("of");
