@@ -207,7 +207,7 @@ fn memory(config: &crate::config::Config) -> String {
     let costs = Part::ALL.map(|part| format!("{} for {}", part.cost(config) >> 20, part.setting()));
     let budget = format!(
         "memory: about {} MiB at most: {} and {} for the rest\n",
-        config.memory_budget_bytes() >> 20,
+        config.memory_budget_bytes().div_ceil(1 << 20),
         costs.join(", "),
         BESIDE_BYTES >> 20
     );

@@ -46,14 +46,14 @@ impl Amount {
     /// Returns an object that has the amount as the field `name` of a request, or under that name with `_minor`.
     #[doc(hidden)]
     pub fn field(&self, name: &str) -> impl Serialize + use<> {
-        self.signed_field(name, "")
+        BTreeMap::from([self.name_and_value(name)])
     }
 
-    fn signed_field(&self, name: &str, sign: &str) -> BTreeMap<String, String> {
-        BTreeMap::from([match &self.0 {
-            Spelling::Text(text) => (name.to_owned(), [sign, text].concat()),
-            Spelling::MinorUnits(count) => (format!("{name}{MINOR}"), format!("{sign}{count}")),
-        }])
+    fn name_and_value(&self, name: &str) -> (String, String) {
+        match &self.0 {
+            Spelling::Text(text) => (name.to_owned(), text.clone()),
+            Spelling::MinorUnits(count) => (format!("{name}{MINOR}"), count.to_string()),
+        }
     }
 }
 
@@ -108,11 +108,12 @@ pub(super) enum SignedAmount {
 /// Writes the flattened field `change`.
 impl Serialize for SignedAmount {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let field = match self {
-            SignedAmount::Plus(size) => size.signed_field("change", ""),
-            SignedAmount::Minus(size) => size.signed_field("change", "-"),
-        };
-        field.serialize(to)
+        let (SignedAmount::Plus(size) | SignedAmount::Minus(size)) = self;
+        let (name, mut value) = size.name_and_value("change");
+        if matches!(self, SignedAmount::Minus(_)) {
+            value.insert(0, '-');
+        }
+        to.collect_map([(name, value)])
     }
 }
 

@@ -1,8 +1,10 @@
 //! Sends the request that creates an object, and explains why its id is taken.
 
+use quorate_client::transactions::TransferKind;
 use quorate_client::{Answer, Ask, Error, Level, Problem};
 use quorate_machine::decimal;
 use quorate_machine::reply::fields;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -76,19 +78,30 @@ struct Differing {
     fields: Vec<String>,
 }
 
+/// Returns whether a read of this object shows other values than its request had: those of an adjustment, the amount that a word
+/// such as `available` has given, or a credit limit that can have changed.
+fn has_derived_values(object: &Value) -> bool {
+    #[derive(Deserialize)]
+    struct Terms {
+        kind: Option<TransferKind>,
+        amount: Option<String>,
+        credit_limit: Option<IgnoredAny>,
+        credit_limit_minor: Option<IgnoredAny>,
+    }
+    Terms::deserialize(object).is_ok_and(|terms| {
+        terms.kind == Some(TransferKind::Adjust)
+            || terms
+                .amount
+                .is_some_and(|text| decimal::split(&text).is_err())
+            || terms.credit_limit.or(terms.credit_limit_minor).is_some()
+    })
+}
+
 /// Describes the fields that differ according to `problem`, each with its existing value and the
 /// value that was sent. The node chooses the names, so both objects are JSON values.
 fn differences(problem: &Problem, sent: &Value, existing: &Value, unit: Option<&Unit>) -> String {
-    // A read does not show a fee, a maximum, an adjustment or the original credit limit as they were sent.
-    if sent.is_null()
-        || [sent, existing]
-            .iter()
-            .any(|object| object["kind"] == "adjust")
-        || ["available", "spendable", "owed"].contains(&sent["amount"].as_str().unwrap_or_default())
-        || [sent, existing].iter().any(|object| {
-            !object["credit_limit"].is_null() || !object["credit_limit_minor"].is_null()
-        })
-    {
+    // A request with a fee has no fields to compare.
+    if sent.is_null() || [sent, existing].into_iter().any(has_derived_values) {
         return String::new();
     }
     let names = Differing::deserialize(&problem.extra)

@@ -2,7 +2,7 @@
 do $$ begin
   if exists (select from quorate_events where event in ('transfer', 'capture', 'refund') and not data ? 'date') then
     raise warning 'some transfers have no date, because an older node has sent them'
-      using hint = 'Once all nodes are upgraded, copy them again: see "Dates" in docs/changes.md.';
+      using hint = 'Once all nodes are upgraded, copy them again: see "Dates" in docs/reference/changes.md.';
   end if;
 end $$;
 do $$ begin
