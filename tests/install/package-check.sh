@@ -92,6 +92,9 @@ try_dev() {
   say "quorate dev: its commands work, $account has $amount, and nothing is left"
 }
 
+# try_readme: takes the payment of the README with the installed program, in a folder outside the checkout.
+try_readme() { QUORATE_BIN=$PROGRAM "$ROOT/tests/install/manual.sh" README.md; }
+
 # try_node SETTINGS: starts a node with the packaged settings, on other ports and another directory, and forms a cluster of it.
 try_node() {
   local port=$((PORT + 1)) peer
@@ -221,6 +224,7 @@ check_package() {
   diff --recursive "$root/usr/share/doc/quorate/docs" "$ROOT/docs" || die "the package lacks a part of the manual"
   progress "checking the manual pages" 10 check_pages "$root/usr/share/man/man1"
   try_dev
+  try_readme
   try_node "$root/etc/quorate/quorate.toml"
   try_health_checks
   if [[ -n $HAS_DEB ]]; then
@@ -246,6 +250,7 @@ check_source() {
     cargo install --git "file://$ROOT" quorate --locked --root "$WORK/source" --target-dir "$target" "${UNOPTIMIZED[@]}")
   PROGRAM=$WORK/source/bin/quorate
   try_dev
+  try_readme
   grep --quiet --text --fixed-strings "${QUORATE_COMMIT:-$(git -C "$ROOT" rev-parse HEAD)}" "$PROGRAM" ||
     die "the installed program does not know its commit"
 }
