@@ -182,7 +182,9 @@ impl Members {
         if !mutants::on(Mutant::VersionWithOldMember) {
             self.check_cluster_version().await?;
         }
-        tracing::info!("all members know level {newest}, so the cluster uses it from now on");
+        tracing::info!(
+            "all members know cluster version {newest}, so the cluster uses it from now on"
+        );
         match ticks::propose(&self.raft, entry::switch(newest)).await {
             true => Ok(newest),
             false => Err(MemberError::Unknown(
