@@ -43,6 +43,7 @@ fn encrypt(cluster: &mut Cluster, dir: &Path, id: u64, is_last_step: bool) {
         ("QUORATE_TLS_KEY", path(&format!("node-{id}.key"))),
         ("QUORATE_TLS_CA", path("ca.pem")),
         ("QUORATE_TLS_ACCEPT_PLAIN", (!is_last_step).to_string()),
+        ("QUORATE_INSECURE_NO_AUTH", (!is_last_step).to_string()),
         ("QUORATE_REQUIRE_TOKENS", is_last_step.to_string()),
     ];
     cluster.set(id, settings);

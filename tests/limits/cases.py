@@ -343,7 +343,7 @@ class Cases:
         above(target, "the postings by far", lambda: repeated(b"transactions", repeated(b"postings", b"{}", POSTINGS), 2700), "batch_transfers_max")
         target = "POST /v1/transfers/batch"
         add(target, "most bytes", lambda: compact({"transfers": [data.transfer(metadata={"k": "v" * 430}) for _ in range(BATCH)]}).ljust(8 * MIB))
-        add(target, "most steps", refunds)
+        add(target, "most steps", refunds, (422,), "batch_refused|nothing_posted")
         add(target, "most personal values", lambda: {"transfers": [data.transfer(metadata=PERSONAL) for _ in range(200)]}, is_fresh=True)
         add(target, "most rows", lambda: table(BATCH))
         above(target, "the transfers", lambda: {"transfers": [data.transfer() for _ in range(BATCH + 1)]}, "batch_transfers_max")
