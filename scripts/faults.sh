@@ -318,8 +318,8 @@ distant() {
       --faults kill,pause,partition
     beside scenario paused-leader --round-trip-ms "$far" --tries 3 --side-by-side 1
   done
-  # With a longer round trip, no election ends so soon that the wrong clocks could matter.
-  beside scenario fast-followers --round-trip-ms 100 --tries 3 --side-by-side 1
+  # The wrong clocks matter only if the round trips of an election are short beside the lease.
+  beside scenario fast-followers --round-trip-ms 100 --lease-ms 4000 --tries 3 --side-by-side 1
   all_green
 }
 
