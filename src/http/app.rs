@@ -144,7 +144,7 @@ impl Served {
     /// Waits until this node can serve a read that meets `terms` from its own state.
     ///
     /// # Errors
-    /// If this node cannot serve the read. If the error is [`ApiError::NotLeader`], the caller returns it,
+    /// If this node cannot serve the read. If the error is [`NotLeader`](crate::core::ApiError::NotLeader), the caller returns it,
     /// and the read is forwarded to the leader.
     pub async fn permit<'c>(
         &self,

@@ -218,7 +218,7 @@ impl<'a> Record<'a> {
         )
     }
 
-    /// Returns the effects of the record on the balances of two accounts: see [`sides`](transfers::sides).
+    /// Returns the effects of the record on the balances of two accounts: see [`sides`].
     #[inline]
     pub fn sides(&self) -> Option<[Side; 2]> {
         if let Record::Step(step) = self {

@@ -123,7 +123,7 @@ pub enum Done {
         /// Its time to live, in seconds.
         ttl: u64,
     },
-    /// The result of [`Op::Select`](crate::commands::txn::ops::Op::Select).
+    /// The result of [`Op::Select`](crate::Op::Select).
     Selected {
         /// Number of all keys in the range.
         count: usize,

@@ -72,7 +72,7 @@ impl IndexedChange {
     }
 }
 
-/// Does the same as [`account_pair_key`](super::account_pair_key) for a pair that the account has lost.
+/// Does the same as [`account_pair_key`](crate::record::changes::account_pair_key) for a pair that the account has lost.
 pub fn former_pair_key(pair: &str, id: &str) -> Vec<u8> {
     [
         b"f",

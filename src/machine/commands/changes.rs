@@ -19,7 +19,7 @@
 //! erased: its record moves to a period file, and stays in the backups.
 //!
 //! # Personal pairs
-//! `null` and a new value erase the value of a [personal](crate::personal) pair. The erased pair stays in the stored metadata, unless
+//! `null` and a new value erase the value of a [personal] pair. The erased pair stays in the stored metadata, unless
 //! a change needs its room. An erasure therefore never fails for the size of the metadata.
 
 use std::iter::once;

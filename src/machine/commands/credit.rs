@@ -1,7 +1,7 @@
 //! Credit limits: how far the balance of an account may go below zero, holds included.
 //!
 //! A credit limit widens the limit that keeps the balance from going below zero, so the account must have this one and no other:
-//! see [`allow_credit_limit`](super::Limits::allow_credit_limit). Otherwise, the refusal is `wrong_kind`. The credit limit can be lowered below the present debt.
+//! see [`allow_credit_limit`](crate::Limits::allow_credit_limit). Otherwise, the refusal is `wrong_kind`. The credit limit can be lowered below the present debt.
 //! The debt then cannot grow, but open holds can still be captured and voided.
 //!
 //! A repeated create command is compared with the credit limit that the account got first. A change

@@ -151,7 +151,7 @@ pub enum Command<'a> {
     Keyed(KeyedCommand<'a>),
     /// Create an account whose balance may go below zero by a stated amount.
     CreateAccountWithCredit {
-        /// The account. Its limits must [allow that](Limits::allow_credit_limit).
+        /// The account. Its limits must [allow that](crate::Limits::allow_credit_limit).
         account: NewAccount<'a>,
         /// Credit limit in minor units of the asset.
         credit_limit: u128,
@@ -438,7 +438,7 @@ impl<'a> Command<'a> {
         self
     }
 
-    /// Returns the cluster version that this command needs: see [`entry::CLUSTER_VERSION`].
+    /// Returns the cluster version that this command needs: see [`crate::entry::CLUSTER_VERSION`].
     pub fn cluster_version(&self) -> u8 {
         match self {
             Command::Keyed(keyed) => keyed.command.cluster_version(),

@@ -7,13 +7,13 @@ use crate::position::Position;
 /// Record of a command with an idempotency key that was executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplyRecord<'a> {
-    /// The idempotency key: see [`super::id::is_key`].
+    /// The idempotency key: see [`crate::id::is_key`].
     pub key: &'a str,
     /// Fingerprint of the request.
     pub fingerprint: [u8; FINGERPRINT_LEN],
     /// Log time of the entry, in nanoseconds since 1970.
     pub time_ns: u64,
-    /// The reply to the command, encoded by [`Reply::to_bytes`](super::Reply::to_bytes).
+    /// The reply to the command, encoded by [`Reply::to_bytes`](crate::Reply::to_bytes).
     pub reply: &'a [u8],
 }
 
