@@ -33,14 +33,13 @@ fn file_of_close(before: &str) -> String {
 }
 
 fn member(age: Age) -> Value {
-    let metadata =
-        json!({ "personal.kept": "Åsa", "personal.erased": "555", "personal.replaced": "old" });
+    let metadata = json!({ "personal.kept": "\u{c5}sa", "personal.erased": "555", "personal.replaced": "old" });
     json!({ "id": age.id("member"), "ledger": "sek", "metadata": metadata })
 }
 
 fn dues(age: Age) -> Value {
     // The file of a close escapes some of these characters, and not others.
-    let metadata = json!({ "date": age.date(), "note": "\"å\"\t\\", "personal.kept": "SE35", "personal.erased": "SE45" });
+    let metadata = json!({ "date": age.date(), "note": "\"\u{e5}\"\t\\", "personal.kept": "SE35", "personal.erased": "SE45" });
     json!({ "id": age.id("dues"), "debit_account": age.id("member"), "credit_account": "club", "amount": "250.00", "metadata": metadata })
 }
 
