@@ -2,7 +2,7 @@
 # Runs the tests in steps, several at once. A failed step does not end the run: the other steps go on. A table at the end shows the result
 # and the times of each step, and the file with the output of a failed one. docs/testing.md has the steps, and says how long a run takes.
 #
-#   scripts/test.sh          the core: lints, `cargo test`, the first commands of the manual, released data and short fault runs
+#   scripts/test.sh          the core: `cargo test`, the first commands of the manual, released data and short fault runs
 #   scripts/test.sh changed  the further steps of each area that has changed since they were last green on this machine
 #   scripts/test.sh release  each step of any tier that has not been green with this product. It continues where it was
 #
@@ -84,8 +84,6 @@ core_steps() {
     "$(named formats:: '--locked --test cluster')"
   step format 1 setup "the format of the Rust code" \
     "$(printf 'cargo fmt --all --check --manifest-path %q; ' "$ROOT"/{.,benches/compare/*}/Cargo.toml)"
-  lint_step lints build "the lints of the compiler and of Clippy" \
-    'cargo clippy --locked --all-targets -- --deny warnings; cargo clippy --locked --test cluster --test model --test faults -- --deny warnings'
 }
 
 area_steps() {
@@ -161,6 +159,8 @@ area_steps() {
     'shellcheck --external-sources scripts/*.sh {scripts,tests,benches}/*/*.sh .ci/run'
   step other-lints 1 setup "the lints and the types of Python, JavaScript and TypeScript" \
     'scripts/lint/lint.sh'
+  lint_step lints build "the lints of the compiler and of Clippy" \
+    'cargo clippy --locked --all-targets -- --deny warnings; cargo clippy --locked --test cluster --test model --test faults -- --deny warnings'
   lint_step fault-lints build "the lints of the code that only the simulation and the fuzzer build" \
     'scripts/faults.sh lint'
   computing_step generator setup "the lints and the unit tests of the load generator of the benchmarks" \
@@ -267,6 +267,7 @@ area console 'browser broken-links' 'src/http/console'
 area clients 'slow-units clients clusters broken-links' 'src/client tests/openapi.json'
 area 'command line' 'slow-units clusters journals postgres moving closed-month undo playground guides' 'src/cli src/interchange'
 area packages 'packages hosts containers kubernetes packaged from-source' 'scripts/package scripts/package.sh src/config'
+area Rust 'lints' '*.rs *.rs.in *.toml'
 area 'other languages' 'other-lints' '*.py *.pyi *.js *.mjs *.ts *.mts scripts/lint .ruff.toml'
 area shell 'scripts' '*.sh'
 area 'code for tests' 'fault-lints' '*/fuzzing* */sim/* */mutants*'
