@@ -273,6 +273,7 @@ fn the_areas_of_the_project_select_their_steps() {
         "zones",
         "service",
         "simulation",
+        "lints",
     ];
     assert_eq!(listed(&due_after("src/raft/handle.rs")), consensus);
     assert_eq!(listed(&due_after("Cargo.lock")), steps);
