@@ -85,7 +85,7 @@ impl<'a> Files<'a> {
     /// Uploads `file` from the checkpoint in `dir`, and reads it back.
     pub fn upload(&self, file: &FileEntry, dir: &Path, may_go_on: &MayGoOn<'_>) -> Result {
         let source = dir.join(&file.name);
-        until_intact(|| {
+        until_intact(&self.name(file), || {
             let damage = Error::Local(format!("the file {} is damaged", source.display()));
             let input = File::open(&source)?.take(file.size);
             self.send(file, Hashed::new(input, file, damage), may_go_on)?;
@@ -100,7 +100,7 @@ impl<'a> Files<'a> {
 
     /// Uploads the period `file` from `source`, and reads it back.
     pub fn copy(&self, file: &FileEntry, source: Files<'_>, may_go_on: &MayGoOn<'_>) -> Result {
-        until_intact(|| {
+        until_intact(&self.name(file), || {
             self.send(file, source.content(file, may_go_on)?, may_go_on)?;
             self.check(file, may_go_on)
         })

@@ -154,7 +154,7 @@ impl<'a> Repository<'a> {
             bytes.extend_from_slice(hash.as_bytes());
         }
         let bytes = Bytes::from(bytes);
-        let written = until_intact(|| {
+        let written = until_intact(&name, || {
             self.target.put(&name, &bytes)?;
             if self.target.get(&name, OBJECT_BYTES_MAX)? != bytes {
                 return Err(self.damaged(path, "it differs from what was just uploaded"));
@@ -255,11 +255,14 @@ impl<'a> Repository<'a> {
     }
 }
 
-/// Repeats `upload`, which reads its object back, if that object has not arrived intact.
-pub fn until_intact(upload: impl Fn() -> Result) -> Result {
+/// Repeats `upload`, which reads the object `name` back, if that object has not arrived intact.
+pub fn until_intact(name: &str, upload: impl Fn() -> Result) -> Result {
     for _ in 1..UPLOADS_MAX {
         match upload() {
-            Err(error) if error.is_loss() => tracing::warn!("an upload is repeated: {error}"),
+            // This need not be damage: when the leader changes, two nodes can write the head at once.
+            Err(error) if error.is_loss() => {
+                tracing::warn!("the upload of {name} is repeated: it was not read back as sent");
+            }
             result => return result,
         }
     }
