@@ -15,6 +15,10 @@ const SPENDABLE: &str = "spendable";
 /// Text of [`TransferAmount::Owed`].
 const OWED: &str = "owed";
 
+/// The fields for the amount of a transfer. A printed transfer can have one of them beside [`PRINTED_FIELD`].
+const AMOUNT_FIELDS: [&str; 2] = ["amount", "amount_minor"];
+const PRINTED_FIELD: &str = "decimal_amount";
+
 const ABOUT_MINOR: &str =
     "The same in minor units, such as `1250` for 12.50. It replaces the field without `_minor`.";
 
@@ -101,13 +105,12 @@ impl<'a> Fields<'_, 'a> {
 
     /// Takes the field `decimal_amount`, with the `amount` that a printed transfer has beside it.
     pub fn printed_amount(&mut self) -> Option<SentAmount> {
-        const NAME: &str = "decimal_amount";
-        let value = self.take_any(NAME, false, || schema::amount(&[]).into())?;
-        let text = self.checked(NAME, parse_text(NAME, &value));
-        let twin = ["amount", "amount_minor"].into_iter().find_map(|name| {
+        let value = self.take_any(PRINTED_FIELD, false, || schema::amount(&[]).into())?;
+        let text = self.checked(PRINTED_FIELD, parse_text(PRINTED_FIELD, &value));
+        let twin = AMOUNT_FIELDS.into_iter().find_map(|name| {
             let value = self.take_any(name, false, || schema::minor_units().into())?;
             let minor = parse_minor(name, &value).map_err(|_| {
-                format!("beside {NAME}, {name:?} must be the same amount in minor units: send only one of them")
+                format!("beside {PRINTED_FIELD}, {name:?} must be the same amount in minor units: send only one of them")
             });
             self.checked(name, minor)
         });
@@ -122,8 +125,8 @@ impl<'a> Fields<'_, 'a> {
 
     /// Records that the field `name` is missing for want of an amount, unless an invalid amount was sent in any form.
     pub fn missing_amount(&mut self, name: &str) {
-        let forms = ["amount", "amount_minor", "decimal_amount"];
-        if !forms.into_iter().any(|form| self.is_wrong(form)) {
+        let mut forms = AMOUNT_FIELDS.into_iter().chain([PRINTED_FIELD]);
+        if !forms.any(|form| self.is_wrong(form)) {
             self.missing(name);
         }
     }
