@@ -15,6 +15,8 @@ from support import Failure
 from users import Case, curl, export, open_books, quorate
 
 NUMBERS = itertools.count(1)
+# The most requests that one request can join.
+JOINED_MAX = 256
 # Changes of the recipes after which the proxy compresses, drops Content-Length, and ends a cut response like a whole one.
 CARELESS = {
     "nginx": {
@@ -45,9 +47,11 @@ class BrokenLinks(Case):
         open_books(deployment)
         # A node sends a list in parts of 1,000 rows.
         rows = range(1100)
-        client = cls.connect(deployment.proxy, cls.token)["Python"]
-        for creation in [client.begin("create_account", f"user:{row}", "usd") for row in rows]:
-            creation.result(testbed.PATIENCE)
+        # A client would repeat each slow call alone, and a busy machine cannot serve so many in time.
+        creations = [{"path": "/v1/accounts", "body": {"id": f"user:{row}", "ledger": "usd"}} for row in rows]
+        for first in rows[::JOINED_MAX]:
+            joined = deployment.ask("POST", "/v1/requests", {"requests": creations[first : first + JOINED_MAX]})
+            assert all(response["status"] == 201 for response in joined["responses"]), joined
         transfers = [{"id": f"t{row}", "debit_account": "bank", "credit_account": "shop", "amount": "1.00"} for row in rows]
         deployment.ask("POST", "/v1/transfers/batch", {"transfers": transfers})
         deployment.ask("PUT", "/v1/kv/long", "a line\n" * CUT_LEN)
