@@ -215,6 +215,28 @@ fn the_postings_that_a_short_request_refers_to_count_for_the_budget() {
 }
 
 #[test]
+fn joined_requests_leave_a_quarter_of_the_writes_to_others() {
+    run(async {
+        let nodes = Nodes::formed_with(1, |config| config.requests.writes_max = 16).await;
+        let ledger = json!({ "id": "usd", "asset": "USD", "scale": 2 });
+        nodes.post(1, "/v1/ledgers", &ledger).await;
+        let account = |number| json!({ "path": "/v1/accounts", "body": { "id": format!("a{number}"), "ledger": "usd" } });
+        let joined = json!({ "requests": Vec::from_iter((0..16).map(account)) });
+        let answer = nodes.post(1, "/v1/requests", &joined).await.json();
+        let (created, refused): (Vec<_>, Vec<_>) = (answer["responses"].as_array().unwrap().iter())
+            .partition(|response| response["status"] == 201);
+        // The whole has one of the twelve places.
+        assert_eq!(created.len(), 11);
+        for response in refused {
+            assert_eq!(response["status"], 429);
+            assert_eq!(response["body"]["setting"], "writes_max");
+            assert_eq!(response["body"]["outcome"], "not_applied");
+        }
+        nodes.end().await;
+    });
+}
+
+#[test]
 fn a_transaction_that_reads_too_much_of_the_past_changes_nothing() {
     run(async {
         let (nodes, mut range) = (narrow_node().await, stored_keys());

@@ -74,6 +74,7 @@ impl ClientService {
             read?;
             let mut payload = Payload::<Body>::Message(call.body.len());
             let Admitted { turn, place } = self.admit(&mut call, &mut payload).await?;
+            self.load.check_joined()?;
             kept = place;
             self.serve_in_budget(&call, turn, || self.route(&call))
                 .await

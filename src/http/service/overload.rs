@@ -96,6 +96,19 @@ impl LoadLimits {
             Problem::limit(Code::Overloaded, detail, "writes_max", max).into()
         })
     }
+
+    /// Refuses a joined request that has got one of the last places. Each body joins hundreds of writes, so a few clients could
+    /// otherwise take all places and shut out the others.
+    pub fn check_joined(&self) -> Result<()> {
+        let max = self.limits.writes_max;
+        if self.writes.available_permits() >= max / 4 {
+            return Ok(());
+        }
+        let detail = format!(
+            "joined requests leave the last quarter of writes_max, which is {max}, to other writes"
+        );
+        Err(Problem::limit(Code::Overloaded, detail, "writes_max", max).into())
+    }
 }
 
 /// Returns the approximate size of the command for a large body of `len` bytes. Returns `None` for a small body, because a check of
