@@ -85,6 +85,11 @@ fn a_follower_proves_the_age_of_its_data() {
             let refused = nodes.get(follower, &format!("/v1/kv/a?{target}")).await;
             assert_eq!(refused.problem(), exceeded, "{target}");
         }
+        let unconfirmed = (504, "read_timeout".to_owned());
+        for target in ["kv-watch?timeout=100ms", "kv/a?route=local&timeout=100ms"] {
+            let refused = nodes.get(follower, &format!("/v1/{target}")).await;
+            assert_eq!(refused.problem(), unconfirmed, "{target}");
+        }
         assert_eq!(
             nodes
                 .get(follower, "/v1/kv/a?max_staleness=1h")

@@ -126,8 +126,12 @@ fn get(node: SocketAddr, path: &str, more: &str) -> Option<Response> {
         && response.field("code") == "state_forgotten"
         && path.contains("at_index")
         && (path.contains("transfers?") || path.contains("transactions?"));
+    // A node that has just started may know no leader to which it could forward the read.
+    let is_behind = response.status == 412
+        && response.field("code") == "index_not_reached"
+        && more.contains("consistency=follower");
     assert!(
-        is_forgotten || matches!(response.status, 200 | 404 | 429 | 503 | 504),
+        is_forgotten || is_behind || matches!(response.status, 200 | 404 | 429 | 503 | 504),
         "{path}: {}",
         response.text()
     );

@@ -189,6 +189,13 @@ impl ReadTerms {
                 leader: Some(leader),
                 ..
             } if forwards && leader.0 != me => ApiError::not_leader(Some(leader)),
+            // The client has set no limit that it could relax, and the leader answers the same read with this code.
+            ReadError::TooOld { .. }
+                if self.level == ReadLevel::Leader && !matches!(self.on_stale, OnStale::Error) =>
+            {
+                let detail = "no leader confirmed the data of this node before the deadline";
+                ApiError::new(Code::ReadTimeout, detail)
+            }
             ReadError::NotLeader(leader) if self.is_local => {
                 let problem = Problem::new(Code::NotTheLeader, "this node is not the leader");
                 problem.with("leader", leader.map(|(id, _)| id)).into()
