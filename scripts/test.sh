@@ -97,14 +97,8 @@ area_steps() {
     'tests/cluster/zones.sh'
   program_step service 1 '' "a node tells systemd and its log what it does, and the watchdog spares one that is slow or waits" \
     'tests/cluster/service.sh'
-  takes 8 program_step hosts 1 '' "on hosts with systemd, the package and its units work, and bootstrap.sh changes, restores and protects a cluster" \
-    'tests/hosts/systemd.sh Lifetime Mistakes Service'
-  takes 6 program_step clients 1 '' "the rules of all clients, the methods for Python and TypeScript, and their recipes" \
-    "$RECIPES; tests/clients/client-check.sh"
   takes 8 program_step backups 1 '' "continuous backups under faults, in a directory and in S3; dashboard and alerts in Prometheus" \
     'tests/backups/backups.sh'
-  program_step browser 1 '' "the console in a browser" \
-    'tests/browser/browser.sh'
   program_step broken-links 1 '' "behind nginx and HAProxy, no lost response and no cut download falsifies an outcome" \
     'tests/deployment/deployment.sh BrokenLinks'
   program_step etcd 1 '' "a real etcd gives the same responses, as JSON and to etcdctl" \
@@ -131,28 +125,20 @@ area_steps() {
     'tests/postgres/closed-month.sh'
   program_step undo 1 '' "the wrong payments of one token are reversed, also while the leader is killed" \
     'tests/undo/undo.sh'
-  program_step cards 2 '' "the card processor of the guide equals independent books over 50,000 messages, while the leader is killed" \
-    'tests/cards/cards.sh'
   program_step guides 1 '' "the examples of the other guides print what the manual shows" \
     'tests/install/manual.sh guides'
   step site 1 setup "the site of the manual is built with all pages and working links" \
     'tests/install/site-check.sh'
-  program_step playground 1 '' "the tour of replication in the terminal" \
-    'tests/install/playground-check.sh'
   program_step migration 1 '' "keys and leases move from a real etcd and back" \
     'tests/compat/migration.sh'
   program_step kubernetes 1 '' "the manifest for Kubernetes" \
     'tests/install/kubernetes-check.sh'
   program_step kit 1 '' "the fixtures for the tests of applications, and the clock of quorate dev" \
     'tests/install/kit.sh'
-  program_step containers 1 '' "the image is built, and the containers of the manual run in podman" \
-    'tests/hosts/container.sh'
   program_step grpc 1 '' "long calls, many calls and silent calls of gRPC, and 2,000 leases on one call" \
     'tests/clients/grpc.sh'
   program_step description 1 '' "the responses to generated requests match the description of the API" \
     'tests/compat/schemathesis.sh'
-  program_step generated-go 1 '' "a client for Go is generated from that description, and pays through a killed leader as its guide shows" \
-    'tests/generated/generated.sh go; tests/install/manual.sh docs/languages.md'
   takes 10 computing_step simulation setup "a simulated cluster, from fixed seeds and from those that once failed; an injected bug must be found" \
     'scripts/faults.sh simulations'
   computing_step scripts setup "mistakes in shell scripts" \
@@ -180,6 +166,20 @@ release_steps() {
     'tests/cluster/upgrade.sh'
   takes 8 optimized_step clusters 2 optimized-tests "clusters of real processes" \
     "cargo test $OPTIMIZED --quiet --test cluster -- --test-threads 3"
+  takes 8 program_step hosts 1 '' "on hosts with systemd, the package and its units work, and bootstrap.sh changes, restores and protects a cluster" \
+    'tests/hosts/systemd.sh Lifetime Mistakes Service'
+  takes 6 program_step clients 1 '' "the rules of all clients, the methods for Python and TypeScript, and their recipes" \
+    "$RECIPES; tests/clients/client-check.sh"
+  program_step browser 1 '' "the console in a browser" \
+    'tests/browser/browser.sh'
+  program_step cards 2 '' "the card processor of the guide equals independent books over 50,000 messages, while the leader is killed" \
+    'tests/cards/cards.sh'
+  program_step playground 1 '' "the tour of replication in the terminal" \
+    'tests/install/playground-check.sh'
+  program_step containers 1 '' "the image is built, and the containers of the manual run in podman" \
+    'tests/hosts/container.sh'
+  program_step generated-go 1 '' "a client for Go is generated from that description, and pays through a killed leader as its guide shows" \
+    'tests/generated/generated.sh go; tests/install/manual.sh docs/languages.md'
   takes 10 step crashes 1 build "the state crashes at every point, instead of at every fifth" \
     "export QUORATE_ALL_CRASHES=1; $(named state::tests::crashes:: '--locked --lib')"
   optimized_step limits 1 '' "some of the most expensive requests neither end nor stall a node" \
