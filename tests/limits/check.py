@@ -15,6 +15,8 @@ from cases import Cases
 from harness import MEMORY_BUDGET, MIB, Http, Node
 
 SOURCE = Path(__file__).resolve().parents[2] / "src"
+# The node has threads of its own, some for its turns, and one for a short read of each client.
+SPARE_THREADS = 80
 BUSY = (429, 503, 504, "UNAVAILABLE")
 NAMES_LIMIT = re.compile(r"[a-z]_max|timeout|timed out|deadline|at most 1 |backup_in_progress")
 
@@ -35,18 +37,20 @@ def targets(node):
 
 
 def keep_writing(node, pipe):
-    """The other client. It is a process, so that the threads of the test do not delay it. On request, it reports its writes."""
-    write, longest, refusal = Http("PUT", "/v1/kv/bystander", b"x"), 0, None
+    """The other client. It is a process, so that the threads of the test do not delay it. On request, it reports its writes,
+    and the most threads that the node had meanwhile."""
+    write, longest, refusal, threads = Http("PUT", "/v1/kv/bystander", b"x"), 0, None, 0
     while True:
         begun = time.monotonic()
         reply = write.send(node)
         longest = max(longest, time.monotonic() - begun)
         if reply.status not in (200, 201):
             refusal = reply
+        threads = max(threads, node.figure("Threads"))
         if pipe.poll(0.02):
             pipe.recv()
-            pipe.send((longest, refusal))
-            longest, refusal = 0, None
+            pipe.send((longest, refusal, threads))
+            longest, refusal, threads = 0, None, 0
 
 
 def is_busy(case, reply):
@@ -69,12 +73,13 @@ def run(case, node, pipe, options):
     alone = first.send(node)
     with ThreadPoolExecutor(options.clients) as clients:
         replies = list(clients.map(lambda request: request.send(node), requests))
-    longest, refusal = writes()
+    longest, refusal, threads = writes()
     if not node.is_alive():
         return [f"the node has ended: {node.log.read_text()[-300:]}"]
     others = [reply for reply in replies if not case.accepts(reply)]
     peak = node.peak_memory()
-    print(f"{time.monotonic() - begun:6.2f} s  write {longest:.2f} s  peak {peak // MIB:4} MiB  {len(others):2} busy  {case.name}")
+    resources = f"peak {peak // MIB:4} MiB  {threads:3} threads"
+    print(f"{time.monotonic() - begun:6.2f} s  write {longest:.2f} s  {resources}  {len(others):2} busy  {case.name}")
     complaints = [f"among many: {reply}" for reply in others if not is_busy(case, reply)][:1]
     if not case.accepts(alone):
         complaints = [f"alone: {alone}"]
@@ -86,6 +91,8 @@ def run(case, node, pipe, options):
         complaints.append(f"the write of another client took {longest:.2f} s")
     if peak > MEMORY_BUDGET:
         complaints.append("the node has exceeded its memory budget")
+    if threads > options.clients + SPARE_THREADS:
+        complaints.append(f"the node had {threads} threads, so long reads have not waited for their turns")
     return complaints
 
 

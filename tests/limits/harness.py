@@ -117,6 +117,13 @@ class Node(testbed.Node):
     def revision(self):
         return int(self.must("POST", "/v3/kv/range", {"key": "eA=="})["header"]["revision"])
 
+    def figure(self, name):
+        """Returns a number from the status of the process, or 0 after its end."""
+        try:
+            lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
+        except OSError:
+            return 0
+        return next((int(line.split()[1]) for line in lines if line.startswith(f"{name}:")), 0)
+
     def peak_memory(self):
-        lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
-        return next((int(line.split()[1]) * KIB for line in lines if line.startswith("VmHWM")), 0)
+        return self.figure("VmHWM") * KIB

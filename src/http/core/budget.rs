@@ -320,7 +320,7 @@ pub struct Turn {
 }
 
 tokio::task_local! {
-    static CURRENT: Turn;
+    static CURRENT: Option<Turn>;
 }
 
 impl Turn {
@@ -333,12 +333,18 @@ impl Turn {
 
     /// Returns the turn in which the caller runs, if any.
     pub fn current() -> Option<Turn> {
-        CURRENT.try_with(Turn::clone).ok()
+        CURRENT.try_with(Option::clone).ok().flatten()
+    }
+
+    /// Runs `work` without passing the turn of the caller on. Concurrent parts of `work` would all continue in that one turn, so the
+    /// turns would no longer bound their threads and their memory.
+    pub fn withhold<F: Future>(work: F) -> impl Future<Output = F::Output> {
+        CURRENT.scope(None, work)
     }
 
     /// Runs `work`, while the other tasks of this thread continue on another one.
     pub fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
-        CURRENT.sync_scope(self.clone(), || block(work))
+        CURRENT.sync_scope(Some(self.clone()), || block(work))
     }
 
     /// Runs `work` as [`Turn::enter`] does. It must not wait for a client or for memory.

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use serde_json::value::RawValue;
 use tokio::sync::SemaphorePermit;
 
-use crate::core::{ClientRequest, REQUEST_ID, Response, Result};
+use crate::core::{ClientRequest, REQUEST_ID, Response, Result, Turn};
 use crate::joined::{OWN_HEADERS, combine, read, split};
 use crate::service::ClientService;
 use crate::service::admission::{Admitted, Payload};
@@ -31,8 +31,10 @@ impl ClientService {
             (call.timeout_default, call.timeout_max) = (timeout, timeout);
             self.serve_one(call, read)
         });
+        // A large body is parsed in a turn, but each long read must wait for its own.
+        let serving = Turn::withhold(join_all(serving));
         // Each keeps its place among the writes, because that limits the responses which wait here for the slowest one.
-        let (responses, _places): (_, Vec<_>) = join_all(serving).await.into_iter().unzip();
+        let (responses, _places): (_, Vec<_>) = serving.await.into_iter().unzip();
         Ok(combine(responses))
     }
 
