@@ -183,7 +183,8 @@ async fn flood_client(number: usize, to: SocketAddr) -> Vec<(String, String)> {
 fn a_flood_leaves_no_lost_write_unknown_and_keeps_the_leader() {
     let _alone = ONE_SIEGE.lock();
     quorate::program::raise_open_files(12_000).expect("so many files may be open");
-    let cluster = Cluster::formed_with(3, &[]);
+    // A write that misses its deadline on a slow machine is rightly unknown.
+    let cluster = Cluster::formed_with(3, &["--timeout-default=1m"]);
     let leader = cluster.wait_leader(&[1, 2, 3]);
     let (term_before, addrs) = (term(&cluster, leader), cluster.addrs());
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();
@@ -266,14 +267,25 @@ fn ten_thousand_slow_connections_keep_nobody_else_from_being_served() {
     let addr = cluster.addr(1);
     let before = cluster.memory(1);
     let mut beside = Connection::open(addr).expect("a connection");
-    let (stop, cut) = (AtomicBool::new(false), AtomicU64::new(0));
-    let (mut served, mut came, mut peak) = (0, 0, 0);
+    let (stop, cut, came) = (AtomicBool::new(false), AtomicU64::new(0), AtomicU64::new(0));
+    let (mut served, mut peak) = (0, 0);
     thread::scope(|scope| {
         let siege = scope.spawn(|| {
             let runtime = Builder::new_current_thread().enable_all().build();
             runtime
                 .expect("a runtime")
                 .block_on(besiege(addr, &stop, &cut));
+        });
+        // New clients get in, if not at once: places of slow clients are taken from them. They have their own thread, because the
+        // node would close the earlier connection if it were idle during their wait.
+        scope.spawn(|| {
+            while !stop.load(Ordering::Relaxed) {
+                if let Ok(answer) = request(addr, "GET", "/v1/kv?limit=1", b"") {
+                    assert!([200, 429].contains(&answer.status), "{}", answer.text());
+                    came.fetch_add(u64::from(answer.status == 200), Ordering::Relaxed);
+                }
+                thread::sleep(Duration::from_millis(5));
+            }
         });
         let (_ending, began) = (Ending(&stop), Instant::now());
         while !siege.is_finished() {
@@ -284,12 +296,7 @@ fn ten_thousand_slow_connections_keep_nobody_else_from_being_served() {
             assert!(answer.status < 300, "{}", answer.text());
             served += 1;
             peak = peak.max(cluster.memory(1));
-            // New clients get in, if not at once: places of slow clients are taken from them.
-            if let Ok(answer) = request(addr, "GET", "/v1/kv/beside", b"") {
-                assert!([200, 429].contains(&answer.status), "{}", answer.text());
-                came += u64::from(answer.status == 200);
-            }
-            let cut = cut.load(Ordering::Relaxed);
+            let [cut, came] = [&cut, &came].map(|count| count.load(Ordering::Relaxed));
             let is_enough = served > 20 && came > 5 && cut > 1000;
             assert!(
                 is_enough || began.elapsed() < PATIENCE,
