@@ -9,9 +9,11 @@ use quorate_machine::notes::Note;
 use quorate_machine::refusal;
 use quorate_raft::ReadLevel;
 use quorate_storage::state::{ReadFault, Reading, SimpleHold, TransferRow, View};
+use tokio::time::timeout_at;
 
 use crate::app::Shared;
-use crate::core::{ClientRequest, Cost, Result};
+use crate::core::error::no_turn;
+use crate::core::{ClientRequest, Cost, Result, halfway_to};
 
 /// Maximum number of postings of one name that are read without a turn.
 const LIGHT_MAX: usize = 32;
@@ -62,13 +64,13 @@ pub async fn read_named(
         return Ok(Vec::new());
     }
     let names: Arc<[String]> = names.into();
-    let found = look_up(app, call, names.clone(), detail).await?;
+    let found = look_up(app, call, names.clone(), deadline, detail).await?;
     if !found.iter().any(Vec::is_empty) {
         return Ok(found);
     }
     // This node may not have applied the latest writes yet.
     app.raft.read(ReadLevel::Leader, deadline).await?;
-    look_up(app, call, names, detail).await
+    look_up(app, call, names, deadline, detail).await
 }
 
 /// Calls [`rows_of`]. The cost also depends on the size of the transactions, so a cheap attempt can have to give up.
@@ -76,6 +78,7 @@ async fn look_up(
     app: &Shared,
     call: &ClientRequest,
     names: Arc<[String]>,
+    deadline: Instant,
     detail: RowDetail,
 ) -> Result<Vec<Vec<Referable>>> {
     let (reader, cost) = (app.state.reader(), Cost::of_objects(names.len()));
@@ -101,8 +104,11 @@ async fn look_up(
     }
     let read = move |reading: &Reading<'_>| Ok(rows_of(reading, &names, detail)?);
     let long = async { counted(call, reader.ledger(Cost::Long, read).await?) };
+    // After a longer wait, the write would miss its deadline, and the read would only have delayed others.
+    let turn = timeout_at(halfway_to(deadline).into(), app.budget.turn());
+    let turn = Box::pin(turn).await.map_err(|_| no_turn())?;
     // The turn lasts until the rows are counted, or they could pile up in a task that is busy with joined requests.
-    Box::pin(app.budget.turn().await.run(long)).await
+    Box::pin(turn.run(long)).await
 }
 
 fn counted(call: &ClientRequest, found: Vec<Vec<Referable>>) -> Result<Vec<Vec<Referable>>> {

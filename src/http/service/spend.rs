@@ -17,6 +17,7 @@ use crate::core::budget::{LARGE_BODY_LEN_MIN, SMALL_BYTES_MAX};
 use crate::core::error::no_turn;
 use crate::core::{
     ApiError, Budget, ClientRequest, Code, Purpose, Repeat, Response, Result, Turn, deadline,
+    halfway_to,
 };
 use crate::listener::Endless;
 use crate::service::ClientService;
@@ -38,8 +39,7 @@ impl ClientService {
         }
         let budget = &self.app.budget;
         // A write that begins just before its deadline would end with an unknown outcome.
-        let now = Instant::now();
-        let until = now + deadline(call).saturating_duration_since(now) / 2;
+        let until = halfway_to(deadline(call));
         let turn = Box::pin(timeout_at(until.into(), budget.parse_turn())).await;
         let turn = turn.map_err(|_| no_turn())?;
         // The waiting bodies may fill the memory for requests, and only their end frees it.
