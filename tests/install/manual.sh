@@ -134,6 +134,6 @@ done
 if [[ -n $IS_RELEASE ]]; then
   cd "$ROOT"
   read -r -a installation < <(grep --only-matching --max-count=1 'cargo install [^`]*' README.md)
-  progress "${installation[*]}" 2400 "${installation[@]}"
+  progress "${installation[*]}" 1500 "${installation[@]}"
   "$CARGO_INSTALL_ROOT/bin/quorate" --version
 fi
